@@ -65,7 +65,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
   // a terminal, whoever ends the whole group means them as well.
   const detached = process.stderr.isTTY === true;
   const stdio = ["ignore", "ignore", "pipe"] as const;
-  const child = spawn(target.command, args, { stdio: [...stdio], detached });
+  const child = spawn(target.command, args, { stdio: [...stdio], detached, env: target.env });
   if (child.pid !== undefined) options.memory?.add(child.pid);
   const log = keepLog(child);
   const exited = new Promise<void>((resolve) => child.once("close", () => resolve()));

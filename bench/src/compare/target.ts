@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { accessSync, constants, readFileSync } from "node:fs";
+import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -12,6 +12,8 @@ export interface Target {
   readonly command: string;
   /** Before those that every server gets (data directory, addresses). */
   readonly args: readonly string[];
+  /** Its environment; that of this process when absent. */
+  readonly env?: NodeJS.ProcessEnv;
   /** Make it print its version. */
   readonly versionArgs: readonly string[];
   /** Of a server that runs already, and has said it. */
@@ -38,8 +40,10 @@ export async function kvorumTarget(engine: string): Promise<Target> {
   const { capabilities } = await loadEngine(engine);
   return {
     name: `kvorum ${engine.replace(/^.*[\\/]/, "").replace(/\.[cm]?js$/, "")}`,
-    command: process.execPath,
-    args: [...nodeFlags(KVORUM), KVORUM, "--backend", engine],
+    // As when it is called by name: its head sets up Node and the C library, and finds this Node.
+    command: "/bin/sh",
+    args: [KVORUM, "--backend", engine],
+    env: { ...process.env, PATH: [dirname(process.execPath), process.env.PATH].join(delimiter) },
     versionArgs: [KVORUM, "--version"],
     isReference: false,
     isPersistent: capabilities.persistent,
@@ -95,22 +99,16 @@ function etcdOnPath(): string[] {
 }
 
 /** "3.7.1", as the program prints it; "unknown" where it doesn't. */
-export async function versionOf({ command, versionArgs, version }: Target): Promise<string> {
+export async function versionOf({ command, versionArgs, version, env }: Target): Promise<string> {
   if (version !== undefined) return version;
   try {
-    const { stdout } = await promisify(execFile)(command, [...versionArgs]);
+    const { stdout } = await promisify(execFile)(command, [...versionArgs], { env });
     const versions = [...stdout.matchAll(/^(?!Go )\w+ Version: (\S+)$/gm)];
     // Kvorum names the etcd whose API it speaks first, and itself last.
     return versions.at(-1)?.[1] ?? "unknown";
   } catch {
     return "unknown";
   }
-}
-
-/** The flags of Node in the head of an executable: it runs with them when called by name. */
-function nodeFlags(path: string): string[] {
-  const head = /^exec node((?: --\S+)*)/m.exec(readFileSync(path, "utf8"));
-  return head?.[1]?.split(" ").filter(Boolean) ?? [];
 }
 
 function isExecutable(path: string): boolean {
