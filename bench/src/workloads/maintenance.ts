@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
@@ -132,12 +132,10 @@ export function receiveSnapshot(
         scan.reset(bytes, start, end);
         while (scan.next()) {
           if (scan.field !== 3) continue;
-          const joined = Buffer.concat([held, bytes.subarray(scan.start, scan.end)]);
-          const split = Math.max(0, joined.length - CHECKSUM_BYTES);
-          onBytes(bytes.subarray(scan.start, scan.end));
-          hash.update(joined.subarray(0, split));
-          held = joined.subarray(split);
-          total += scan.end - scan.start;
+          const blob = bytes.subarray(scan.start, scan.end);
+          onBytes(blob);
+          held = hashAllButEnd(hash, [held, blob]);
+          total += blob.length;
         }
       },
       onEnd(status, message) {
@@ -151,4 +149,16 @@ export function receiveSnapshot(
     connection.start(call);
     connection.flush();
   });
+}
+
+/** Returns a copy of the last bytes, which may be the checksum itself. Nothing else is copied. */
+function hashAllButEnd(hash: Hash, parts: readonly Buffer[]): Buffer {
+  let left = parts.reduce((sum, part) => sum + part.length, -CHECKSUM_BYTES);
+  const ends = parts.map((part) => {
+    const split = Math.max(0, Math.min(left, part.length));
+    hash.update(part.subarray(0, split));
+    left -= split;
+    return part.subarray(split);
+  });
+  return Buffer.concat(ends);
 }
