@@ -23,7 +23,7 @@ export {
 export { limits as mvccLimits } from "./limits.js";
 export type { RangeChunk } from "./range-stream.js";
 export type { LatestRecord } from "./read-latest.js";
-export { RecordSizes, type RemovedSizes, type SizeClass } from "./record-sizes.js";
+export { RecordSizes, type RecordTotal } from "./record-sizes.js";
 export type { RecordStore } from "./record-store.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
 export { MAPPED_BYTES, Slab } from "./slab.js";

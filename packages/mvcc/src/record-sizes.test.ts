@@ -1,19 +1,16 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { RecordSizes, SizeClass } from "./record-sizes.js";
+import type { RecordSizes, RecordTotal } from "./record-sizes.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, putOf } from "./testing/requests.js";
 
-/** What a scan finds, in the classes of `like`. */
-async function scanned(opened: OpenedStore, like: readonly SizeClass[]): Promise<SizeClass[]> {
-  const found = like.map(({ atMostBytes }) => ({ atMostBytes, count: 0, bytes: 0 }));
+async function scanned(opened: OpenedStore): Promise<RecordTotal> {
+  const found = { count: 0, bytes: 0 };
   const view = await opened.buffered.view();
   for await (const { keys, values } of view.scan("key")) {
     keys.forEach((key, i) => {
-      const bytes = key.length + values[i]!.length;
-      const own = found.find(({ atMostBytes }) => bytes <= atMostBytes)!;
-      own.count++;
-      own.bytes += bytes;
+      found.count++;
+      found.bytes += key.length + values[i]!.length;
     });
   }
   await view.close();
@@ -43,7 +40,7 @@ test("counts what a scan would find, over puts, deletions, compactions and resta
       opened = await openStore({ disk: opened.disk });
     }
     const now = held(opened.buffered.sizes);
-    expect(await scanned(opened, now), `round ${round}`).toEqual(now);
+    expect(await scanned(opened), `round ${round}`).toEqual(now);
   }
   await opened.close();
 });
@@ -57,8 +54,7 @@ test("a view's bound has the puts that came after it, and not the deletions", as
   await opened.store.compact(opened.store.currentRevision).done;
   expect(sizes.heldSince(removed)).toEqual(before);
   opened.store.put(putOf("b", "x".repeat(50)));
-  const total = (classes: readonly SizeClass[]) => classes.reduce((sum, one) => sum + one.count, 0);
-  expect(total(sizes.heldSince(removed))).toBe(21);
-  expect(total(held(sizes))).toBe(2);
+  expect(sizes.heldSince(removed).count).toBe(21);
+  expect(held(sizes).count).toBe(2);
   await opened.close();
 });

@@ -107,13 +107,15 @@ describe("damage is named", () => {
     redirect(bytes, 1, child);
     redirect(bytes, 2, 1_000_000);
     const { problems, freePages } = await checkBoltFile(memoryFile(bytes));
+    // The leaf has an overflow page.
     expect(problems).toEqual([
       `page ${child}: multiple references`,
+      `page ${child + 1}: multiple references`,
       expect.stringMatching(/bounds/),
     ]);
     expect(freePages).toBeGreaterThanOrEqual(2);
     await expect(snapshotStatus(memoryFile(bytes))).rejects.toThrow(
-      /^snapshot file integrity check failed\. 2 errors found\.\npage \d+: multiple/,
+      /^snapshot file integrity check failed\. 3 errors found\.\npage \d+: multiple/,
     );
   });
 });

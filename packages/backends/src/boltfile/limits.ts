@@ -43,9 +43,9 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 export const CHUNK_BYTES_DEFAULT = 1024 * 1024;
 
 /**
- * A file is written into a bounded number of pages only when these are at most so many times the
- * fewest that could do. What is left over is zeros; files of bbolt have more, in half-filled pages.
+ * The share of a leaf's pages that may stay empty. The smaller it is, the more pages a leaf has, up to
+ * 32 beside those of its last record; etcd writes a leaf anew when it deletes from it.
  */
-export const BOUND_RATIO_MAX = 1.125;
+export const LEAF_EMPTY_SHARE_MAX = 1 / 32;
 /** Records of less than this are written by way of a second scan or a file, which costs nothing. */
 export const BOUND_WORTH_BYTES = 16 * 1024 * 1024;

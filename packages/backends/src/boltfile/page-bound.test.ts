@@ -15,13 +15,10 @@ import { PageAllocator, TreePacker } from "./tree-packer.js";
 import { writeBoltFile, writeBoltFileWithin } from "./write.js";
 
 const KEY_BYTES = 18;
-const ENDS = [...Array.from({ length: 32 }, (_, i) => 32 * i + 31), 4064, Number.POSITIVE_INFINITY];
 
 function classesOf(sizes: readonly number[]): RecordSizeClass[] {
-  return ENDS.map((atMostBytes, i) => {
-    const own = sizes.filter((size) => size <= atMostBytes && (i === 0 || size > ENDS[i - 1]!));
-    return { atMostBytes, count: own.length, bytes: own.reduce((sum, size) => sum + size, 0) };
-  });
+  const bytes = sizes.reduce((sum, size) => sum + size, 0);
+  return [{ atMostBytes: Number.POSITIVE_INFINITY, count: sizes.length, bytes }];
 }
 
 function pagesOf(sizes: readonly number[], pageSize: number): number {
@@ -66,19 +63,19 @@ describe("the bound of a tree's pages", () => {
     }
   });
 
-  test("is close where records are small, with a few large ones among them", () => {
-    for (const size of [60, 100, 200, 304, 400]) {
+  test("is close, whatever the size of the records", () => {
+    for (const size of [60, 100, 200, 304, 400, 1_500, 2_100, 4_100, 9_000, 1e6]) {
       const sizes = Array.from({ length: 20_000 }, (_, i) => (i % 5_000 === 7 ? 9_000 : size));
-      expect(boundOf(sizes) / pagesOf(sizes, 4096), `${size} bytes`).toBeLessThan(1.12);
+      expect(boundOf(sizes) / pagesOf(sizes, 4096), `${size} bytes`).toBeLessThan(1.05);
     }
   });
 
-  test("is of no use for a small bucket, or where each record may leave much of a page free", () => {
+  test("is of no use for a small bucket", () => {
     const bounded = (sizes: number[]) =>
       worthwhileBound({ bucket: "key", keyBytesMax: 18, classes: classesOf(sizes) }, 4096);
     expect(bounded(new Array(60_000).fill(304))).toBeGreaterThan(0);
     expect(bounded(new Array(50_000).fill(304))).toBeUndefined();
-    expect(bounded(new Array(60_000).fill(1_500))).toBeUndefined();
+    expect(bounded(new Array(60_000).fill(9_000))).toBeGreaterThan(0);
     expect(bounded([])).toBeUndefined();
   });
 });

@@ -1,8 +1,8 @@
 import type { Bucket } from "../port.js";
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.js";
-import { BOUND_RATIO_MAX, BOUND_WORTH_BYTES } from "./limits.js";
+import { BOUND_WORTH_BYTES, LEAF_EMPTY_SHARE_MAX } from "./limits.js";
 
-/** Records by their size; a list of these ascends, and the last has no upper end. */
+/** Some records of a bucket; only the sums of all count. */
 export interface RecordSizeClass {
   /** Most bytes of a key and its value together. */
   readonly atMostBytes: number;
@@ -20,44 +20,24 @@ export interface BoundedBucket {
   readonly onExceeded?: () => void;
 }
 
-/** `treePagesMax`, unless it is too far from the truth to be of use. */
+/** `treePagesMax`, unless the bucket is too small to need it, or has no bound. */
 export function worthwhileBound(bounded: BoundedBucket, pageSize: number): number | undefined {
   const { bytes } = totalOf(bounded.classes);
   if (bytes < BOUND_WORTH_BYTES) return undefined;
   const pages = treePagesMax(bounded, pageSize);
-  const fewest = bytes / (pageSize - PAGE_HEADER_BYTES);
-  return pages <= fewest * BOUND_RATIO_MAX ? pages : undefined;
+  return Number.isFinite(pages) ? pages : undefined;
 }
 
 /**
  * The most pages that `TreePacker` makes of a bucket, whatever the order of its records.
- *
- * A leaf with a capacity of C bytes is closed by the record that doesn't fit any more. Choose any
- * t: where that record takes at most t bytes the leaf holds more than C - t, so there are at most
- * sum / (C - t) such leaves; each other leaf has a record of more than t bytes behind it, and one
- * leaf is the last. A record that may exceed a page adds the pages it covers. The best t counts.
- *
+ * Each leaf but the last is nearly full, and has one header.
  * A branch has as many children as fit, but for the last two of its level.
  */
 export function treePagesMax({ classes, keyBytesMax }: BoundedBucket, pageSize: number): number {
   const capacity = pageSize - PAGE_HEADER_BYTES;
   const { bytes, count } = totalOf(classes);
-  let leaves = Number.POSITIVE_INFINITY;
-  let countAbove = count;
-  for (const { atMostBytes, count: countOfClass } of classes) {
-    countAbove -= countOfClass;
-    const largest = atMostBytes + ELEMENT_BYTES;
-    if (largest >= capacity) break;
-    leaves = Math.min(leaves, Math.floor(bytes / (capacity - largest)) + countAbove + 1);
-  }
-  // With no t at all each record has a leaf.
-  leaves = Math.min(leaves, count);
-  let pages = leaves;
-  for (const { atMostBytes, ...large } of classes) {
-    if (atMostBytes + ELEMENT_BYTES <= capacity) continue;
-    const heads = large.count * (ELEMENT_BYTES + PAGE_HEADER_BYTES);
-    pages += Math.ceil((large.bytes + heads) / pageSize);
-  }
+  let pages = Math.ceil(bytes / (capacity - pageSize * LEAF_EMPTY_SHARE_MAX)) + 1;
+  const leaves = Math.min(pages, count);
   const childrenMin = Math.floor(capacity / (ELEMENT_BYTES + keyBytesMax));
   // With fewer the count of a level need not shrink.
   if (childrenMin < 4) return Number.POSITIVE_INFINITY;

@@ -1,5 +1,6 @@
 import type { PackedRecords } from "../fast-paths.js";
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.js";
+import { LEAF_EMPTY_SHARE_MAX } from "./limits.js";
 
 /** Hands out page ids in file order. */
 export class PageAllocator {
@@ -45,7 +46,10 @@ export interface PackerOptions {
  * them it gives the pages, in the same order: each page is closed as soon as it is full, so a
  * branch stands right after its last child and memory is one open page a level.
  *
- * Pages are filled to the brim. A record or two children that don't fit a page get overflow pages.
+ * A leaf gets overflow pages until it is nearly full, as `LEAF_EMPTY_SHARE_MAX` says. So the length of
+ * a file follows from the bytes of its records, whatever their sizes. Rejected: a leaf for each large
+ * record, which left a sixth of a cluster's snapshot empty, and its length unknown until its end.
+ *
  * A branch has at least two children (bbolt's `minKeys`), so the two youngest are held back until
  * it is certain that they don't end up alone.
  */
@@ -69,7 +73,7 @@ export class TreePacker {
     const capacity = this.#capacity;
     for (let at = 0; at < 3 * count; at += 3) {
       const bytes = ELEMENT_BYTES + bounds[at + 2]! - bounds[at]!;
-      if (leafCount > 0 && leafBytes + bytes > capacity) {
+      if (leafBytes + bytes > capacity && this.#endsLeaf(leafBytes, bytes)) {
         this.#leafCount = leafCount;
         this.#leafBytes = leafBytes;
         this.#closeLeaf();
@@ -95,6 +99,15 @@ export class TreePacker {
       for (const count of level.lastCounts()) root = this.#closeBranch(i, count);
     }
     return root;
+  }
+
+  /** Whether the leaf is nearly full, and the next record would need a further page. */
+  #endsLeaf(leafBytes: number, nextBytes: number): boolean {
+    const { pageSize } = this.#options;
+    const usedBytes = PAGE_HEADER_BYTES + leafBytes;
+    const allBytes = Math.ceil(usedBytes / pageSize) * pageSize;
+    const emptyBytes = allBytes - usedBytes;
+    return nextBytes > emptyBytes && emptyBytes <= allBytes * LEAF_EMPTY_SHARE_MAX;
   }
 
   #closeLeaf(): number {

@@ -60,8 +60,7 @@ export async function writeBoltFile(
  * page  0     1     2 ...                                           pageCount - 1
  *      meta  meta  leaves and branches, bucket by bucket   zeros   root bucket
  * ```
- * Resolves to undefined when the bound is so loose, or the content so small, that it is not worth
- * the zeros.
+ * Resolves to undefined when the content is so small that it is not worth the zeros.
  * @throws BackendError "CORRUPT" while iterating, when the bucket holds more than was said; as
  *   `writeBoltFile`
  */

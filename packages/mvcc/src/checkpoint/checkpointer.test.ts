@@ -125,7 +125,7 @@ describe("the whole store is read", () => {
     expect(opened.store.stat().keys).toBe(keys);
     const held = opened.buffered.sizes.heldSince(opened.buffered.sizes.removed());
     const records = await opened.buffered.entries("key");
-    expect(held.reduce((sum, { count }) => sum + count, 0)).toBe(records.length);
+    expect(held.count).toBe(records.length);
     await opened.close();
   }
 

@@ -75,7 +75,7 @@ export class StoreMaintenance {
 
   /**
    * The store as it is now as a snapshot file of etcd. However slowly that is read, the engine is
-   * free again after one scan and a few seconds.
+   * free again in a time that follows from its size, see `runAhead`.
    */
   async openSnapshot(): Promise<SnapshotStream> {
     const { member, opened, snapDirectory } = this.#options;
@@ -88,7 +88,7 @@ export class StoreMaintenance {
     const bounded = {
       bucket: "key",
       keyBytesMax: TOMBSTONE_KEY_BYTES,
-      classes: buffered.sizes.heldSince(removed),
+      classes: [{ atMostBytes: Number.POSITIVE_INFINITY, ...buffered.sizes.heldSince(removed) }],
       onExceeded: () => {
         this.#trustsSizes = false;
         member.logger.warn(

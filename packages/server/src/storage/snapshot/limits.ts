@@ -13,9 +13,11 @@ export const SNAPSHOT_AHEAD_BYTES = 8 * 1024 * 1024;
  * slower than a scan; a view that is held for so long does no harm, etcd's is held to the end.
  */
 export const SNAPSHOT_PATIENCE_MS = 5_000;
-/**
- * The same for another member, which writes what it takes into its engine. Source: a member does so
- * at a third of the speed of a scan, so that 10 GB take a minute longer than the scan alone; a file
- * of what is left would cost the leader's disk more than a view that is held for so long.
- */
+/** The same for another member, which has to open an engine and write what it takes into it. */
 export const RECORDS_PATIENCE_MS = 60_000;
+/**
+ * Each so many bytes that the receiver takes earn it a further millisecond. So one that takes 10 MB a
+ * second never needs the file, which of a large store could fill the member's disk. Source: a network
+ * of 100 Mbit/s.
+ */
+export const SNAPSHOT_BYTES_PER_MS_MIN = 10_000;

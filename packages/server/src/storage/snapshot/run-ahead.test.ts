@@ -81,8 +81,8 @@ test("goes from memory to the spool and back at any pace of the receiver", async
   expect(await tree(fs, "/spool")).toEqual([]);
 });
 
-test("a receiver that is a little slower than the source needs no spool", async () => {
-  const { stream, options } = sourceOf(40);
+test("a receiver at 10 MB a second needs no spool, however long it takes", async () => {
+  const { stream, options } = sourceOf(200);
   fs.inject({ operation: "write", code: "ENOSPC", pathPart: "tmp1" });
   let bytes = 0;
   for await (const chunk of runAhead(stream, options).chunks) {

@@ -3,7 +3,7 @@ import { type BoltStream, readFully } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
 import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
-import { SNAPSHOT_AHEAD_BYTES, SNAPSHOT_PATIENCE_MS } from "./limits.js";
+import { SNAPSHOT_AHEAD_BYTES, SNAPSHOT_BYTES_PER_MS_MIN, SNAPSHOT_PATIENCE_MS } from "./limits.js";
 import { createAnew, type SpoolPlace } from "./spool-place.js";
 
 /** A chunk that waits for the receiver: itself, or where it stands in the spool. */
@@ -12,15 +12,15 @@ type Waiting = Buffer | { readonly position: number; readonly bytes: number };
 export interface RunAheadOptions {
   readonly spool: SpoolPlace;
   readonly clock: Clock;
-  /** How long the source waits for the receiver altogether. Default `SNAPSHOT_PATIENCE_MS`. */
+  /** How long the source waits for a receiver that takes nothing. Default `SNAPSHOT_PATIENCE_MS`. */
   readonly patienceMs?: number;
   /** Called once, at once when the source has ended or failed. */
   readonly ended: () => Promise<void>;
 }
 
 /**
- * Reads `source` to its end, for `patienceMs` more at most than it would take as fast as
- * it goes: so that a slow receiver doesn't hold up what the source stands on. What the receiver has
+ * Reads `source` to its end at the pace of the receiver, unless that falls `patienceMs` behind
+ * `SNAPSHOT_BYTES_PER_MS_MIN`: a slow one must not hold up what the source stands on. What it has
  * not taken waits in memory up to a bound, and beyond, when the patience is spent, in a spool, which
  * is made when it is first needed.
  *
@@ -151,6 +151,7 @@ class RunAhead {
 
   #release(chunk: Buffer): Buffer {
     this.#heldBytes -= chunk.length;
+    if (this.#patienceMs > 0) this.#patienceMs += chunk.length / SNAPSHOT_BYTES_PER_MS_MIN;
     this.#taken?.();
     return chunk;
   }
