@@ -46,6 +46,7 @@ describe.each(["lmdb", "leveldb", "sqlite"])("pages made by the thread of %s", (
     const { store } = await filled(engine);
     const view: FastView = await store.view();
     expect(view.pages).toBeDefined();
+    expect(view.blocks).toBeDefined();
     await store.commit([{ bucket: "key", key: revisionKey(0, 1), value: Buffer.alloc(10) }]);
     const here = await collectBytes(await writeBoltFile(withoutPages(view)));
     const there = await collectBytes(await writeBoltFile(view));

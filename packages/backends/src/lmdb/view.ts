@@ -3,8 +3,8 @@ import type { Health } from "../common/health.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { Verification } from "../common/verification.js";
-import type { PagesLayout, PagesRequest } from "../fast-paths.js";
-import { BackendError, type Bucket, type ScanBatch, type ScanRange, type View } from "../port.js";
+import type { FastView, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
+import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import { type Environment, pinNow } from "./environment.js";
 
 export interface LmdbViewOptions {
@@ -21,7 +21,7 @@ export interface LmdbViewOptions {
  * older than the trees that the thread then finds, and pins those too, because LMDB uses a page
  * again only when no transaction is as old as the one that gave it up.
  */
-export class LmdbView implements View {
+export class LmdbView implements Required<FastView> {
   readonly environment: Environment;
   /** Resolves when the view is closed. */
   readonly closed: Promise<void>;
@@ -69,6 +69,11 @@ export class LmdbView implements View {
   async *pages(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout> {
     this.#check();
     return yield* (await this.#view!).pages(request);
+  }
+
+  async *blocks(memory: PagesMemory): AsyncGenerator<Buffer, void> {
+    this.#check();
+    yield* (await this.#view!).blocks(memory);
   }
 
   async close(): Promise<void> {
