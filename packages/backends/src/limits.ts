@@ -156,6 +156,12 @@ export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;
 /** Scan batches that a scanning thread makes ahead of its reader: 3 MiB at most batch sizes. */
 export const SCAN_AHEAD_BATCHES = 3;
 
+/**
+ * Full batches at which a scan stops within the leaf pages that it has read, and reads these again
+ * later. Source: with small values the pages of one read fill less.
+ */
+export const SCAN_WAITING_BATCHES = 2;
+
 /** Bytes of LevelDB's manifest that are read at a time; a longer record is read as a whole. */
 export const LEVELDB_MANIFEST_READ_BYTES = 1 << 20;
 

@@ -69,3 +69,22 @@ describe.each(Object.keys(layers) as (keyof typeof layers)[])("from %s", (layer)
     expect(seen).toEqual([...ALL.slice(1), "6.0 put d new"]);
   });
 });
+
+test.each(["memory", "engine"])(
+  "large values from %s come some megabytes at a time",
+  async (layer) => {
+    for (let i = 0; i < 20; i++) opened.store.put(putOf("a", "v".repeat(2 ** 20)));
+    if (layer === "engine") {
+      await opened.close();
+      opened = await openStore({ disk: opened.disk });
+    }
+    const counts: number[] = [];
+    for (let from = 2; from <= opened.store.currentRevision; ) {
+      const { revisions, next } = await opened.store.history(from, 1_000);
+      expect(revisions[0]!.main).toBe(from);
+      counts.push(revisions.length);
+      from = next;
+    }
+    expect(counts).toEqual([8, 8, 4]);
+  },
+);

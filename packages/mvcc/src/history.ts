@@ -1,6 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { BatchCursor } from "./batch-cursor.js";
 import { encodeDeleted, KeyValueReader } from "./key-value.js";
+import { limits } from "./limits.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 import type { RevisionEvents, StoreEvent } from "./types.js";
@@ -14,8 +15,8 @@ export interface History {
 
 /**
  * The events from revision `from` on: from memory where the buffers and the value cache still hold
- * that revision, else from the engine up to where the buffers begin. `revisionsMax` bounds the
- * revisions returned; one is never split.
+ * that revision, else from the engine up to where the buffers begin. `revisionsMax` and
+ * `limits.historyBytesMax` bound the revisions returned; one is never split.
  */
 export async function readHistory(
   state: StoreState,
@@ -54,9 +55,11 @@ function fromMemory(state: StoreState, from: number, revisionsMax: number): Hist
   if (g === -1) return undefined;
   const revisions: RevisionEvents[] = [];
   let main = from;
-  for (; main < end && revisions.length < revisionsMax; main++) {
+  for (let bytes = 0; main < end && revisions.length < revisionsMax; main++) {
+    if (bytes >= limits.historyBytesMax) break;
     while (g + 1 < held.length && held[g + 1]!.firstMain! <= main) g++;
     const events = eventsOf(held[g]!, main);
+    for (const { kv } of events) bytes += kv.length;
     if (events.length > 0) revisions.push({ main, events });
   }
   return { revisions, next: main };
@@ -78,6 +81,7 @@ class EventCollector {
   readonly #revisionsMax: number;
   #events: StoreEvent[] = [];
   #main = -1;
+  #bytes = 0;
 
   constructor(revisionsMax: number) {
     this.#revisionsMax = revisionsMax;
@@ -88,12 +92,15 @@ class EventCollector {
     const { main, sub, isTombstone } = cursor;
     if (main !== this.#main) {
       if (this.revisions.length === this.#revisionsMax) return false;
+      if (this.#bytes >= limits.historyBytesMax) return false;
       this.#main = main;
       this.#events = [];
       this.revisions.push({ main, events: this.#events });
     }
     // A copy, because a slow watcher keeps its events for long and would hold the whole batch.
-    this.#events.push(toEvent({ main, sub }, cursor.copyRecord(), isTombstone));
+    const record = cursor.copyRecord();
+    this.#bytes += record.length;
+    this.#events.push(toEvent({ main, sub }, record, isTombstone));
     return true;
   }
 

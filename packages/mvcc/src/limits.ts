@@ -46,6 +46,8 @@ export const limits = {
   rangeScanKeys: 2_000,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
+  /** Bytes of records behind which one read of the history takes no further revision. */
+  historyBytesMax: 8 * 1024 ** 2,
   /** Keys that one synchronous stretch of a search through the index looks at. */
   indexSearchKeys: 2_000,
   /** Keys and dead revisions that one synchronous stretch of an index compaction looks at. */

@@ -7,6 +7,7 @@ import { damagedPage } from "../common/damaged-page.js";
 import { CHECKSUM_BYTES, damagedRecord, RunChecksum } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { PackedRecords } from "../fast-paths.js";
+import { SCAN_WAITING_BATCHES } from "../limits.js";
 import type { Bucket, ScanRange } from "../port.js";
 import {
   aboveHead,
@@ -121,6 +122,10 @@ class Collector {
     return this.#builder.window;
   }
 
+  get isFull(): boolean {
+    return this.#full.length >= SCAN_WAITING_BATCHES;
+  }
+
   inline(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void {
     if (valueStart - keyStart > HEAD_BYTES) {
       const stored = Buffer.from(bytes.subarray(valueStart, storedEnd));
@@ -136,7 +141,7 @@ class Collector {
 
   large(key: Buffer, stored: Buffer): void {
     if (key.length > HEAD_BYTES) {
-      this.#long(Buffer.from(key), stored);
+      this.#long(Buffer.from(key), Buffer.from(stored));
       return;
     }
     if (this.#group.length > 0) this.#drain();

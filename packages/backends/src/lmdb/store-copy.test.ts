@@ -84,15 +84,15 @@ test("however much is committed between the steps, the copy comes to its end", a
   await source.root.close();
 });
 
-test("a step is short, however large the store", async () => {
-  const source = open("large.mdb");
+test.each([1_000, 100_000])("a step is short in a store with values of %i bytes", async (bytes) => {
+  const source = open(`large-${bytes}.mdb`);
   const ops = (number: number): Op[] => {
-    return Array.from({ length: 1_000 }, (_, sub) => {
-      return { bucket: "key", key: revisionKey(number, sub), value: noise(1_000, sub) };
+    return Array.from({ length: 1e6 / bytes }, (_, sub) => {
+      return { bucket: "key", key: revisionKey(number, sub), value: noise(bytes, sub) };
     });
   };
   for (let number = 0; number < 4; number++) write(source, ops(number));
-  const copy = new StoreCopy(source, join(directory, "large-copy.mdb"));
+  const copy = new StoreCopy(source, join(directory, `large-copy-${bytes}.mdb`));
   let copiedBytes = 0;
   let steps = 0;
   for (; !copy.step(); steps++) {

@@ -110,11 +110,14 @@ export class StoreCopy {
       const tree = tables.find(({ name }) => name === bucket)?.tree;
       if (tree === undefined) throw damagedPage(this.#source.file, 0, `no table "${bucket}"`);
       const options = { path: this.#source.file, descriptor: this.#descriptor, pageBytes };
-      const appender = new Appender(this.#copy, bucket, leavesBytes(pageBytes));
+      const appender = new Appender(this.#copy, bucket, {
+        windowBytes: leavesBytes(pageBytes),
+        wantedBytes: enough - this.#copiedBytes,
+      });
       const range = { start: above(this.#lastKey), end: undefined };
       let isWhole = true;
       for (const _ of new TreeScan(options, tree, range, appender).run()) {
-        if (this.#copiedBytes + appender.bytes < enough) continue;
+        if (!appender.isFull) continue;
         isWhole = false;
         break;
       }
@@ -135,12 +138,22 @@ const ORDER: readonly Bucket[] = [...BUCKETS.filter((bucket) => bucket !== "key"
 class Appender {
   readonly window: Buffer;
   readonly #table: Environment["tables"][Bucket];
+  readonly #wantedBytes: number;
   #last: Buffer | undefined;
   bytes = 0;
 
-  constructor({ tables }: Environment, bucket: Bucket, windowBytes: number) {
+  constructor(
+    { tables }: Environment,
+    bucket: Bucket,
+    { windowBytes, wantedBytes }: { readonly windowBytes: number; readonly wantedBytes: number },
+  ) {
     this.window = Buffer.allocUnsafeSlow(windowBytes);
     this.#table = tables[bucket];
+    this.#wantedBytes = wantedBytes;
+  }
+
+  get isFull(): boolean {
+    return this.bytes >= this.#wantedBytes;
   }
 
   /** A copy. */

@@ -29,9 +29,11 @@ export interface KeyRange {
 export interface RecordVisitor {
   /** Memory of `leavesBytes`, to read leaf pages to; asked for whenever others were visited. */
   readonly window: Buffer;
+  /** It holds enough: the scan should yield before the next large value. */
+  readonly isFull: boolean;
   /** The value follows the key. */
   inline(bytes: Buffer, keyStart: number, valueStart: number, valueEnd: number): void;
-  /** A value of overflow pages, in memory of its own. */
+  /** A value of overflow pages. */
   large(key: Buffer, value: Buffer): void;
 }
 
@@ -52,6 +54,8 @@ export class TreeScan {
   #leaves: Buffer;
   /** The same memory: a `Buffer` checks its arguments anew in each call. */
   #numbers: DataView;
+  /** Memory for one large value after the other. */
+  #value = Buffer.alloc(0);
 
   constructor(options: TreeScanOptions, tree: Tree, range: KeyRange, visitor: RecordVisitor) {
     this.#options = options;
@@ -64,8 +68,8 @@ export class TreeScan {
   }
 
   /**
-   * Visits all records; yields after each run of leaf pages, 256 KiB at the most, so that the caller
-   * can stop and go on.
+   * Visits all records; yields after each run of leaf pages, 256 KiB at the most, and when the visitor
+   * is full, so that the caller can stop and go on.
    */
   *run(): Generator<void, void> {
     if (this.#root === undefined) return;
@@ -73,9 +77,7 @@ export class TreeScan {
       yield* this.#branch(this.#root, 1, { low: undefined, high: undefined });
       return;
     }
-    this.#readLeaves(this.#root, 1);
-    this.#leaf(0, this.#root, { low: undefined, high: undefined });
-    yield;
+    yield* this.#leafRun([{ number: this.#root, low: undefined, high: undefined }]);
   }
 
   *#branch(number: number, level: number, bounds: Bounds): Generator<void, void> {
@@ -86,7 +88,6 @@ export class TreeScan {
       for (const child of children) yield* this.#branch(child.number, level + 1, child);
       return;
     }
-    const { pageBytes } = this.#options;
     for (let first = 0; first < children.length; ) {
       const start = children[first]!.number;
       let count = 1;
@@ -97,13 +98,25 @@ export class TreeScan {
       ) {
         count++;
       }
-      this.#readLeaves(start, count);
-      for (let i = 0; i < count; i++) {
-        this.#leaf(i * pageBytes, start + i, children[first + i]!);
-      }
-      yield;
+      yield* this.#leafRun(children.slice(first, first + count));
       first += count;
     }
+  }
+
+  /** Of leaves that stand side by side. Their large values may come to gigabytes. */
+  *#leafRun(leaves: readonly Child[]): Generator<void, void> {
+    const first = leaves[0]!.number;
+    this.#readLeaves(first, leaves.length);
+    for (const leaf of leaves) {
+      const at = (leaf.number - first) * this.#options.pageBytes;
+      for (let next = this.#leaf(at, leaf, 0); next !== undefined; ) {
+        yield;
+        // The window has gone with a batch.
+        this.#readLeaves(first, leaves.length);
+        next = this.#leaf(at, leaf, next);
+      }
+    }
+    yield;
   }
 
   /** The children that can hold keys of the range. */
@@ -134,8 +147,11 @@ export class TreeScan {
     return children;
   }
 
-  /** Of the page at `at` of `#leaves`. */
-  #leaf(at: number, number: number, { low, high }: Bounds): void {
+  /**
+   * Visits the page at `at` of `#leaves`, from its record number `from` on.
+   * @returns where to go on, if the visitor is full before the end
+   */
+  #leaf(at: number, { number, low, high }: Child, from: number): number | undefined {
     const bytes = this.#leaves;
     const numbers = this.#numbers;
     const count = this.#checkHeader(bytes, at, { number, kind: LEAF });
@@ -162,9 +178,10 @@ export class TreeScan {
           : this.#rises(previous, node);
       if (!rises) throw this.#damaged(number, ORDER);
       previous = node;
-      if (cutsLow && compareKey(bytes, keyStart, keyEnd, start) < 0) continue;
+      if (i < from || (cutsLow && compareKey(bytes, keyStart, keyEnd, start) < 0)) continue;
       if (cutsHigh && compareKey(bytes, keyStart, keyEnd, end) >= 0) break;
       if (flags === 0) this.#visitor.inline(bytes, keyStart, keyEnd, keyEnd + dataBytes);
+      else if (this.#visitor.isFull) return i;
       else this.#large(number, bytes.subarray(keyStart, keyEnd), { bytes, keyEnd, dataBytes });
     }
     if (high !== undefined && previous >= 0) {
@@ -172,6 +189,7 @@ export class TreeScan {
       const lastEnd = lastStart + numbers.getUint16(previous + 6, true);
       if (compareKey(bytes, lastStart, lastEnd, high) >= 0) throw this.#damaged(number, ORDER);
     }
+    return undefined;
   }
 
   /**
@@ -202,7 +220,9 @@ export class TreeScan {
     if (at.bytes.readBigUInt64LE(at.keyEnd + 16) < pages) {
       throw this.#damaged(number, "a large record");
     }
-    const bytes = Buffer.allocUnsafeSlow(pages * pageBytes);
+    const length = pages * pageBytes;
+    if (this.#value.length < length) this.#value = Buffer.allocUnsafeSlow(length);
+    const bytes = this.#value;
     this.#read(bytes, first, pages);
     const isWhole =
       bytes.readBigUInt64LE(0) === BigInt(first) && (bytes.readUInt16LE(18) & KIND) === OVERFLOW;

@@ -6,6 +6,7 @@ import { damagedPage } from "../common/damaged-page.js";
 import { CHECKSUM_BYTES, damagedRecord } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { PackedRecords } from "../fast-paths.js";
+import { SCAN_WAITING_BATCHES } from "../limits.js";
 import type { Bucket, ScanRange } from "../port.js";
 import type { KeyPlace } from "./compare-keys.js";
 import { type Connection, openConnection } from "./connection.js";
@@ -112,6 +113,10 @@ class Collector implements RecordVisitor {
 
   get window(): Buffer {
     return this.#builder.window;
+  }
+
+  get isFull(): boolean {
+    return this.#full.length >= SCAN_WAITING_BATCHES;
   }
 
   record(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void {

@@ -23,6 +23,8 @@ export interface KeyRange {
 export interface RecordVisitor {
   /** Memory of `leavesBytes`, to read leaf pages to; asked for whenever others were visited. */
   readonly window: Buffer;
+  /** It holds enough: the step should end before the next record of a leaf. */
+  readonly isFull: boolean;
   /** Takes a record, whose value and checksum follow its key; valid until the next record. */
   record(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void;
   /** Takes a key whose value stands apart under `valueId`, or throws. */
@@ -51,10 +53,12 @@ export class TreeScan {
   #leaves: Buffer;
   /** The next leaf page. */
   #leaf: number | undefined;
+  /** Its records that were visited. */
+  #visited = 0;
   /** Which pages stand in `#leaves`. */
   #firstLeaf = 0;
   #leafCount = 0;
-  /** The key before: in a branch, whenever `#leaves` are read anew. */
+  /** The key before: in a branch or a copy, whenever `#leaves` are read anew. */
   readonly #previous = { bytes: NO_BYTES, keyStart: 0, valueStart: 0 };
   #isFirst = true;
   #isAtStart: boolean;
@@ -80,7 +84,7 @@ export class TreeScan {
 
   /**
    * Visits the records of the next leaf pages that are read in one go, and those behind them in
-   * branches.
+   * branches, or as many as the visitor takes: their large values may come to gigabytes.
    * @returns false when these were the last
    * @throws BackendError "CORRUPT"
    */
@@ -88,7 +92,7 @@ export class TreeScan {
     this.#leaf ??= this.#seek();
     this.#readLeaves(this.#leaf, this.#branches[this.#depth! - 1]);
     while (this.#leaf !== undefined && this.#isRead(this.#leaf)) {
-      this.#visitLeaf(this.#leaf, this.#depth!);
+      if (!this.#visitLeaf(this.#leaf, this.#depth!)) break;
       this.#leaf = this.#ended ? undefined : this.#next();
     }
     return !this.#ended;
@@ -142,19 +146,33 @@ export class TreeScan {
     return number;
   }
 
-  #visitLeaf(number: number, depth: number): void {
+  /** @returns false when the visitor was full before the end */
+  #visitLeaf(number: number, depth: number): boolean {
     const bytes = this.#leaves;
     const at = (number - this.#firstLeaf) * this.#pages.pageBytes;
     const count = this.#check.count(bytes, at, { kind: LEAF, number });
     // Only a tree without records has a page without any.
     if (count === 0 && depth > 0) throw this.#pages.damaged(number, "an empty page");
     const pageEnd = at + this.#usableBytes;
-    for (let i = 0; i < count && !this.#ended; i++) {
+    for (let i = this.#visited; i < count && !this.#ended; i++) {
+      if (this.#visitor.isFull) {
+        this.#stopAt(i);
+        return false;
+      }
       const cell = at + readUint16(bytes, at + LEAF_HEADER_BYTES + 2 * i);
       this.#cell.read(bytes, cell, { pageEnd, number });
       this.#visitCell(number);
     }
+    this.#visited = 0;
     if (depth === 0) this.#ended = true;
+    return true;
+  }
+
+  /** The leaves go with a batch, and the next step reads them again. */
+  #stopAt(record: number): void {
+    const { bytes, keyStart, valueStart } = this.#previous;
+    Object.assign(this.#previous, placeOf(Buffer.from(bytes.subarray(keyStart, valueStart))));
+    this.#visited = record;
   }
 
   /** Reads a leaf together with those that follow it both in the tree and in the file. */

@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import { type LogSlice, loggedRevision, revisionBytes } from "./event-log.js";
+import { type LogSlice, loggedRevision } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 import { SliceReader } from "./slice-reader.js";
 import type { WatchCore } from "./watch-core.js";
@@ -28,7 +28,6 @@ export class CatchUp {
   #isClosed = false;
   /** The last history read. */
   #slice: LogSlice | undefined;
-  #revisionsWanted: number = watchLimits.revisionsPerBatchMax;
   /** Changes when the store's content is replaced; a read from before is worth nothing. */
   #epoch = 0;
 
@@ -126,7 +125,7 @@ export class CatchUp {
     const { source, clock } = this.#core;
     let read: Awaited<ReturnType<typeof source.history>>;
     try {
-      read = await source.history(from, this.#revisionsWanted);
+      read = await source.history(from, watchLimits.revisionsPerBatchMax);
     } catch (error) {
       this.#onError(error);
       this.#retry();
@@ -138,7 +137,6 @@ export class CatchUp {
         this.#retry();
         return;
       }
-      this.#adapt(read.revisions.reduce((sum, each) => sum + revisionBytes(each), 0));
       const revisions = read.revisions.map(loggedRevision);
       this.#slice = { from, next: read.next, revisions };
       this.#serve(chosen, this.#completed(this.#slice));
@@ -148,13 +146,6 @@ export class CatchUp {
 
   #retry(): void {
     this.#core.clock.after(watchLimits.resyncPeriodMs, this.#turn);
-  }
-
-  /** Asks for fewer revisions next time when they turn out large, for more when small. */
-  #adapt(bytes: number): void {
-    const factor = Math.min(2, watchLimits.historyBytesTarget / Math.max(bytes, 1));
-    const wanted = Math.floor(this.#revisionsWanted * factor);
-    this.#revisionsWanted = Math.min(watchLimits.revisionsPerBatchMax, Math.max(1, wanted));
   }
 
   /** The slice with what the log has behind it, if they meet. */

@@ -144,7 +144,7 @@ export function lowerBound(
 }
 
 /** KeyValue bytes of a revision. */
-export function revisionBytes(revision: RevisionEvents): number {
+function revisionBytes(revision: RevisionEvents): number {
   let bytes = 0;
   for (const { kv } of revision.events) bytes += kv.length;
   return bytes;

@@ -8,8 +8,6 @@ export const watchLimits = {
   resyncPeriodMs: 100,
   /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
-  /** What a history read should hold at most; the next one asks for fewer revisions. */
-  historyBytesTarget: 8 << 20,
   /**
    * Deliveries that a blocked stream may keep before its watchers fall behind: one for each revision
    * and length of ids. etcd keeps 128 responses (chanBufLen) for each watcher; these are shared.

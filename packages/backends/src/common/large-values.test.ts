@@ -1,0 +1,62 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { noise, revisionKey } from "../conformance/model.js";
+import { SCAN_WAITING_BATCHES } from "../limits.js";
+import { openEnvironment } from "../lmdb/environment.js";
+import { FileView } from "../lmdb/file-view.js";
+import { writeOps } from "../lmdb/write-ops.js";
+import { TestStore } from "../sqlite/test-store.js";
+import { BatchMemory } from "./batch-memory.js";
+import { PackedBatch } from "./packed-batch.js";
+import { packOps } from "./packed-ops.js";
+import { SpareMemory } from "./spare-memory.js";
+
+/** Several leaves, each with megabytes of values. */
+const RECORDS = Array.from({ length: 400 }, (_, i): [Buffer, Buffer] => [
+  Buffer.from(revisionKey(i, 0)),
+  Buffer.from(noise(i % 3 === 0 ? 10 : 100_000 + i, i)),
+]);
+
+function sqliteView(file: string, put: "put" | "putByStatement") {
+  const store = new TestStore(file);
+  onTestFinished(() => store.close());
+  store[put]("key", RECORDS);
+  return store.view();
+}
+
+const VIEWS = {
+  lmdb(file: string) {
+    const environment = openEnvironment(file);
+    onTestFinished(() => environment.root.close());
+    const ops = RECORDS.map(([key, value]) => ({ bucket: "key" as const, key, value }));
+    const { memory, length } = packOps(ops, new SpareMemory());
+    writeOps(environment, memory.subarray(0, length));
+    return new FileView(file);
+  },
+  sqlite: (file: string) => sqliteView(file, "put"),
+  "sqlite, format version 1": (file: string) => sqliteView(file, "putByStatement"),
+};
+
+test.each(Object.entries(VIEWS))("%s: a scan of large values holds few at a time", (_, open) => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-large-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const view = open(join(directory, "store"));
+  onTestFinished(() => view.close());
+  const memory = new BatchMemory();
+  const made = vi.spyOn(memory, "take");
+  let batches = 0;
+  let next = 0;
+  for (const records of view.scan("key", {}, memory)) {
+    expect(made.mock.calls.length - ++batches).toBeLessThanOrEqual(SCAN_WAITING_BATCHES);
+    const { keys, values } = new PackedBatch(records);
+    for (const [i, key] of keys.entries()) {
+      const wanted = RECORDS[next++]!;
+      expect(wanted[0].equals(key) && wanted[1].equals(values[i]!), `record ${next}`).toBe(true);
+    }
+    // The memory goes to another thread.
+    records.bytes.fill(0xff);
+  }
+  expect(next).toBe(RECORDS.length);
+});
