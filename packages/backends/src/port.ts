@@ -148,6 +148,11 @@ export interface Engine {
   readonly name: string;
   readonly capabilities: Capabilities;
   /**
+   * The version of the data directory's format that its stores need; 1 when absent. It keeps older
+   * releases of Kvorum away from what a built-in engine has migrated; other engines leave it out.
+   */
+  readonly formatVersion?: 1 | 2;
+  /**
    * The same engine with settings, which `--backend` gives behind its name; absent when it has none.
    * @param settings texts by name
    * @throws BackendError "ENGINE" that names a wrong one and lists those that there are

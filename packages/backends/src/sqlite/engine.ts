@@ -16,6 +16,8 @@ import { settleFile } from "./settle-file.js";
 export const engine: Engine = {
   name: "sqlite",
   capabilities: CAPABILITIES,
+  // Large values stand apart from their keys; `prepareTables` migrates.
+  formatVersion: 2,
   open: (options) =>
     openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "SQLite" }),
 };

@@ -29,8 +29,8 @@ const DELETE_LARGE =
  *     key_values  = id | value
  *     key         = key | value
  *
- * Who knows the view alone can write, too: an older release, and SQLite's statements where Kvorum does
- * not read the file by itself. Their large values stand in `key_records`, as all did once.
+ * Who knows the view alone can write, too: SQLite's statements do where Kvorum does not read the
+ * file by itself. Their large values stand in `key_records`, as do those of format version 1.
  */
 const DEFINITIONS: ReadonlyMap<string, string> = new Map([
   ...BUCKETS.map((bucket): [string, string] => [tableOf(bucket), creationOf(tableOf(bucket))]),

@@ -63,6 +63,7 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     fs,
     dataDir: options.dataDir,
     walDir: options.walDir,
+    formatVersion: engine.formatVersion,
     engine: engine.name,
     ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
   });

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from "node:path";
-import { type DirectoryLock, lockDirectory } from "@kvorum/backends";
+import { type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
 import { decodeText, type FileSystem } from "@kvorum/base";
 import {
   CHECKPOINT_PREFIX,
@@ -34,12 +34,14 @@ export interface OpenDataDirOptions {
   readonly walDir?: string | undefined;
   /** The name of the storage engine (--backend). */
   readonly engine: string;
+  /** That of the engine. A directory with a lower one gets it, before the engine migrates anything. */
+  readonly formatVersion?: Engine["formatVersion"];
   /** Keeps other processes out; `lockDirectory` when absent. A simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
 
-/** Version of engine.json's form. */
-const ENGINE_FILE_VERSION = 1;
+/** The versions of the format that this release opens; ARCHITECTURE.md says what each one is. */
+const FORMAT_VERSIONS: readonly number[] = [1, 2];
 
 /** What an advice names where no engine was chosen. */
 const DEFAULT_ENGINE = "lmdb";
@@ -64,13 +66,13 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
   }
   const held = await lock(paths.memberDirectory);
   try {
-    const { isRestart, directory } = await prepare(fs, paths, engine);
+    const { isRestart, directory, version } = await prepare(paths, options);
     return {
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
       hasWal: isRestart,
       async useEngineDirectory(name) {
-        await writeEngineFile(fs, paths, { engine, directory: name });
+        await writeEngineFile(fs, paths, { engine, version, directory: name });
         await fs.syncDirectory(paths.memberDirectory);
       },
       release: () => held.release(),
@@ -96,12 +98,11 @@ export async function engineOf(fs: FileSystem, dataDir: string): Promise<string 
   }
 }
 
-/** @returns whether a member ran here before, and the name of the engine's directory */
+/** @returns whether a member ran here before, and what engine.json says now */
 async function prepare(
-  fs: FileSystem,
   paths: DataDirPaths,
-  engine: string,
-): Promise<{ readonly isRestart: boolean; readonly directory: string }> {
+  { fs, engine, formatVersion = 1 }: OpenDataDirOptions,
+): Promise<EngineFile & { readonly isRestart: boolean }> {
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
   const directory = content?.directory ?? FIRST_ENGINE_DIRECTORY;
@@ -115,9 +116,11 @@ async function prepare(
   await removeUnusedEngineDirectories(fs, paths, directory);
   await fs.makeDirectory(join(paths.memberDirectory, directory));
   await fs.makeDirectory(dirname(paths.walDirectory));
-  if (owner === undefined) await writeEngineFile(fs, paths, { engine, directory });
+  const version = Math.max(formatVersion, content?.version ?? 1);
+  if (version !== content?.version)
+    await writeEngineFile(fs, paths, { engine, version, directory });
   await syncNames(fs, paths.memberDirectory);
-  return { isRestart, directory };
+  return { isRestart, engine, version, directory };
 }
 
 /**
@@ -147,6 +150,7 @@ async function removeUnusedEngineDirectories(
 /** What engine.json says: whose files, and where they stand. */
 interface EngineFile {
   readonly engine: string;
+  readonly version: number;
   /** A name in the member's directory. */
   readonly directory: string;
 }
@@ -166,9 +170,9 @@ async function readEngineFile(
   } catch (cause) {
     throw damagedEngineFile(engineFile, `holds no JSON: ${JSON.stringify(text)}`, cause);
   }
-  if (content.version !== ENGINE_FILE_VERSION) {
-    const found = JSON.stringify(content.version);
-    const what = `has version ${found}, ${ENGINE_FILE_VERSION} was expected`;
+  const { version } = content;
+  if (typeof version !== "number" || !FORMAT_VERSIONS.includes(version)) {
+    const what = `has version ${JSON.stringify(version)}, ${FORMAT_VERSIONS.join(" or ")} was expected`;
     throw damagedEngineFile(engineFile, `${what}: was it written by a newer Kvorum?`);
   }
   if (typeof content.engine !== "string" || content.engine === "") {
@@ -178,18 +182,18 @@ async function readEngineFile(
   if (typeof directory !== "string" || !ENGINE_DIRECTORY.test(directory)) {
     throw damagedEngineFile(engineFile, `names no directory: ${JSON.stringify(directory)}`);
   }
-  return { engine, directory };
+  return { engine, version, directory };
 }
 
 /** In one step, so that no start ever finds half of it. */
 async function writeEngineFile(
   fs: FileSystem,
   { engineFile }: DataDirPaths,
-  { engine, directory }: EngineFile,
+  { engine, version, directory }: EngineFile,
 ): Promise<void> {
   const temporary = `${engineFile}.tmp`;
   const place = directory === FIRST_ENGINE_DIRECTORY ? {} : { directory };
-  const text = `${JSON.stringify({ engine, version: ENGINE_FILE_VERSION, ...place })}\n`;
+  const text = `${JSON.stringify({ engine, version, ...place })}\n`;
   await fs.writeFile(temporary, Buffer.from(text));
   await fs.rename(temporary, engineFile);
 }
@@ -212,6 +216,6 @@ function unknownEngine(paths: DataDirPaths): StorageError {
 }
 
 function damagedEngineFile(path: string, what: string, cause?: unknown): StorageError {
-  const message = `${path} ${what}; it should be {"engine":"NAME","version":${ENGINE_FILE_VERSION}}`;
+  const message = `${path} ${what}; it should be {"engine":"NAME","version":1}`;
   return new StorageError("CORRUPT", message, { path, cause });
 }

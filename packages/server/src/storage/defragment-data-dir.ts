@@ -34,7 +34,7 @@ export async function defragmentDataDir(options: DefragmentDataDirOptions): Prom
     throw new StorageError("NOT_FOUND", `${dataDir} holds no data of a member`, { path: dataDir });
   }
   const engine = await options.loadEngine(owner);
-  const place = { fs, dataDir, engine: engine.name };
+  const place = { fs, dataDir, engine: engine.name, formatVersion: engine.formatVersion };
   const held = await openDataDir(lock === undefined ? place : { ...place, lock });
   try {
     const backend = await engine.open({ directory: held.engineDirectory });

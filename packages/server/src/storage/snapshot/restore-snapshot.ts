@@ -58,7 +58,13 @@ async function restoreVerified(
   const { fs, dataDir, walDir, engine, lock } = options;
   const building = join(dataDir, "restoring");
   try {
-    const place = { fs, dataDir: building, walDir, engine: engine.name };
+    const place = {
+      fs,
+      dataDir: building,
+      walDir,
+      engine: engine.name,
+      formatVersion: engine.formatVersion,
+    };
     const held = await openDataDir(lock === undefined ? place : { ...place, lock });
     let report: ImportReport;
     try {

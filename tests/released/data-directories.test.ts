@@ -1,0 +1,42 @@
+// The archives are data directories of members that were killed, written by the commit that each
+// is named after. The .expect beside one says what that member had answered.
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Client } from "@kvorum/client";
+import { startEmbedded } from "@kvorum/server";
+import { expect, onTestFinished, test } from "vitest";
+
+test.each([
+  ["lmdb", 1],
+  ["leveldb", 1],
+  ["sqlite", 2],
+])("a released directory of %s opens whole, and has version %i then", async (backend, version) => {
+  const name = fileURLToPath(new URL(`4d62c22-${backend}`, import.meta.url));
+  const lines = readFileSync(`${name}.expect`, "utf8").trim().split("\n");
+  const wanted = Object.fromEntries(lines.map((line) => line.split(" ")));
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-released-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  execFileSync("tar", ["-C", directory, "-xJf", `${name}.tar.xz`]);
+  const dataDir = join(directory, "old");
+
+  for (const start of ["first", "second"]) {
+    const server = await startEmbedded({ dataDir, backend, flags: { name: "old" } });
+    const client = new Client({ endpoints: server.endpoints });
+    try {
+      const { kvs } = await client.kv.get("", { prefix: true });
+      expect(kvs, start).toHaveLength(Number(wanted.count));
+      expect((await client.maintenance.hashKv(0)).hash, start).toBe(Number(wanted.hashkv));
+      const lease = await client.lease.timeToLive(BigInt(`0x${wanted.lease}`), { keys: true });
+      expect(lease.keys, start).toHaveLength(1);
+      expect((await client.auth.userGet("ann")).roles, start).toContain("reader");
+    } finally {
+      client.close();
+      await server.stop();
+    }
+    const text = readFileSync(join(dataDir, "member", "engine.json"), "utf8");
+    expect(JSON.parse(text)).toEqual({ engine: backend, version });
+  }
+});
