@@ -51,7 +51,7 @@ interface FlushWaiter {
 /** What one commit carries, and who waits for it. */
 interface Sealed {
   readonly generation: WriteGeneration;
-  readonly waiters: readonly FlushWaiter[];
+  readonly waiters: FlushWaiter[];
 }
 
 /**
@@ -225,6 +225,12 @@ export class BufferedBackend implements RecordStore {
       this.#waiters.push({ resolve, reject });
       this.#scheduleSeal();
     });
+  }
+
+  caughtUp(): Promise<void> {
+    if (this.#fault !== undefined) return Promise.reject(this.#faultError());
+    if (this.#sealed.length < 2) return Promise.resolve();
+    return new Promise((resolve, reject) => this.#sealed.at(-1)!.waiters.push({ resolve, reject }));
   }
 
   async view(): Promise<View> {

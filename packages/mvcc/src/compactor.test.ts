@@ -6,6 +6,7 @@ import { limits } from "./limits.js";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "./restore.js";
 import { decodeMetaRevision } from "./revision-key.js";
 import type { StoreOptions } from "./store.js";
+import { ManualBackend, turns } from "./testing/manual-backend.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
@@ -338,3 +339,25 @@ describe("beside other work", () => {
 
 /** Of the memory engine, as every engine's at most. */
 const SCAN_BATCH_RECORDS = 4_096;
+
+test("deletions don't queue up before an engine that is slow with them", async () => {
+  const manual = await ManualBackend.open();
+  const backend = { ...manual.backend, capabilities: { persistent: true, deletedBytesMax: 1 } };
+  const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
+  for (let i = 0; i <= 5_000; i++) slow.store.put(putOf("a", "1"));
+  let isDone = false;
+  void slow.store
+    .compact(slow.store.currentRevision)
+    .done.then(() => slow.close())
+    .then(() => {
+      isDone = true;
+    });
+  let commitsMax = 0;
+  while (!isDone) {
+    await turns(50);
+    commitsMax = Math.max(commitsMax, slow.buffered.unsettled().length - 1);
+    if (manual.underWay > 0) await manual.settle();
+  }
+  expect(slow.store.counters.compactedRecords).toBe(5_000);
+  expect(commitsMax).toBe(2);
+});

@@ -49,7 +49,7 @@ interface WaitingJob extends Compaction {
  *   flush     so that every record at or below the revision is in the engine
  *   hash      where it is wanted: the only step that costs what lives, not what dies
  *   index     forgets the revisions that only older reads could see, and says which
- *   records   these are deleted, in revision order, with a pause after each slice
+ *   records   these are deleted, in revision order, with pauses, and no faster than the engine commits
  *   finish    meta/finishedCompactRev in the commit of the last deletions or a later one
  *
  * A start that finds the last step missing has the deleted records neither in the engine nor in its
@@ -207,6 +207,8 @@ export class Compactor {
       const end = Math.min(dead.count, from + batchLimit);
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
+        // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
+        if (this.#calm(revision) > 0) await records.caughtUp();
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);
@@ -235,12 +237,11 @@ export class Compactor {
     workMs: number,
     { shortestMs, revision }: { readonly shortestMs: number; readonly revision: number },
   ): Promise<void> {
-    const { clock, counters, currentRevision, index } = this.#state;
+    const { clock, counters } = this.#state;
     const operations = counters.puts + counters.deletes + counters.ranges + counters.txns;
     const isBusy = operations - this.#operationsSeen > limits.compactionIdleOperations;
     this.#operationsSeen = operations;
-    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
-    const calm = Math.min(1, 2 - (currentRevision - revision) / patience);
+    const calm = this.#calm(revision);
     const isPatient = isBusy && calm > 0;
     const pauseMs = isPatient ? workMs * limits.compactionPauseFactor * calm : 0;
     const wantedMs = calm > 0 ? Math.max(shortestMs, pauseMs) : 0;
@@ -250,6 +251,13 @@ export class Compactor {
     else await pause(clock, delayMs);
     const lateMs = this.#lateMs + clock.nowMs() - startMs - wantedMs;
     this.#lateMs = Math.max(0, Math.min(limits.compactionLateMsMax, lateMs));
+  }
+
+  /** 1 while the compaction of `revision` has time; 0 or less when it may wait for nobody. */
+  #calm(revision: number): number {
+    const { currentRevision, index } = this.#state;
+    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
+    return Math.min(1, 2 - (currentRevision - revision) / patience);
   }
 
   #checkRunning(): void {

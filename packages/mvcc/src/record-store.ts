@@ -28,6 +28,11 @@ export interface RecordStore extends BufferedStore {
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
+  /**
+   * Resolves when the commits that now wait for their turn have settled; at once if none waits.
+   * @throws MvccError "CLOSED" when the engine has failed
+   */
+  caughtUp(): Promise<void>;
   /** Gives back the memory that waits for the next records. */
   releaseSpareMemory(): void;
   /**
