@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import { nextBatches } from "../next-batches.js";
+import { BatchCursor } from "../batch-cursor.js";
 import type { RecordStore } from "../record-store.js";
 import { encodeRevisionKey } from "../revision-key.js";
 import { pause } from "../turn.js";
@@ -19,14 +19,33 @@ export interface RecordCheckOptions {
  * @throws BackendError "CORRUPT" naming the file
  */
 export async function checkRecords(options: RecordCheckOptions): Promise<void> {
+  let from: Buffer | undefined = encodeRevisionKey(0, 0);
+  while (from !== undefined && !options.isStopped()) from = await checkSome(options, from);
+}
+
+/**
+ * With one view, and not for long, as an engine can't reuse what a view pins. Each batch goes back at
+ * once: fresh memory for a whole store would have the collector mark the index hundreds of times.
+ * @returns where to go on; undefined at the end
+ */
+async function checkSome(options: RecordCheckOptions, start: Buffer): Promise<Buffer | undefined> {
   const { records, clock, upTo, isStopped } = options;
-  for (let from = encodeRevisionKey(0, 0); !isStopped(); ) {
-    const startMs = clock.nowMs();
-    const cursors = await nextBatches(records, from, upTo);
-    const last = cursors.at(-1);
-    if (last === undefined) return;
-    from = encodeRevisionKey(last.main, last.sub + 1);
-    for (const cursor of cursors) cursor.recycle();
-    await pause(clock, pauseAfter(clock.nowMs() - startMs, limits.pauseFactor));
+  let workStartMs = clock.nowMs();
+  const endMs = workStartMs + limits.checkViewMs;
+  const view = await records.engineView();
+  try {
+    for await (const batch of view.scan("key", { start, end: encodeRevisionKey(upTo + 1, 0) })) {
+      const cursor = new BatchCursor(batch);
+      cursor.moveTo(cursor.count - 1);
+      const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
+      cursor.recycle();
+      const pauseMs = pauseAfter(clock.nowMs() - workStartMs, limits.pauseFactor);
+      await pause(clock, Math.max(limits.checkPauseMsMin, pauseMs));
+      workStartMs = clock.nowMs();
+      if (isStopped() || workStartMs >= endMs) return next;
+    }
+    return undefined;
+  } finally {
+    await view.close();
   }
 }
