@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { KeyIndex } from "./key-index.js";
 import type { RecordPlace } from "./record-arena.js";
+import { MAPPED_BYTES } from "./slab.js";
 
 /**
  * The newest records of keys that were changed or read lately, found by the bytes of the key: no
@@ -253,9 +254,13 @@ export class LatestRecords {
     this.#words[word + 2] = capacity;
   }
 
-  /** Before its bound the ring was never wrapped, so positions stay. */
+  /**
+   * Before its bound the ring was never wrapped, so positions stay. A large one grows by leaps: the
+   * system gives pages as they are written, and to copy 32 MiB would hold up every request.
+   */
   #growRing(): void {
-    const bytes = Math.min(this.#ringBytesMax, Math.max(RING_BYTES_MIN, this.#ring.length * 2));
+    const doubled = Math.max(RING_BYTES_MIN, this.#ring.length * 2);
+    const bytes = Math.min(this.#ringBytesMax, doubled < MAPPED_BYTES ? doubled : doubled * LEAP_FACTOR);
     const grown = Buffer.allocUnsafeSlow(bytes);
     this.#ring.copy(grown, 0, 0, this.#head);
     this.#ring = grown;
@@ -320,6 +325,8 @@ const DEAD = -1;
 const LARGE_FACTOR = 4;
 const WORDWISE_BYTES_MAX = 1_024;
 const RING_BYTES_MIN = 64 * 1024;
+/** The first leap reaches the default bound. */
+const LEAP_FACTOR = 64;
 /** In numbers, two a slot. */
 const SLOTS_MIN = 2 * 256;
 /** The longest key whose length takes two bytes. */
