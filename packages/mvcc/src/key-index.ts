@@ -3,7 +3,7 @@ import type { FoundRevision } from "./found-revision.js";
 import { KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 
-/** What the tree holds of a key: its KeyIndex, or a number that stands for one in short. */
+/** A key's KeyIndex, or the main revision of one that was put once, at sub 0 and without a lease. */
 export type IndexEntry = number | KeyIndex;
 
 export interface Tombstone {
@@ -20,9 +20,8 @@ export interface Generation extends EndedGeneration {
 
 /**
  * All revisions of one key, in generations; a generation runs from a key's creation to its
- * tombstone (etcd's keyIndex). A key that was put once, at sub 0 and without a lease, has no
- * KeyIndex at all: the tree holds its main revision as a plain number. Most others have nothing but
- * their newest revision once a compaction has passed, so the rest stands in an object of its own.
+ * tombstone (etcd's keyIndex). The index keeps one only for a key that is not settled, see
+ * `EntryTable`. All but the newest revision stands in an object of its own.
  *
  *   ended[0]            ended[1]            live
  *   put put tombstone | put tombstone     | put put (main, sub)
@@ -51,7 +50,7 @@ export class KeyIndex {
     this.lease = lease;
   }
 
-  /** What a plain number in the tree stands for. */
+  /** What a plain number as an `IndexEntry` stands for. */
   static ofCreation(key: string, main: number): KeyIndex {
     return new KeyIndex(key, { main, sub: 0, created: main, version: 1 }, 0n);
   }
@@ -82,6 +81,11 @@ export class KeyIndex {
   /** Whether a compaction may find something to forget, now or later. */
   get hasHistory(): boolean {
     return this.#past !== undefined;
+  }
+
+  /** Its newest revision is all that there is to know. */
+  get isSettled(): boolean {
+    return this.#past === undefined && this.lease === 0n;
   }
 
   /** The tree holds something else of the key from now on; who still knows this one can tell. */
@@ -215,14 +219,10 @@ export class KeyIndex {
     return generations;
   }
 
-  /** The main revision, if this is all that the key's state says; see the class. */
+  /** The main revision, if this is all that the key's state says; see `IndexEntry`. */
   get single(): number | undefined {
     const isSingle =
-      this.#past === undefined &&
-      this.created === this.main &&
-      this.version === 1 &&
-      this.sub === 0 &&
-      this.lease === 0n;
+      this.isSettled && this.created === this.main && this.version === 1 && this.sub === 0;
     return isSingle ? this.main : undefined;
   }
 }

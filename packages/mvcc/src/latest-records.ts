@@ -260,7 +260,10 @@ export class LatestRecords {
    */
   #growRing(): void {
     const doubled = Math.max(RING_BYTES_MIN, this.#ring.length * 2);
-    const bytes = Math.min(this.#ringBytesMax, doubled < MAPPED_BYTES ? doubled : doubled * LEAP_FACTOR);
+    const bytes = Math.min(
+      this.#ringBytesMax,
+      doubled < MAPPED_BYTES ? doubled : doubled * LEAP_FACTOR,
+    );
     const grown = Buffer.allocUnsafeSlow(bytes);
     this.#ring.copy(grown, 0, 0, this.#head);
     this.#ring = grown;

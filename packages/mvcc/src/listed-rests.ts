@@ -1,5 +1,5 @@
 import { limits } from "./limits.js";
-import type { KeyRange } from "./tree-index.js";
+import type { KeyRange } from "./packed/key-tree.js";
 
 /**
  * How many keys stand behind the pages that were read lately. Each reply counts the keys of its whole

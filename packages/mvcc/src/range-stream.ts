@@ -1,10 +1,11 @@
 import { apiError, etcdserverpb, type RawKeyValue } from "@kvorum/api";
 import type { FoundRevision } from "./found-revision.js";
 import { limits } from "./limits.js";
+import type { KeyRange } from "./packed/key-tree.js";
 import { rangeNow } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering, keyOnly } from "./range-items.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
-import { type KeyRange, keyAfter } from "./tree-index.js";
+import { keyAfter } from "./tree-index.js";
 
 /** One message of a RangeStream. */
 export interface RangeChunk {
@@ -112,11 +113,11 @@ function readChunk(
       return false;
     }
     const kv = request.keysOnly
-      ? keyOnly({ key, ...found })
+      ? keyOnly({ key: key(), ...found })
       : state.reader.read(found.main, found.sub, isScan);
     kvs.push(kv);
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
-    lastKey = key;
+    if (kvs.length === keysMax) lastKey = key();
     return true;
   });
   return { kvs, bytes, next };

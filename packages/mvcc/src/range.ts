@@ -3,6 +3,7 @@ import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { limits } from "./limits.js";
 import type { ListedRests } from "./listed-rests.js";
+import type { KeyRange } from "./packed/key-tree.js";
 import {
   hasRevisionFilters,
   type IndexedItem,
@@ -17,7 +18,7 @@ import {
 } from "./range-items.js";
 import { SteppedSort } from "./stepped-sort.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
-import { type KeyRange, keyAfter } from "./tree-index.js";
+import { keyAfter } from "./tree-index.js";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
@@ -185,7 +186,7 @@ export class RangeRead {
         this.#count++;
         left -= this.#note(key) ? limits.rangeFetchUnits : 1;
         if (left > 0 && !this.#hasFetched()) return true;
-        this.#next = keyAfter(key);
+        this.#next = keyAfter(key());
         return false;
       });
     }
@@ -213,7 +214,7 @@ export class RangeRead {
   }
 
   /** @returns whether the key was fetched, not only counted */
-  #note(key: string): boolean {
+  #note(key: () => string): boolean {
     const { main, sub, created, version } = this.#found;
     if (this.#readsDirectly) {
       const isScan = this.#kvs.length >= limits.rangeScanKeys;
@@ -223,7 +224,7 @@ export class RangeRead {
     if (!passesFilters(this.#request, this.#found)) return false;
     const record = this.#readsValues ? this.#state.reader.read(main, sub) : undefined;
     const value = record === undefined ? NO_VALUE : valueOfRecord(record);
-    this.#items.push({ key, main, sub, created, version, record, value });
+    this.#items.push({ key: key(), main, sub, created, version, record, value });
     return true;
   }
 

@@ -2,7 +2,7 @@ import type { View } from "@kvorum/backends";
 import { rethrowInvariant, utf8 } from "@kvorum/base";
 import type { CheckpointPlace } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
-import { fits, keysToLookUp } from "./checkpoint/fits.js";
+import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
 import type { RecordStore } from "./record-store.js";
 import { Restorer } from "./restorer.js";
@@ -116,7 +116,6 @@ async function scanRest(
   const { sizes } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
   const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes: sizes.putBytes };
-  const wanted = keysToLookUp(loaded);
   const restorer = new Restorer(sizes, loaded);
   await restorer.scan(view);
   if (header.revision > finished && !restorer.hasNewestKnown) return undefined;
@@ -124,5 +123,5 @@ async function scanRest(
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = Number.POSITIVE_INFINITY;
   for (const _ of restorer.index.compact({ at: finished, unitsMax, dead }));
-  return fits(records, restorer.index, wanted) ? { restorer, checkpoint } : undefined;
+  return fits(records, restorer.index, loaded.someKeys) ? { restorer, checkpoint } : undefined;
 }

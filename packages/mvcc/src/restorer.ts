@@ -17,7 +17,7 @@ import type { LeaseAttachments, StrayRecord } from "./types.js";
  * random. A key's records stay in revision order. With a checkpoint it goes on from there.
  */
 export class Restorer {
-  readonly index = new TreeIndex();
+  readonly index: TreeIndex;
   readonly strays: StrayRecord[] = [];
   lastMain = 1;
   readonly #reader = new KeyValueReader();
@@ -37,15 +37,15 @@ export class Restorer {
   #records: RestoredRecord[] = [];
   readonly #sizes: RecordSizes;
 
-  /** @param checkpoint whose sizes `sizes` has; its lists are taken over */
+  /** @param checkpoint whose sizes `sizes` has; its index is taken over */
   constructor(sizes: RecordSizes, checkpoint?: LoadedCheckpoint) {
+    this.index = checkpoint?.index ?? new TreeIndex();
     this.#sizes = sizes;
     this.#leases = checkpoint?.leases ?? new Map<string, bigint>();
     this.#deletedSince = checkpoint?.tombstones ?? [];
     this.#knownUpTo = checkpoint?.header.revision ?? -1;
     if (checkpoint === undefined) return;
     this.lastMain = this.#knownUpTo;
-    this.index.load(checkpoint.keys, checkpoint.entries);
     this.#hasLoaded = true;
   }
 

@@ -1,11 +1,12 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, type Clock, type MainRevision } from "@kvorum/base";
 import type { ListedRests } from "./listed-rests.js";
+import type { KeyRange } from "./packed/key-tree.js";
 import type { Pins } from "./pins.js";
 import type { RecordReader } from "./record-reader.js";
 import type { RecordStore } from "./record-store.js";
 import type { Slab } from "./slab.js";
-import type { KeyRange, TreeIndex } from "./tree-index.js";
+import type { TreeIndex } from "./tree-index.js";
 import type { LeaseAttachments, StrayRecord, WatchSink } from "./types.js";
 
 /**

@@ -1,15 +1,10 @@
 import { assert } from "@kvorum/base";
-import { bulkLoad } from "sorted-btree/extended/bulkLoad.js";
-import { BTree } from "./btree.js";
 import type { DeadRevisionSink } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
-
-/** A half-open range of keys, one character a byte; `end` undefined means no upper bound. */
-export interface KeyRange {
-  readonly start: string;
-  readonly end: string | undefined;
-}
+import { EntryTable } from "./packed/entry-table.js";
+import type { KeyLeaf } from "./packed/key-leaf.js";
+import { type KeyRange, KeyTree } from "./packed/key-tree.js";
 
 /** What a put replaced. The object is reused: read it before the next call. */
 export interface PutOutcome {
@@ -17,7 +12,7 @@ export interface PutOutcome {
   version: number;
   /** The lease that the key was attached to; 0n is "none". */
   previousLease: bigint;
-  /** What the tree holds of the key, if it is more than a number: for `putLive`, while it is live. */
+  /** The key's object, unless the put has created it: for `putLive`, while it is live. */
   entry: KeyIndex | undefined;
 }
 
@@ -26,44 +21,36 @@ export interface PutOutcome {
  * character a byte, whose order is byte order.
  */
 export class TreeIndex {
-  #tree = new BTree<string, IndexEntry>(undefined, compareKeys, NODE_SIZE);
+  /** From keys to handles of `#entries`. */
+  readonly #tree = new KeyTree();
+  readonly #entries = new EntryTable();
   readonly #outcome: PutOutcome = { created: 0, version: 0, previousLease: 0n, entry: undefined };
   #liveKeys = 0;
   /** All entries with `hasHistory`, each once: a compaction needs no look at the others. */
   readonly #withHistory: KeyIndex[] = [];
-  #expectsCreation = false;
-  /** The key that was searched last, and what was found: a transaction compares it, then puts it. */
-  #lastKey: string | undefined;
-  #lastEntry: IndexEntry | undefined;
 
   /** Keys that exist at the current revision. */
   get liveKeys(): number {
     return this.#liveKeys;
   }
 
-  /**
-   * Searching the tree is most of the cost, so it is done once in the usual case: after a creation
-   * the next put is taken for one too and inserted at once, else the key is looked up first.
-   */
   put(key: string, main: number, sub: number, lease: bigint): PutOutcome {
-    const isShort = sub === 0 && lease === 0n;
-    if (this.#expectsCreation && isShort && this.#enter(key, main, false)) {
+    const handle = this.#tree.get(key);
+    if (handle === undefined) {
+      const isShort = sub === 0 && lease === 0n;
+      const entry = isShort
+        ? main
+        : new KeyIndex(key, { main, sub, created: main, version: 1 }, lease);
+      this.#tree.set(key, this.#entries.add(entry));
       return this.#creation(main);
     }
-    const entry = this.#search(key);
-    if (entry === undefined) {
-      const created = { main, sub, created: main, version: 1 };
-      this.#enter(key, isShort ? main : new KeyIndex(key, created, lease));
-      return this.#creation(main);
-    }
-    const index = typeof entry === "number" ? this.#lengthen(key, entry) : entry;
+    const index = this.#objectOf(key, handle);
     if (!index.isLive) this.#liveKeys++;
     return this.putLive(index, main, sub, lease);
   }
 
   /** As `put`, of the key whose entry this is, without a search. It is live, or just about to be. */
   putLive(entry: KeyIndex, main: number, sub: number, lease: bigint): PutOutcome {
-    this.#expectsCreation = false;
     const outcome = this.#outcome;
     outcome.previousLease = entry.lease;
     // A live entry has some from now on, a deleted one has its tombstone already.
@@ -77,9 +64,9 @@ export class TreeIndex {
 
   /** Deletes a key that exists. @returns the lease that it was attached to; 0n is "none" */
   tombstone(key: string, main: number, sub: number): bigint {
-    const entry = this.#search(key);
-    assert(entry !== undefined, `a tombstone of an unknown key at revision ${main}`);
-    const index = typeof entry === "number" ? this.#lengthen(key, entry) : entry;
+    const handle = this.#tree.get(key);
+    assert(handle !== undefined, `a tombstone of an unknown key at revision ${main}`);
+    const index = this.#objectOf(key, handle);
     assert(index.isLive, `a tombstone of a deleted key at revision ${main}`);
     const lease = index.lease;
     if (!index.hasHistory) this.#withHistory.push(index);
@@ -101,43 +88,50 @@ export class TreeIndex {
   ): void {
     const { main } = at;
     let sub = at.firstSub;
-    const edit: { value?: IndexEntry } = {};
-    this.#lastKey = undefined;
-    this.#walk(range, (key, entry) => {
-      const index = typeof entry === "number" ? KeyIndex.ofCreation(key, entry) : entry;
-      if (!index.isLive) return undefined;
+    const entries = this.#entries;
+    this.#walk(range, Number.POSITIVE_INFINITY, (leaf, i) => {
+      const handle = leaf.valueAt(i);
+      let index = entries.object(handle);
+      if (index === undefined) {
+        index = entries.unpack(leaf.keyAt(i), handle);
+        entries.free(handle);
+        leaf.setValue(i, entries.addObject(index));
+      }
+      if (!index.isLive) return;
       const { lease } = index;
       replaced.main = index.main;
       replaced.sub = index.sub;
       if (!index.hasHistory) this.#withHistory.push(index);
       index.tombstone(main, sub++);
       this.#liveKeys--;
-      visitor(key, lease);
-      if (index === entry) return undefined;
-      edit.value = index;
-      return edit;
+      visitor(index.key, lease);
     });
   }
 
   /** What a read at `at` sees of the key. @returns false when it did not exist then */
   find(key: string, at: number, into: FoundRevision): boolean {
-    const entry = this.#search(key);
-    return entry !== undefined && findIn(entry, at, into);
+    const handle = this.#tree.get(key);
+    return handle !== undefined && this.#entries.find(handle, at, into);
   }
 
   /**
    * Calls `visitor` for each key of the range that existed at `at`, in order, until it returns
    * false. The tree must not be changed meanwhile. `found` belongs to the caller and is filled
-   * before each call.
+   * before each call; the key is made only for who asks for it during the call.
    */
   visit(
     range: KeyRange,
     at: number,
     found: FoundRevision,
-    visitor: (key: string) => boolean,
+    visitor: (key: () => string) => boolean,
   ): void {
-    this.#walk(range, (key, entry) => {
-      return findIn(entry, at, found) && !visitor(key) ? BREAK : undefined;
+    const entries = this.#entries;
+    this.#tree.walk(range, (leaf, from, to) => {
+      let i = from;
+      const key = (): string => leaf.keyAt(i);
+      for (; i < to; i++)
+        if (entries.find(leaf.valueAt(i), at, found) && !visitor(key)) return false;
+      return true;
     });
   }
 
@@ -146,51 +140,45 @@ export class TreeIndex {
    * @returns the count, and where to go on, or undefined at the end
    */
   count(range: KeyRange, at: number, keysMax: number): { count: number; next: string | undefined } {
-    const found = { main: 0, sub: 0, created: 0, version: 0 };
-    let next: string | undefined;
+    const entries = this.#entries;
     let count = 0;
-    let left = keysMax;
-    this.#walk(range, (key, entry) => {
-      if (typeof entry === "number" ? entry <= at : entry.find(at, found)) count++;
-      if (--left > 0) return undefined;
-      next = keyAfter(key);
-      return BREAK;
+    const next = this.#walk(range, keysMax, (leaf, i) => {
+      if (entries.exists(leaf.valueAt(i), at)) count++;
     });
     return { count, next };
   }
 
   /** Puts what `change` makes of the key's entry in its place; for a restore. */
   change(key: string, change: (entry: IndexEntry | undefined) => IndexEntry): void {
-    const before = this.#search(key);
-    const wasLive = before !== undefined && isLiveEntry(before);
-    const hadHistory = before !== undefined && hasHistory(before);
+    const handle = this.#tree.get(key);
+    const before = handle === undefined ? undefined : this.#entries.unpack(key, handle);
+    const { isLive: wasLive = false, hasHistory: hadHistory = false } = before ?? {};
     const entry = change(before);
-    this.#enter(key, entry);
     this.#liveKeys += Number(isLiveEntry(entry)) - Number(wasLive);
     if (!hadHistory && hasHistory(entry)) this.#withHistory.push(entry);
+    if (handle !== undefined) this.#entries.free(handle);
+    this.#tree.set(key, this.#entries.add(entry));
   }
 
-  /** Fills an empty index at once. `keys` ascend strictly; both arrays are taken over. */
-  load(keys: string[], entries: IndexEntry[]): void {
-    assert(this.#tree.size === 0, `a load over ${this.#tree.size} keys`);
-    this.#lastKey = undefined;
-    if (keys.length > 0) this.#tree = bulkLoad(keys, entries, NODE_SIZE, compareKeys);
-    for (const entry of entries) {
+  /** Adds many keys at once, which ascend strictly from above all others. Takes over the entries. */
+  load(keys: readonly string[], entries: readonly IndexEntry[]): void {
+    const handles = entries.map((entry) => {
       if (isLiveEntry(entry)) this.#liveKeys++;
       if (hasHistory(entry)) this.#withHistory.push(entry);
-    }
+      return this.#entries.add(entry);
+    });
+    this.#tree.append(keys, handles);
   }
 
   isLive(key: string): boolean {
-    const entry = this.#search(key);
-    return entry !== undefined && isLiveEntry(entry);
+    const handle = this.#tree.get(key);
+    return handle !== undefined && (this.#entries.object(handle)?.isLive ?? true);
   }
 
   attach(key: string, lease: bigint): void {
-    const entry = this.#search(key);
-    assert(entry !== undefined, "a lease of an unknown key");
-    const index = typeof entry === "number" ? this.#lengthen(key, entry) : entry;
-    index.lease = lease;
+    const handle = this.#tree.get(key);
+    assert(handle !== undefined, "a lease of an unknown key");
+    this.#objectOf(key, handle).lease = lease;
   }
 
   /**
@@ -202,21 +190,17 @@ export class TreeIndex {
     keysMax: number,
     visitor: (key: string, entry: IndexEntry) => void,
   ): string | undefined {
-    let next: string | undefined;
-    let left = keysMax;
-    this.#walk({ start: from, end: undefined }, (key, entry) => {
-      visitor(key, entry);
-      if (--left > 0) return undefined;
-      next = keyAfter(key);
-      return BREAK;
+    return this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) => {
+      const key = leaf.keyAt(i);
+      const handle = leaf.valueAt(i);
+      visitor(key, handle >= 0 ? handle : this.#entries.unpack(key, handle));
     });
-    return next;
   }
 
   /** The revision that a hash at `at` counts for the key; see `KeyIndex.keep`. */
   keep(key: string, at: number, into: FoundRevision): boolean {
-    const entry = this.#search(key);
-    return entry !== undefined && keepIn(entry, at, into);
+    const handle = this.#tree.get(key);
+    return handle !== undefined && this.#entries.keep(handle, at, into);
   }
 
   /**
@@ -225,15 +209,11 @@ export class TreeIndex {
    */
   keepsAny(from: string, at: number, keysMax: number): boolean | string {
     const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
-    let result: boolean | string = false;
-    let seen = 0;
-    this.#walk({ start: from, end: undefined }, (key, entry) => {
-      if (keepIn(entry, at, found)) result = true;
-      else if (++seen >= keysMax) result = keyAfter(key);
-      else return undefined;
-      return BREAK;
+    let isFound = false;
+    const next = this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) => {
+      isFound ||= this.#entries.keep(leaf.valueAt(i), at, found);
     });
-    return result;
+    return isFound || (next ?? false);
   }
 
   /**
@@ -285,34 +265,15 @@ export class TreeIndex {
   /** @returns whether the entry still has history */
   #compactEntry(entry: KeyIndex, at: number, dead: DeadRevisionSink): boolean {
     const { key } = entry;
-    if (!entry.compact(at, dead)) {
-      this.#lastKey = undefined;
-      this.#tree.delete(key);
-      return false;
-    }
-    const { single } = entry;
-    if (single === undefined) return entry.hasHistory;
-    this.#enter(key, single);
-    entry.detach();
+    const isLeft = entry.compact(at, dead);
+    if (isLeft && !entry.isSettled) return entry.hasHistory;
+    this.#entries.free(this.#tree.get(key)!);
+    if (isLeft) this.#tree.set(key, this.#entries.add(entry));
+    else this.#tree.delete(key);
     return false;
   }
 
-  #search(key: string): IndexEntry | undefined {
-    if (key === this.#lastKey) return this.#lastEntry;
-    const entry = this.#tree.get(key);
-    this.#lastKey = key;
-    this.#lastEntry = entry;
-    return entry;
-  }
-
-  /** @returns whether the key is new */
-  #enter(key: string, entry: IndexEntry, mayReplace = true): boolean {
-    this.#lastKey = undefined;
-    return this.#tree.set(key, entry, mayReplace);
-  }
-
   #creation(main: number): PutOutcome {
-    this.#expectsCreation = true;
     this.#liveKeys++;
     this.#outcome.created = main;
     this.#outcome.version = 1;
@@ -321,20 +282,32 @@ export class TreeIndex {
     return this.#outcome;
   }
 
-  #lengthen(key: string, main: number): KeyIndex {
-    const index = KeyIndex.ofCreation(key, main);
-    this.#enter(key, index);
+  /** The key's object, which it gets if it has none. */
+  #objectOf(key: string, handle: number): KeyIndex {
+    const kept = this.#entries.object(handle);
+    if (kept !== undefined) return kept;
+    const index = this.#entries.unpack(key, handle);
+    this.#entries.free(handle);
+    this.#tree.set(key, this.#entries.addObject(index));
     return index;
   }
 
+  /** Visits up to `keysMax` keys, at least one. @returns where to go on, or undefined at the end */
   #walk(
-    { start, end }: KeyRange,
-    visitor: (key: string, entry: IndexEntry) => WalkEdit | undefined,
-  ): void {
-    const last = end ?? this.#tree.maxKey();
-    // An inverted range is empty, and `start === end` would be taken for a lookup.
-    if (last === undefined || (end === undefined ? last < start : last <= start)) return;
-    this.#tree.editRange(start, last, end === undefined, visitor);
+    range: KeyRange,
+    keysMax: number,
+    visitor: (leaf: KeyLeaf, i: number) => void,
+  ): string | undefined {
+    let next: string | undefined;
+    let left = Math.max(1, Math.ceil(keysMax));
+    this.#tree.walk(range, (leaf, from, to) => {
+      const end = Math.min(to, from + left);
+      for (let i = from; i < end; i++) visitor(leaf, i);
+      left -= end - from;
+      if (left === 0) next = keyAfter(leaf.keyAt(end - 1));
+      return left > 0;
+    });
+    return next;
   }
 }
 
@@ -350,21 +323,7 @@ export function keyAfter(key: string): string {
   return `${key}\0`;
 }
 
-/**
- * Keys of a node at most; measured faster than 32 to 128 at 100,000 keys, and equal at 1,000,000.
- */
-const NODE_SIZE = 256;
 const TOMBSTONE_STEP_KEYS = 4_000;
-/** What a visitor tells the tree's walk: to put `value` in the entry's place, to stop. */
-interface WalkEdit {
-  readonly value?: IndexEntry;
-  readonly break?: true;
-}
-const BREAK: WalkEdit = { break: true };
-
-function compareKeys(left: string, right: string): number {
-  return left < right ? -1 : left === right ? 0 : 1;
-}
 
 function isLiveEntry(entry: IndexEntry): boolean {
   return typeof entry === "number" || entry.isLive;
@@ -372,18 +331,4 @@ function isLiveEntry(entry: IndexEntry): boolean {
 
 function hasHistory(entry: IndexEntry): entry is KeyIndex {
   return typeof entry !== "number" && entry.hasHistory;
-}
-
-function findIn(entry: IndexEntry, at: number, into: FoundRevision): boolean {
-  if (typeof entry !== "number") return entry.find(at, into);
-  if (entry > at) return false;
-  into.main = entry;
-  into.sub = 0;
-  into.created = entry;
-  into.version = 1;
-  return true;
-}
-
-function keepIn(entry: IndexEntry, at: number, into: FoundRevision): boolean {
-  return typeof entry === "number" ? findIn(entry, at, into) : entry.keep(at, into);
 }

@@ -1,6 +1,7 @@
 import type { File } from "@kvorum/base";
 import type { IndexEntry, Tombstone } from "../key-index.js";
 import type { RecordSizes } from "../record-sizes.js";
+import { TreeIndex } from "../tree-index.js";
 import {
   type CheckpointHeader,
   type CheckpointPlace,
@@ -10,13 +11,14 @@ import {
 } from "./checkpoint-place.js";
 import { EntryReader } from "./entry-codec.js";
 import { readFrames } from "./frame-file.js";
+import { KeySample } from "./key-sample.js";
 import { PayloadReader } from "./payload.js";
 
 export interface LoadedCheckpoint {
   readonly header: CheckpointHeader;
-  /** Ascending; `entries[i]` is what the index holds of `keys[i]`. */
-  readonly keys: string[];
-  readonly entries: IndexEntry[];
+  readonly index: TreeIndex;
+  /** To look up in the engine, whether the checkpoint is its own. */
+  readonly someKeys: readonly string[];
   /** Of the newest records. */
   readonly leases: Map<string, bigint>;
   /** What compactions have deleted since, by revision. */
@@ -67,21 +69,25 @@ async function readIndex(
   sizes: RecordSizes,
 ): Promise<Omit<LoadedCheckpoint, "tombstones" | "tombstonesEnd"> | string> {
   let header: CheckpointHeader | undefined;
-  const keys: string[] = [];
-  const entries: IndexEntry[] = [];
+  const index = new TreeIndex();
+  const sample = new KeySample();
   const leases = new Map<string, bigint>();
   for await (const { kind, payload, end } of readFrames(file)) {
     if (kind === "header") header = decodeHeader(payload);
     if (header === undefined) return "it has another version";
-    if (kind === "end") return { header, keys, entries, leases, sizeBytes: end };
+    if (kind === "end") return { header, index, someKeys: sample.keys, leases, sizeBytes: end };
     if (kind === "sizes") readSizes(payload, sizes);
     if (kind !== "keys") continue;
     const reader = new EntryReader(new PayloadReader(payload));
+    const keys: string[] = [];
+    const entries: IndexEntry[] = [];
     while (reader.next()) {
+      sample.add(reader.key, reader.entry);
       keys.push(reader.key);
       entries.push(reader.entry);
       if (reader.lease !== 0n) leases.set(reader.key, reader.lease);
     }
+    index.load(keys, entries);
   }
   return "it is damaged";
 }

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { KeyIndex } from "../key-index.js";
+import { EntryTable } from "./entry-table.js";
+
+const revisionOf = (main: number) => ({ main, sub: 3, created: main - 1, version: 2 });
+
+test.each([2, 2 ** 31 - 9, 2 ** 52])("keeps revisions from %d on in each form", (first) => {
+  const table = new EntryTable();
+  const wanted = Array.from({ length: 9_000 }, (_, i) => {
+    const main = first + i;
+    return i % 3 === 0 ? { main, sub: 0, created: main, version: 1 } : revisionOf(main);
+  });
+  const handles = wanted.map((one, i) => table.add(new KeyIndex("a", one, i % 3 === 2 ? 7n : 0n)));
+  const found = handles.map((handle, i) => {
+    const into = revisionOf(0);
+    return !table.find(handle, first + i - 1, into) && table.find(handle, first + i, into) && into;
+  });
+  expect(found).toEqual(wanted);
+  for (const count of [0, 4_000, 9_000]) {
+    expect(handles.filter((handle) => table.exists(handle, first + count - 1))).toHaveLength(count);
+  }
+  expect(handles.filter((handle) => table.object(handle) !== undefined)).toHaveLength(3_000);
+});
+
+test.each([0n, 7n])("uses places again that were freed, with lease %d", (lease) => {
+  const table = new EntryTable();
+  const add = (main: number) => table.add(new KeyIndex("a", revisionOf(main), lease));
+  const [first, second, third] = [add(11), add(12), add(13)];
+  table.free(first);
+  table.free(third);
+  expect([add(14), add(15)]).toEqual([third, first]);
+  const mains = [first, second, third, add(16)].map((handle) => table.unpack("a", handle).main);
+  expect(mains).toEqual([15, 12, 14, 16]);
+});

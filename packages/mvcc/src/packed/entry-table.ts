@@ -1,0 +1,129 @@
+import type { FoundRevision } from "../found-revision.js";
+import { type IndexEntry, KeyIndex } from "../key-index.js";
+import { asInteger } from "./as-integer.js";
+
+/**
+ * What the index knows of each key, by a handle, which is the key's number in the tree:
+ *
+ *     0 and above   the main revision of a key that was put once, at sub 0
+ *     ~(2n)         row n, outside the heap: the one revision that a compaction has left of a key
+ *     ~(2n + 1)     object n: the KeyIndex of a key with a history or a lease
+ *
+ * So the collector sees only what has changed since the last compaction, and what will expire.
+ */
+export class EntryTable {
+  /** Rows of main, sub, creation and version. A free one begins with the number of the next. */
+  readonly #blocks: Float64Array[] = [];
+  #rowCount = 0;
+  #freeRow = NONE;
+  /** No row has a higher main revision. */
+  #newestOfRows = 0;
+  /** A free place has the number of the next. */
+  readonly #objects: (KeyIndex | number)[] = [];
+  #freeObject = NONE;
+  readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+
+  /** Keeps an entry in its smallest form; an object that is not kept is detached. */
+  add(entry: IndexEntry): number {
+    if (typeof entry === "number") return entry;
+    if (!entry.isSettled) return this.addObject(entry);
+    const handle = entry.single ?? this.#addRow(entry);
+    entry.detach();
+    return handle;
+  }
+
+  #addRow({ main, sub, created, version }: FoundRevision): number {
+    const isNew = this.#freeRow === NONE;
+    const row = isNew ? this.#rowCount++ : this.#freeRow;
+    this.#blocks[row >> BLOCK_BITS] ??= new Float64Array(FIELDS << BLOCK_BITS);
+    const block = this.#blocks[row >> BLOCK_BITS]!;
+    const at = placeOf(row);
+    if (!isNew) this.#freeRow = asInteger(block[at]!);
+    this.#newestOfRows = Math.max(this.#newestOfRows, main);
+    block[at] = main;
+    block[at + 1] = sub;
+    block[at + 2] = created;
+    block[at + 3] = version;
+    return ~(2 * row);
+  }
+
+  addObject(entry: KeyIndex): number {
+    const isNew = this.#freeObject === NONE;
+    const place = isNew ? this.#objects.length : this.#freeObject;
+    if (!isNew) this.#freeObject = this.#objects[place] as number;
+    this.#objects[place] = entry;
+    return ~(2 * place + 1);
+  }
+
+  /** The handle may stand for another key afterwards. */
+  free(handle: number): void {
+    if (handle >= 0) return;
+    const number = ~handle >> 1;
+    if (isObject(handle)) {
+      this.#objects[number] = this.#freeObject;
+      this.#freeObject = number;
+    } else {
+      this.#blocks[number >> BLOCK_BITS]![placeOf(number)] = this.#freeRow;
+      this.#freeRow = number;
+    }
+  }
+
+  /** Undefined for a key that has none, which is live then. */
+  object(handle: number): KeyIndex | undefined {
+    return isObject(handle) ? (this.#objects[~handle >> 1] as KeyIndex) : undefined;
+  }
+
+  /** The key's object, or a new one that says the same as its handle and is not kept. */
+  unpack(key: string, handle: number): KeyIndex {
+    const kept = this.object(handle);
+    if (kept !== undefined) return kept;
+    this.find(handle, Number.POSITIVE_INFINITY, this.#found);
+    return new KeyIndex(key, this.#found, 0n);
+  }
+
+  /** As `KeyIndex.find`. */
+  find(handle: number, at: number, into: FoundRevision): boolean {
+    if (handle >= 0) {
+      if (handle > at) return false;
+      into.main = handle;
+      into.sub = 0;
+      into.created = handle;
+      into.version = 1;
+      return true;
+    }
+    const number = ~handle >> 1;
+    if (isObject(handle)) return (this.#objects[number] as KeyIndex).find(at, into);
+    const block = this.#blocks[number >> BLOCK_BITS]!;
+    const place = placeOf(number);
+    if (block[place]! > at) return false;
+    into.main = asInteger(block[place]!);
+    into.sub = asInteger(block[place + 1]!);
+    into.created = asInteger(block[place + 2]!);
+    into.version = asInteger(block[place + 3]!);
+    return true;
+  }
+
+  /** What `find` returns. Mostly no row is read for it: these lie in no order. */
+  exists(handle: number, at: number): boolean {
+    if (handle >= 0) return handle <= at;
+    return (!isObject(handle) && this.#newestOfRows <= at) || this.find(handle, at, this.#found);
+  }
+
+  /** As `KeyIndex.keep`. */
+  keep(handle: number, at: number, into: FoundRevision): boolean {
+    return this.object(handle)?.keep(at, into) ?? this.find(handle, at, into);
+  }
+}
+
+const NONE = -1;
+const FIELDS = 4;
+/** 2,048 rows: 64 KiB. */
+const BLOCK_BITS = 11;
+
+function isObject(handle: number): boolean {
+  return handle < 0 && (~handle & 1) === 1;
+}
+
+function placeOf(row: number): number {
+  return FIELDS * (row & ((1 << BLOCK_BITS) - 1));
+}

@@ -1,0 +1,194 @@
+import { asInteger } from "./as-integer.js";
+
+/**
+ * The keys in `[low, high)`, in order and each with a number, outside the heap. All of them begin
+ * with what both bounds begin with, so only the rest is stored:
+ *
+ *     low "/pods/a"   high "/pods/k"   prefix "/pods/"
+ *     suffixes  a p i d b d n s        starts [0 3 5 8]        values [17 4 9]
+ *
+ * Keys are latin1 strings, one character a byte.
+ */
+export class KeyLeaf {
+  readonly low: string;
+  /** Undefined is no bound. It may be lowered. */
+  high: string | undefined;
+  /** The leaf that begins at `high`. */
+  next: KeyLeaf | undefined = undefined;
+  count = 0;
+  readonly #values: Float64Array;
+  /** One more than there are keys. */
+  readonly #starts: Int32Array;
+  #prefix: string;
+  #suffixes = NO_BYTES;
+
+  constructor({ low, high }: { readonly low: string; readonly high: string | undefined }) {
+    this.low = low;
+    this.high = high;
+    this.#prefix = sharedPrefix(low, high ?? "");
+    const memory = new ArrayBuffer(8 * LEAF_KEYS_MAX + 4 * (LEAF_KEYS_MAX + 1));
+    this.#values = new Float64Array(memory, 0, LEAF_KEYS_MAX);
+    this.#starts = new Int32Array(memory, 8 * LEAF_KEYS_MAX);
+  }
+
+  /** It must be split before it takes another key. */
+  get isFull(): boolean {
+    if (this.count === LEAF_KEYS_MAX) return true;
+    return this.count >= LEAF_KEYS_MIN && this.#starts[this.count]! >= LEAF_BYTES_MAX;
+  }
+
+  /** Two such leaves should become one. */
+  get isSparse(): boolean {
+    return this.count < LEAF_KEYS_MAX / 4 && this.#starts[this.count]! < LEAF_BYTES_MAX / 4;
+  }
+
+  covers(key: string): boolean {
+    return key >= this.low && (this.high === undefined || key < this.high);
+  }
+
+  keyAt(i: number): string {
+    return this.#prefix + this.#suffixes.latin1Slice(this.#starts[i]!, this.#starts[i + 1]!);
+  }
+
+  valueAt(i: number): number {
+    return asInteger(this.#values[i]!);
+  }
+
+  setValue(i: number, value: number): void {
+    this.#values[i] = value;
+  }
+
+  /** The place of a key that the leaf covers; if it is absent, `~place` of the next higher one. */
+  search(key: string): number {
+    const suffixes = this.#suffixes;
+    const starts = this.#starts;
+    const skipped = this.#prefix.length;
+    let from = 0;
+    let to = this.count;
+    // What the key shares with both neighbours of [from, to), it shares with all between them.
+    let sharedBelow = skipped;
+    let sharedAbove = skipped;
+    while (from < to) {
+      const middle = (from + to) >> 1;
+      const start = starts[middle]! - skipped;
+      const length = starts[middle + 1]! - start;
+      const end = Math.min(length, key.length);
+      let at = Math.min(sharedBelow, sharedAbove);
+      while (at < end && key.charCodeAt(at) === suffixes[start + at]) at++;
+      const order = at < end ? key.charCodeAt(at) - suffixes[start + at]! : key.length - length;
+      if (order === 0) return middle;
+      if (order > 0) {
+        from = middle + 1;
+        sharedBelow = at;
+      } else {
+        to = middle;
+        sharedAbove = at;
+      }
+    }
+    return ~from;
+  }
+
+  /** @param i where `search` has missed the key */
+  insert(i: number, key: string, value: number): void {
+    const starts = this.#starts;
+    const skipped = this.#prefix.length;
+    const length = key.length - skipped;
+    const { count } = this;
+    const start = starts[i]!;
+    const end = starts[count]!;
+    if (end + length > this.#suffixes.length) this.#resize(Math.ceil((end + length) * GROWTH));
+    const suffixes = this.#suffixes;
+    if (i < count) {
+      suffixes.copyWithin(start + length, start, end);
+      this.#values.copyWithin(i + 1, i, count);
+    }
+    for (let j = count; j >= i; j--) starts[j + 1] = starts[j]! + length;
+    for (let at = 0; at < length; at++) suffixes[start + at] = key.charCodeAt(skipped + at);
+    this.#values[i] = value;
+    this.count++;
+  }
+
+  remove(i: number): void {
+    const starts = this.#starts;
+    const length = starts[i + 1]! - starts[i]!;
+    this.#suffixes.copyWithin(starts[i]!, starts[i + 1]!, starts[this.count]!);
+    this.#values.copyWithin(i, i + 1, this.count);
+    this.count--;
+    for (let j = i + 1; j <= this.count; j++) starts[j] = starts[j + 1]! - length;
+  }
+
+  /** Makes these all that it holds, in no more memory than they need. `keys` ascend. */
+  fill(keys: readonly string[], values: readonly number[]): void {
+    this.count = 0;
+    this.#prefix = sharedPrefix(this.low, this.high ?? "");
+    this.#resize(keys.reduce((sum, key) => sum + key.length - this.#prefix.length, 0));
+    for (let i = 0; i < keys.length; i++) this.insert(i, keys[i]!, values[i]!);
+  }
+
+  /** Gives the keys from place `from` on to a new leaf behind this one, and returns that. */
+  split(from: number): KeyLeaf {
+    const next = new KeyLeaf({ low: this.keyAt(from), high: this.high });
+    next.next = this.next;
+    next.#takePart(this, { from, to: this.count });
+    this.next = next;
+    this.high = next.low;
+    this.#takePart(this, { from: 0, to: from });
+    return next;
+  }
+
+  /** Takes the keys and the range of the next leaf. */
+  joinNext(): void {
+    const next = this.next!;
+    const keys: string[] = [];
+    const values: number[] = [];
+    for (const leaf of [this, next]) {
+      for (let i = 0; i < leaf.count; i++) {
+        keys.push(leaf.keyAt(i));
+        values.push(leaf.valueAt(i));
+      }
+    }
+    this.high = next.high;
+    this.next = next.next;
+    this.fill(keys, values);
+  }
+
+  /** As `fill`, without a string for each key, from a leaf that had a wider range; also from itself. */
+  #takePart(source: KeyLeaf, { from, to }: { readonly from: number; readonly to: number }): void {
+    const prefix = sharedPrefix(this.low, this.high ?? "");
+    const dropped = prefix.length - source.#prefix.length;
+    const old = source.#suffixes;
+    let start = source.#starts[from]!;
+    const suffixes = Buffer.allocUnsafeSlow(source.#starts[to]! - start - dropped * (to - from));
+    for (let i = from, used = 0; i < to; i++) {
+      const end = source.#starts[i + 1]!;
+      for (let at = start + dropped; at < end; at++) suffixes[used++] = old[at]!;
+      this.#starts[i - from + 1] = used;
+      this.#values[i - from] = source.#values[i]!;
+      start = end;
+    }
+    this.#prefix = prefix;
+    this.#suffixes = suffixes;
+    this.count = to - from;
+  }
+
+  #resize(bytes: number): void {
+    const suffixes = Buffer.allocUnsafeSlow(bytes);
+    this.#suffixes.copy(suffixes, 0, 0, this.#starts[this.count]);
+    this.#suffixes = suffixes;
+  }
+}
+
+/** A leaf takes 3.5 kB beside its suffixes, and an insertion moves half of its keys. */
+export const LEAF_KEYS_MAX = 256;
+/** Bytes of suffixes at which a leaf of long keys is full, once it has `LEAF_KEYS_MIN` of them. */
+const LEAF_BYTES_MAX = 32 * 1024;
+const LEAF_KEYS_MIN = 8;
+/** Two such steps bring half a leaf to a full one. */
+const GROWTH = 1.45;
+const NO_BYTES = Buffer.alloc(0);
+
+function sharedPrefix(left: string, right: string): string {
+  let length = 0;
+  while (length < left.length && left[length] === right[length]) length++;
+  return left.slice(0, length);
+}

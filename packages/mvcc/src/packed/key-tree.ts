@@ -1,0 +1,138 @@
+import { assert } from "@kvorum/base";
+import { BTree } from "./btree.js";
+import { KeyLeaf, LEAF_KEYS_MAX } from "./key-leaf.js";
+
+/**
+ * An ordered map from keys to numbers: a B-tree of leaves that hold their keys outside the heap.
+ *
+ * Rejected: the B-tree alone, with a string for each key. V8 marks its whole heap for every few dozen
+ * megabytes of values that pass through the process; with 450,000 keys that took 30 % of the
+ * processor time of a cluster's changes.
+ */
+export class KeyTree {
+  /** By their lower bounds; together they cover all keys. */
+  readonly #leaves = new BTree<string, KeyLeaf>(undefined, compareKeys);
+  /** The last search: a transaction compares a key, then puts it; a restore goes in key order. */
+  #key: string | undefined;
+  #leaf = new KeyLeaf({ low: "", high: undefined });
+  #place = 0;
+  readonly #pair: [string, KeyLeaf] = ["", this.#leaf];
+
+  constructor() {
+    this.#leaves.set("", this.#leaf);
+  }
+
+  get leafCount(): number {
+    return this.#leaves.size;
+  }
+
+  get(key: string): number | undefined {
+    return this.#seek(key) ? this.#leaf.valueAt(this.#place) : undefined;
+  }
+
+  set(key: string, value: number): void {
+    if (this.#seek(key)) {
+      this.#leaf.setValue(this.#place, value);
+      return;
+    }
+    if (this.#leaf.isFull) {
+      this.#split();
+      this.#seek(key);
+    }
+    this.#place = ~this.#place;
+    this.#leaf.insert(this.#place, key, value);
+  }
+
+  delete(key: string): void {
+    if (!this.#seek(key)) return;
+    const leaf = this.#leaf;
+    leaf.remove(this.#place);
+    this.#key = undefined;
+    if (!leaf.isSparse) return;
+    const before = this.#leaves.nextLowerPair(leaf.low, this.#pair)?.[1];
+    if (before !== undefined && (before.isSparse || leaf.count === 0)) this.#join(before);
+    else if (leaf.next?.isSparse) this.#join(leaf);
+  }
+
+  /** Adds keys without a search for each. They ascend strictly, from above all that it ever held. */
+  append(keys: readonly string[], values: readonly number[]): void {
+    if (keys.length === 0) return;
+    const isNew = !this.#seek(keys[0]!);
+    const isLast = this.#leaf.next === undefined && ~this.#place === this.#leaf.count;
+    assert(isNew && isLast, "keys are appended behind all others");
+    for (let from = 0; from < keys.length; from += APPENDED_KEYS) {
+      const to = from + APPENDED_KEYS;
+      const leaf = new KeyLeaf({ low: keys[from]!, high: keys[to] });
+      leaf.fill(keys.slice(from, to), values.slice(from, to));
+      this.#leaves.set(leaf.low, leaf);
+      this.#leaf.high = leaf.low;
+      this.#leaf.next = leaf;
+      this.#leaf = leaf;
+    }
+    this.#key = undefined;
+  }
+
+  /**
+   * Tells `visitor` the places `[from, to)` of the range's keys, leaf by leaf, until it returns false.
+   * It may change values, and nothing else.
+   */
+  walk(
+    { start, end }: KeyRange,
+    visitor: (leaf: KeyLeaf, from: number, to: number) => boolean,
+  ): void {
+    if (end !== undefined && end <= start) return;
+    this.#seek(start);
+    let from = firstFrom(this.#place);
+    for (let leaf: KeyLeaf | undefined = this.#leaf; leaf !== undefined; leaf = leaf.next) {
+      const isLast = end !== undefined && leaf.covers(end);
+      const to = isLast ? firstFrom(leaf.search(end)) : leaf.count;
+      if (!visitor(leaf, from, to) || isLast) return;
+      from = 0;
+    }
+  }
+
+  /** @returns whether the key is there */
+  #seek(key: string): boolean {
+    if (key !== this.#key) {
+      if (!this.#leaf.covers(key))
+        this.#leaf = this.#leaves.getPairOrNextLower(key, this.#pair)![1];
+      this.#place = this.#leaf.search(key);
+      this.#key = key;
+    }
+    return this.#place >= 0;
+  }
+
+  /** In the middle, or near the end if the new key goes there: ascending keys leave full leaves. */
+  #split(): void {
+    const { count } = this.#leaf;
+    const nearEnd = Math.floor(count * ASCENDING_FILL);
+    const next = this.#leaf.split(~this.#place > nearEnd ? nearEnd : count >> 1);
+    this.#leaves.set(next.low, next);
+    this.#key = undefined;
+  }
+
+  #join(leaf: KeyLeaf): void {
+    this.#leaves.delete(leaf.next!.low);
+    leaf.joinNext();
+    this.#leaf = leaf;
+  }
+}
+
+/** A half-open range of keys, one character a byte; `end` undefined means no upper bound. */
+export interface KeyRange {
+  readonly start: string;
+  readonly end: string | undefined;
+}
+
+/** How full ascending keys leave a leaf: there is room for some that come late. */
+const ASCENDING_FILL = 7 / 8;
+const APPENDED_KEYS = LEAF_KEYS_MAX * ASCENDING_FILL;
+
+/** The place of a key that was searched, or of the next higher one. */
+function firstFrom(place: number): number {
+  return place < 0 ? ~place : place;
+}
+
+function compareKeys(left: string, right: string): number {
+  return left < right ? -1 : left === right ? 0 : 1;
+}
