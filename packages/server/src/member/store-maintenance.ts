@@ -8,6 +8,7 @@ import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { readStorageVersion, writeStorageVersion } from "../state/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
+import { giveWay } from "../storage/snapshot/give-way.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 
 export interface StoreMaintenanceOptions {
@@ -98,13 +99,17 @@ export class StoreMaintenance {
     } as const;
     const spool = { fs: member.fs, path };
     const clocked = this.#trustsSizes ? { bucket: bounded, clock: member.clock } : undefined;
-    return this.#timed(startMs, await saveSnapshot(view, spool, clocked));
+    return this.#paced(startMs, await saveSnapshot(view, spool, clocked));
   }
 
-  /** The same, and the metrics are told when it is read to its end or given up. */
-  #timed(startMs: number, snapshot: BoltStream): BoltStream {
+  /** The same with rests for requests; the metrics are told when it is read to its end or given up. */
+  #paced(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
-    const chunks = endWith(snapshot.chunks, async () => {
+    const { counters } = this.#options.opened.store;
+    const requests = () => counters.puts + counters.deletes + counters.ranges + counters.txns;
+    const chunks = endWith(giveWay(snapshot.chunks, { clock, requests }), async () => {
+      // A generator that never began doesn't end its source.
+      await snapshot.chunks.return();
       metrics.histograms.backendSnapshot.observe((clock.nowMs() - startMs) / 1000);
     });
     return { ...snapshot, chunks };

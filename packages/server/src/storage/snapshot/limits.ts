@@ -21,3 +21,12 @@ export const RECORDS_PATIENCE_MS = 60_000;
  * of 100 Mbit/s.
  */
 export const SNAPSHOT_BYTES_PER_MS_MIN = 10_000;
+/**
+ * Beside requests a snapshot rests so long after so many bytes. Source: measured on two cores with 300
+ * changes a second. Without rests half of them took 19 ms and more, with these 3, and the snapshot
+ * twice as long.
+ */
+export const SNAPSHOT_REST_MS = 4;
+export const SNAPSHOT_REST_BYTES = 1024 * 1024;
+/** How long after a request it still rests. */
+export const SNAPSHOT_BUSY_MS = 100;
