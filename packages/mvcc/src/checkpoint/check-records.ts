@@ -3,7 +3,7 @@ import { BatchCursor } from "../batch-cursor.js";
 import type { RecordStore } from "../record-store.js";
 import { encodeRevisionKey } from "../revision-key.js";
 import { pause } from "../turn.js";
-import { limits, pauseAfter } from "./limits.js";
+import { limits } from "./limits.js";
 
 export interface RecordCheckOptions {
   readonly records: RecordStore;
@@ -19,19 +19,27 @@ export interface RecordCheckOptions {
  * @throws BackendError "CORRUPT" naming the file
  */
 export async function checkRecords(options: RecordCheckOptions): Promise<void> {
-  let from: Buffer | undefined = encodeRevisionKey(0, 0);
-  while (from !== undefined && !options.isStopped()) from = await checkSome(options, from);
+  const { clock, isStopped } = options;
+  for (let from = encodeRevisionKey(0, 0); !isStopped(); ) {
+    const startMs = clock.nowMs();
+    const next = await checkSome(options, from);
+    if (next === undefined) return;
+    from = next;
+    let leftMs = (clock.nowMs() - startMs) * limits.pauseFactor;
+    for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
+      await pause(clock, Math.min(leftMs, limits.pauseMsMax));
+    }
+  }
 }
 
 /**
- * With one view, and not for long, as an engine can't reuse what a view pins. Each batch goes back at
- * once: fresh memory for a whole store would have the collector mark the index hundreds of times.
+ * With one view and no pause: an engine can't reuse what a view pins, and its own checks wait for
+ * scans. Each batch goes back at once, as fresh memory for a whole store keeps the collector busy.
  * @returns where to go on; undefined at the end
  */
 async function checkSome(options: RecordCheckOptions, start: Buffer): Promise<Buffer | undefined> {
-  const { records, clock, upTo, isStopped } = options;
-  let workStartMs = clock.nowMs();
-  const endMs = workStartMs + limits.checkViewMs;
+  const { records, upTo, isStopped } = options;
+  let batches = 0;
   const view = await records.engineView();
   try {
     for await (const batch of view.scan("key", { start, end: encodeRevisionKey(upTo + 1, 0) })) {
@@ -39,10 +47,7 @@ async function checkSome(options: RecordCheckOptions, start: Buffer): Promise<Bu
       cursor.moveTo(cursor.count - 1);
       const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
       cursor.recycle();
-      const pauseMs = pauseAfter(clock.nowMs() - workStartMs, limits.pauseFactor);
-      await pause(clock, Math.max(limits.checkPauseMsMin, pauseMs));
-      workStartMs = clock.nowMs();
-      if (isStopped() || workStartMs >= endMs) return next;
+      if (isStopped() || ++batches === limits.checkBatches) return next;
     }
     return undefined;
   } finally {

@@ -29,13 +29,8 @@ export const limits = {
   pauseFactor: 9,
   /** The longest pause: a compaction, and the end of the process, wait for one. */
   pauseMsMax: 200,
-  /** How long the check in the background keeps one view. */
-  checkViewMs: 1_000,
-  /**
-   * Its shortest pause after a batch of a mebibyte: the engine reads ahead meanwhile, so its work
-   * doesn't show. 20 GB take seven minutes.
-   */
-  checkPauseMsMin: 20,
+  /** Batches of about a mebibyte that the check in the background reads between two pauses. */
+  checkBatches: 32,
   /** Payload of a frame, which one write brings to the file. */
   frameBytes: 256 * 1024,
   /** Written bytes after which the file is synced: the log's own syncs wait for no more. */
