@@ -108,18 +108,45 @@ function entriesOf(index: Buffer): IndexEntry[] {
   const restarts = index.readUInt32LE(index.length - 4);
   const end = index.length - 4 - 4 * restarts;
   const entries: IndexEntry[] = [];
-  let key: Buffer = Buffer.alloc(0);
   let at = 0;
   while (at < end) {
     const shared = readVarint(index, at);
     const keyRest = readVarint(index, shared.next);
     const valueLength = readVarint(index, keyRest.next);
     const value = valueLength.next + keyRest.value;
-    key = Buffer.concat([key.subarray(0, shared.value), index.subarray(valueLength.next, value)]);
-    entries.push({ key, block: readHandle(index, value) });
+    const block = readHandle(index, value);
+    // LevelDB shares nothing in the index of data blocks.
+    if (shared.value === 0)
+      entries.push(new EntryInPlace(block, index, { start: valueLength.next, end: value }));
+    else {
+      const head = entries.at(-1)!.key.subarray(0, shared.value);
+      entries.push({ key: Buffer.concat([head, index.subarray(valueLength.next, value)]), block });
+    }
     at = value + valueLength.value;
   }
   return entries;
+}
+
+/**
+ * A search looks at ten of an index's hundreds of keys, and until a large store is checked each
+ * `get` reads an index: a Buffer for every key would be most of its time.
+ */
+class EntryInPlace implements IndexEntry {
+  readonly block: Block;
+  readonly #index: Buffer;
+  readonly #start: number;
+  readonly #end: number;
+
+  constructor(block: Block, index: Buffer, key: { readonly start: number; readonly end: number }) {
+    this.block = block;
+    this.#index = index;
+    this.#start = key.start;
+    this.#end = key.end;
+  }
+
+  get key(): Buffer {
+    return this.#index.subarray(this.#start, this.#end);
+  }
 }
 
 function readHandle(bytes: Buffer, at: number): Block & { readonly next: number } {
