@@ -1,8 +1,18 @@
-import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  fdatasyncSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { processUsage } from "./process-usage.js";
+import { directoryBytes, processUsage } from "./process-usage.js";
 
 test("pages that are written anew count as what they are", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
@@ -19,4 +29,16 @@ test("pages that are written anew count as what they are", () => {
   rmSync(directory, { recursive: true });
   // Only Linux tells; 80 KB are written, and others may write in this process meanwhile.
   expect((after ?? 0) - (before ?? 0)).toBeLessThan(4_000_000);
+});
+
+test("a file with two names occupies its disk once", () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
+  writeFileSync(join(directory, "table"), Buffer.alloc(100_000, 1));
+  const alone = directoryBytes(directory);
+  mkdirSync(join(directory, "links"));
+  linkSync(join(directory, "table"), join(directory, "links", "table"));
+  const linked = directoryBytes(directory);
+  rmSync(directory, { recursive: true });
+  expect(alone).toBeGreaterThan(0);
+  expect(linked).toBe(alone);
 });

@@ -44,22 +44,33 @@ export function sumUsage(usages: readonly ProcessUsage[]): ProcessUsage {
 }
 
 /**
- * Bytes that a directory occupies on its disk: whole blocks, holes not counted.
+ * Bytes that a directory occupies on its disk: whole blocks, holes not counted, and a file with
+ * several names once.
  * @param except directories of this name are left out
  */
 export function directoryBytes(directory: string, except?: string): number {
-  let sum = 0;
+  const files = new Map<number, number>();
+  noteFiles(files, { directory, except });
+  return [...files.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
+/** @param files takes their bytes, by inode */
+function noteFiles(
+  files: Map<number, number>,
+  { directory, except }: { readonly directory: string; readonly except: string | undefined },
+): void {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name);
     try {
-      if (!entry.isDirectory()) sum += lstatSync(path).blocks * 512;
-      else if (entry.name !== except) sum += directoryBytes(path, except);
+      if (!entry.isDirectory()) {
+        const { ino, blocks } = lstatSync(path);
+        files.set(ino, blocks * 512);
+      } else if (entry.name !== except) noteFiles(files, { directory: path, except });
     } catch (error) {
       // A running server deletes files; what is gone occupies nothing.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }
-  return sum;
 }
 
 function readProc(pid: number, name: string): string {
