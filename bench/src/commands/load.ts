@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
 import { checkLoadOptions } from "../load/load-options.js";
+import type { LoadResult } from "../load/load-result.js";
 import { formatLatency, formatNumber, formatRate } from "../report/format.js";
 import { fill } from "../workloads/kv-workloads.js";
 import { runWorkload } from "../workloads/run-workload.js";
@@ -26,6 +27,7 @@ export async function load({ flags }: CommandLine): Promise<number> {
   if (!flags["no-fill"] && workloads.some((workload) => workload.needsFill)) {
     note("fill", (await fill(options)).errors);
   }
+  const results: Record<string, LoadResult> = {};
   for (const workload of workloads) {
     const result = await runWorkload(workload, { load: options, server: undefined });
     const { p50Us, p99Us, p999Us, maxUs } = result.latency;
@@ -38,7 +40,10 @@ export async function load({ flags }: CommandLine): Promise<number> {
         `p99.9 ${formatLatency(p999Us)}, max ${formatLatency(maxUs)}${figures.join("")}`,
     );
     note(workload.name, result.errors);
-    if (flags.json !== undefined) writeFileSync(flags.json, JSON.stringify(result));
+    results[workload.name] = result;
+    if (flags.json === undefined) continue;
+    // Scripts read the last result at the top.
+    writeFileSync(flags.json, JSON.stringify({ ...result, workloads: results }));
   }
   for (const { name } of chosen.filter((workload) => workload.needsControl)) {
     console.log(`${name}: left out, since it must stop the server`);
