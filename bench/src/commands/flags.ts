@@ -49,6 +49,7 @@ const FLAGS = {
   data: { type: "string", verbs: ["large"] },
   size: { type: "string", verbs: ["large"] },
   phases: { type: "string", verbs: ["large"] },
+  "time-lapse": { type: "boolean", verbs: ["large"] },
   updates: { type: "string", verbs: ["large"] },
   profile: { type: "string", verbs: ["kubernetes"] },
   nodes: { type: "string", verbs: ["kubernetes"] },

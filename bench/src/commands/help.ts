@@ -123,6 +123,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --phases LIST       ${PHASES.map(({ name }) => name).join(", ")}
                       (default: all; fill where they need it); the report is written after each
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
+  --time-lapse        the same changes and compactions, as fast as the server takes them
                       One server at a time, 10 connections with 10 streams each`,
     servers(PERSISTENT),
     load("10", "1000000").replace("(default 0.5)", "(default 2)"),

@@ -23,7 +23,12 @@ export async function largeCluster({ flags, text }: CommandLine): Promise<number
   if (flags.data !== "kubernetes") {
     throw new BenchError("USAGE", `--data ${flags.data}: there is only kubernetes`);
   }
-  const phases = findPhases(flags.phases, numberOf("updates", flags.updates, 0));
+  const minutes = numberOf("updates", flags.updates, 0);
+  const isTimeLapse = flags["time-lapse"] ?? false;
+  if (isTimeLapse && minutes <= 0) {
+    throw new BenchError("USAGE", "--time-lapse shortens --updates MINUTES: give that, too");
+  }
+  const phases = findPhases(flags.phases, minutes, { isTimeLapse });
   const sizeBytes = bytesOf("size", flags.size, SIZE_BYTES);
   const load = checkLoad(loadOptions({ ...LOAD, ...flags }, { seconds: 10, warmupSeconds: 1 }));
   const quotaBytes = Math.max(QUOTA_BYTES_LEAST, QUOTA_SHARE * sizeBytes);

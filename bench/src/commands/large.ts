@@ -24,7 +24,7 @@ const DEFRAGMENT_RATE = "1000";
 export async function large(line: CommandLine): Promise<number> {
   const { flags, text } = line;
   if (flags.data !== undefined) return largeCluster(line);
-  for (const name of ["size", "phases", "updates"] as const) {
+  for (const name of ["size", "phases", "updates", "time-lapse"] as const) {
     if (flags[name] === undefined) continue;
     throw new BenchError("USAGE", `--${name} means nothing without --data kubernetes`);
   }

@@ -8,8 +8,8 @@ import { runStore, storeSetting } from "./run-store.js";
 import { kvorumTarget } from "./target.js";
 
 // Starts two servers, of which one is killed.
-it("fills a store with a cluster's objects, reads them and restarts it", async () => {
-  const phases = findPhases("list,crash");
+it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {
+  const phases = findPhases("list,crash", 0.05, { isTimeLapse: true });
   const kept: number[] = [];
   const comparison = await runStore(
     {
@@ -26,9 +26,17 @@ it("fills a store with a cluster's objects, reads them and restarts it", async (
     },
   );
   expect(comparison.failures).toEqual([]);
-  expect(comparison.runs.map(({ workload }) => workload)).toEqual([...["fill", "list", "crash"]]);
+  expect(comparison.runs.map(({ workload }) => workload)).toEqual([
+    "fill",
+    "list",
+    "crash",
+    "updates",
+  ]);
   for (const { result } of comparison.runs) expect(result.errors).toEqual({});
-  expect(kept).toEqual([1, 2, 3]);
+  expect(kept).toEqual([1, 2, 3, 4]);
+  const updated = comparison.runs[3]!.result;
+  expect(updated.total).toBe(1_500);
+  expect(updated.figures.longestCompactionMs).toBeGreaterThan(0);
   const [filled] = comparison.runs;
   expect(filled!.result.figures.dataBytes).toBeGreaterThan(3e6);
   expect(renderText(comparison, undefined)).toMatch(/3 MB .*kvorum lmdb/);

@@ -7,7 +7,7 @@ import type { Phase } from "./phase.js";
 import { RANGE } from "./read.js";
 import { CRASH, RESTART } from "./restart.js";
 import { SNAPSHOT } from "./snapshot.js";
-import { updatesFor } from "./updates.js";
+import { timeLapseOf, updatesFor } from "./updates.js";
 
 /** In the order in which they run: the store is as the filling left it until changes begin. */
 export const PHASES: readonly Phase[] = [
@@ -20,7 +20,11 @@ export const PHASES: readonly Phase[] = [
  * @param updateMinutes of changes that are measured behind the others; 0 is none
  * @throws BenchError "USAGE"
  */
-export function findPhases(list: string | undefined, updateMinutes = 0): readonly Phase[] {
+export function findPhases(
+  list: string | undefined,
+  updateMinutes = 0,
+  { isTimeLapse = false } = {},
+): readonly Phase[] {
   const names = list?.split(",") ?? PHASES.map(({ name }) => name);
   const unknown = names.find((name) => PHASES.every((phase) => phase.name !== name));
   if (unknown !== undefined) {
@@ -28,7 +32,8 @@ export function findPhases(list: string | undefined, updateMinutes = 0): readonl
     throw new BenchError("USAGE", `--phases ${unknown}: there are ${known}`);
   }
   const chosen = PHASES.filter((phase) => phase !== FILL && names.includes(phase.name));
-  const updates = updateMinutes > 0 ? [updatesFor(updateMinutes)] : [];
+  const phaseOf = isTimeLapse ? timeLapseOf : updatesFor;
+  const updates = updateMinutes > 0 ? [phaseOf(updateMinutes)] : [];
   const alone = [...chosen.filter((phase) => phase.members === undefined), ...updates];
   const isFilled = alone.length > 0 || names.includes(FILL.name);
   const clusters = chosen.filter((phase) => phase.members !== undefined);

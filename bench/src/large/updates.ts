@@ -3,33 +3,62 @@ import { nodeClock } from "@kvorum/base/node";
 import { connectAll } from "../load/connect-all.js";
 import type { LoadResult } from "../load/load-result.js";
 import { nextChange } from "../objects/cluster-life.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
 import { RpcClient } from "../workloads/rpc-client.js";
-import { forSeconds, runObjectLoad } from "./object-load.js";
+import { runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /** Changes a second: a cluster of some thousand nodes. */
 const RATE_PER_SECOND = 500;
-const MINUTE_MS = 60_000;
+const MINUTE_CHANGES = 60 * RATE_PER_SECOND;
+/** How often it is looked whether a compaction is due. */
+const POLL_MS = 20;
 
 /** Lets the cluster live for `minutes`, with a compaction a minute; then disk and memory tell. */
 export function updatesFor(minutes: number): Phase {
   return {
     name: "updates",
     title: `${minutes} minutes of changes, ${RATE_PER_SECOND} a second, with a compaction a minute`,
-    run: (context) => runUpdates(context, minutes),
+    run: (context) => runUpdates(context, { minutes, ratePerSecond: RATE_PER_SECOND }),
   };
 }
 
-async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadResult> {
+/** The same changes and compactions in a closed loop. An engine has less time to tidy up then. */
+export function timeLapseOf(minutes: number): Phase {
+  return {
+    name: "updates",
+    title: `the changes and compactions of ${minutes} minutes, as fast as they go`,
+    run: (context) => runUpdates(context, { minutes, ratePerSecond: undefined }),
+  };
+}
+
+/** The cluster's own time, which goes by its changes. */
+interface Life {
+  changes: number;
+  isOver: boolean;
+}
+
+async function runUpdates(
+  context: PhaseContext,
+  {
+    minutes,
+    ratePerSecond,
+  }: { readonly minutes: number; readonly ratePerSecond: number | undefined },
+): Promise<LoadResult> {
   const { objects } = context;
-  const load = { ...context.load, ratePerSecond: RATE_PER_SECOND };
+  const load = { ...context.load, ratePerSecond };
   const prng = createPrng(load.seed + 2);
   const before = objects.putBytes;
-  const goesOn = forSeconds(minutes * 60);
+  const life: Life = { changes: 0, isOver: false };
+  const choose = () => {
+    life.changes++;
+    return nextChange(objects, prng);
+  };
+  const goesOn = (): boolean => life.changes < minutes * MINUTE_CHANGES;
   const [result, longestMs] = await Promise.all([
-    runObjectLoad({ load, choose: () => nextChange(objects, prng), goesOn }),
-    compactEachMinute(context, goesOn),
+    runObjectLoad({ load, choose, goesOn }).finally(() => {
+      life.isOver = true;
+    }),
+    compactEachMinute(context, life),
   ]);
   return {
     ...{ ...result, putBytes: objects.putBytes - before },
@@ -38,25 +67,23 @@ async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadR
 }
 
 /** As the API server does: up to the revision of one period before. Resolves to the longest. */
-async function compactEachMinute(
-  { load, objects }: { readonly load: PhaseContext["load"]; readonly objects: StoredObjects },
-  goesOn: () => boolean,
-): Promise<number> {
+async function compactEachMinute({ load, objects }: PhaseContext, life: Life): Promise<number> {
   const [connection] = await connectAll(load, 1);
   const client = new RpcClient(connection!);
   let longestMs = 0;
-  let tookMs = 0;
   try {
-    for (;;) {
-      const known = objects.revision;
-      const pauseMs = Math.max(0, MINUTE_MS - tookMs);
-      await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
+    let known = objects.revision;
+    for (let due = MINUTE_CHANGES; !life.isOver; ) {
+      await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
+      if (life.changes < due && !life.isOver) continue;
+      due = life.changes + MINUTE_CHANGES;
+      const revision = known;
+      known = objects.revision;
       const startMs = nodeClock.nowMs();
-      await client.compact(known);
-      tookMs = nodeClock.nowMs() - startMs;
-      longestMs = Math.max(longestMs, tookMs);
-      if (!goesOn()) return longestMs;
+      await client.compact(revision);
+      longestMs = Math.max(longestMs, nodeClock.nowMs() - startMs);
     }
+    return longestMs;
   } finally {
     connection!.close();
   }
