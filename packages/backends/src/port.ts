@@ -68,6 +68,8 @@ export interface Capabilities {
    * the more the more there are. Absent: they cost the same in any number.
    */
   readonly deletedBytesMax?: number;
+  /** A deletion reads nothing of the store, so a compaction need not wait for commits. */
+  readonly blindDeletes?: boolean;
   /** @deprecated Nothing reads it. */
   readonly onlineDefragment?: boolean;
   /** @deprecated Nothing reads it. */

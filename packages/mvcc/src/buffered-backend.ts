@@ -227,9 +227,10 @@ export class BufferedBackend implements RecordStore {
     });
   }
 
-  caughtUp(): Promise<void> {
+  roomForDeletions(): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
-    if (this.#sealed.length < 2) return Promise.resolve();
+    const { blindDeletes = false } = this.#backend.capabilities;
+    if (blindDeletes || this.#sealed.length < 2) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed.at(-1)!.waiters.push({ resolve, reject }));
   }
 

@@ -340,9 +340,12 @@ describe("beside other work", () => {
 /** Of the memory engine, as every engine's at most. */
 const SCAN_BATCH_RECORDS = 4_096;
 
-test("deletions don't queue up before an engine that is slow with them", async () => {
+test.each([false, true])("only blind deletions queue up: %s", async (blindDeletes) => {
   const manual = await ManualBackend.open();
-  const backend = { ...manual.backend, capabilities: { persistent: true, deletedBytesMax: 1 } };
+  const backend = {
+    ...manual.backend,
+    capabilities: { persistent: true, deletedBytesMax: 1, blindDeletes },
+  };
   const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
   for (let i = 0; i <= 5_000; i++) slow.store.put(putOf("a", "1"));
   let isDone = false;
@@ -359,5 +362,5 @@ test("deletions don't queue up before an engine that is slow with them", async (
     if (manual.underWay > 0) await manual.settle();
   }
   expect(slow.store.counters.compactedRecords).toBe(5_000);
-  expect(commitsMax).toBe(2);
+  expect(commitsMax > 2).toBe(blindDeletes);
 });

@@ -208,7 +208,7 @@ export class Compactor {
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
         // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
-        if (this.#calm(revision) > 0) await records.caughtUp();
+        if (this.#calm(revision) > 0) await records.roomForDeletions();
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);

@@ -29,10 +29,11 @@ export interface RecordStore extends BufferedStore {
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
   /**
-   * Resolves when the commits that now wait for their turn have settled; at once if none waits.
+   * Resolves when the commits that now wait for their turn have settled; at once if none waits,
+   * or if the engine deletes without reading.
    * @throws MvccError "CLOSED" when the engine has failed
    */
-  caughtUp(): Promise<void>;
+  roomForDeletions(): Promise<void>;
   /** Gives back the memory that waits for the next records. */
   releaseSpareMemory(): void;
   /**

@@ -28,7 +28,7 @@ import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
 import { type LinkedTables, removeLinks, UnverifiedTables } from "./unverified-tables.js";
 
-export const CAPABILITIES: Capabilities = { persistent: true };
+export const CAPABILITIES: Capabilities = { persistent: true, blindDeletes: true };
 
 /**
  * A store in LevelDB: one space of keys, a bucket is a prefix byte, a commit is one synced batch.
