@@ -1,4 +1,5 @@
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
+import type { Delivery } from "./delivery.js";
 import { createMessage, type Mutable } from "./messages.js";
 import type { RaftLog } from "./raft-log.js";
 import type { RawNodeOptions } from "./raw-node.js";
@@ -25,6 +26,7 @@ export interface Core {
   readonly options: RawNodeOptions;
   readonly trace: RawNodeOptions["log"];
   readonly log: RaftLog;
+  readonly delivery: Delivery;
   readonly tracker: Tracker;
   readonly reads: ReadQueue;
 

@@ -3,6 +3,7 @@ import { changeConfiguration } from "./conf-change.js";
 import { encodeConfChange } from "./conf-change-codec.js";
 import { normalizeConfState } from "./conf-state.js";
 import type { Core } from "./core.js";
+import { Delivery } from "./delivery.js";
 import { describeConfState } from "./describe.js";
 import { campaign } from "./election.js";
 import { createMessage, noEntries } from "./messages.js";
@@ -185,7 +186,8 @@ class RaftNode implements RawNode {
   }
 
   unload(bytesMax: number): void {
-    this.#core.log.unload(bytesMax);
+    const { log, delivery } = this.#core;
+    log.unload(bytesMax, delivery.lastToUnload());
   }
 
   get unloaded(): { readonly first: LogIndex; readonly last: LogIndex } | undefined {
@@ -206,18 +208,20 @@ class RaftNode implements RawNode {
 }
 
 function createCore(options: RawNodeOptions): Core {
+  const log = new RaftLog({
+    compacted: options.compacted,
+    entries: options.entries,
+    unloadedTo: options.unloadedTo,
+    commit: options.hardState.commit,
+    applied: options.applied,
+  });
   return {
     id: options.id,
     // The log forgets entries in time, and nobody else may hold them.
     options: { ...options, entries: noEntries },
     trace: options.log,
-    log: new RaftLog({
-      compacted: options.compacted,
-      entries: options.entries,
-      unloadedTo: options.unloadedTo,
-      commit: options.hardState.commit,
-      applied: options.applied,
-    }),
+    log,
+    delivery: new Delivery(log, options),
     tracker: new Tracker(options.id, {
       inflightMessagesMax: options.inflightMessagesMax,
       inflightBytesMax: options.inflightBytesMax,
@@ -266,7 +270,7 @@ function start(core: Core): void {
 function provenCommit(log: RaftLog): LogIndex {
   let newest = 0;
   let proven = 0;
-  for (let index = log.applied + 1; index <= log.lastIndex; index++) {
+  for (let index = log.committed + 1; index <= log.lastIndex; index++) {
     if (log.entryAt(index).type === EntryType.Normal) continue;
     proven = newest;
     newest = index;

@@ -7,7 +7,7 @@ import {
   becomeLeader,
   becomePreCandidate,
 } from "./transitions.js";
-import { EntryType, type Message, MessageType } from "./types.js";
+import { type Message, MessageType } from "./types.js";
 
 export type CampaignKind = "pre-election" | "election" | "transfer";
 
@@ -18,7 +18,8 @@ export function campaign(core: Core, kind: CampaignKind): void {
     core.trace?.("debug", `${self} ignoring MsgHup because already leader`);
   } else if (!isPromotable(core)) {
     core.trace?.("warn", `${self} is unpromotable and can not campaign`);
-  } else if (hasUnappliedConfChange(core)) {
+  } else if (core.log.hasUnappliedConfChange()) {
+    // On an outdated configuration it could win with too few votes.
     const reason = "there are still pending configuration changes to apply";
     core.trace?.("warn", `${self} cannot campaign at term ${core.term} since ${reason}`);
   } else {
@@ -149,15 +150,6 @@ function voteRequests(core: Core, type: MessageType): ReturnType<typeof draft>[]
     core.trace?.("info", `${hexId(core.id)} ${request} to ${hexId(to)} at term ${core.term}`);
     return message;
   });
-}
-
-/** A member that campaigned on an outdated configuration could win with too few votes. */
-function hasUnappliedConfChange(core: Core): boolean {
-  const { log } = core;
-  for (let index = log.applied + 1; index <= log.committed; index++) {
-    if (log.entryAt(index).type !== EntryType.Normal) return true;
-  }
-  return false;
 }
 
 function responseType(request: MessageType): MessageType {

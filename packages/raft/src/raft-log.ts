@@ -2,18 +2,18 @@ import { assert, type LogIndex, type Term, violated } from "@kvorum/base";
 import { Durability } from "./durability.js";
 import { raftLimits } from "./limits.js";
 import { entryBytes, noEntries, payloadBytes } from "./messages.js";
-import { TermRuns } from "./term-runs.js";
 import { type Entry, EntryType, type Snapshot } from "./types.js";
+import { UnloadedPart } from "./unloaded-part.js";
 
 /**
  * The log in memory, and how far it is committed, handed to the application and applied.
  *
  * ```
- *   compacted < first ... unloaded < ... applied <= delivered <= committed <= last
- *                                                  delivered <= durable   <= last
+ *   compacted <= applied <= delivered <= deliverable = min(committed, durable) <= last
+ *   compacted <= unloaded             <= deliverable
  * ```
  *
- * Entries up to `unloaded` stand on the disk alone; their terms are still known.
+ * Entries up to `unloaded` stand on the disk alone; their terms and conf changes are still known.
  *
  * Entries live in one array: the slot of index i is i - #base. Compaction only clears slots; the
  * array moves once more than half of it is dead, so its cost is constant per entry. Arrays handed
@@ -27,7 +27,7 @@ export class RaftLog {
   #compactedTerm: Term;
   /** At least the compacted index. */
   #unloadedIndex: LogIndex;
-  readonly #unloadedTerms = new TermRuns();
+  readonly #unloadedPart = new UnloadedPart();
   /** Of the data of the entries in memory. */
   #bytes: number;
   #lastIndex: LogIndex;
@@ -53,10 +53,7 @@ export class RaftLog {
     this.#unloadedIndex = Math.max(disk.unloadedTo ?? 0, disk.compacted.index);
     this.#base = this.#unloadedIndex + 1;
     const unloaded = this.#unloadedIndex - disk.compacted.index;
-    for (let i = 0; i < unloaded; i++) {
-      const { index, term } = disk.entries[i]!;
-      this.#unloadedTerms.add(index, term);
-    }
+    for (let i = 0; i < unloaded; i++) this.#unloadedPart.add(disk.entries[i]!);
     this.#entries = disk.entries.slice(unloaded);
     this.#bytes = payloadBytes(this.#entries);
     this.#lastIndex = disk.compacted.index + disk.entries.length;
@@ -95,6 +92,12 @@ export class RaftLog {
   get applied(): LogIndex {
     return this.#applied;
   }
+  get delivered(): LogIndex {
+    return this.#delivered;
+  }
+  get deliverable(): LogIndex {
+    return Math.min(this.#committed, this.#durability.durable);
+  }
   get durable(): LogIndex {
     return this.#durability.durable;
   }
@@ -113,6 +116,22 @@ export class RaftLog {
       violated(`entry ${index} is outside [${this.#unloadedIndex + 1}, ${this.#lastIndex}]`);
     }
     return this.#entries[index - this.#base]!;
+  }
+
+  isLoaded(index: LogIndex): boolean {
+    return index > this.#unloadedIndex;
+  }
+
+  /** The log's entries for those that the host has read from the disk. */
+  readBack(entries: readonly Entry[]): readonly Entry[] {
+    return this.#unloadedPart.corrected(entries);
+  }
+
+  hasUnappliedConfChange(): boolean {
+    for (let i = Math.max(this.#applied, this.#unloadedIndex) + 1; i <= this.#committed; i++) {
+      if (this.entryAt(i).type !== EntryType.Normal) return true;
+    }
+    return this.#unloadedPart.newestConfIndex > this.#applied;
   }
 
   /** Whether a log that ends with (index, term) holds all that this one may have committed. */
@@ -240,16 +259,24 @@ export class RaftLog {
   }
 
   hasDeliverable(): boolean {
-    return this.#pendingSnapshot === undefined && this.#delivered < this.#deliverable();
+    return this.#pendingSnapshot === undefined && this.#delivered < this.deliverable;
   }
 
   /** The next committed entries that are durable here, within `bytesMax`, at least one. */
   deliver(bytesMax: number): readonly Entry[] {
     if (!this.hasDeliverable()) return noEntries;
     const low = this.#delivered + 1;
-    const high = this.#fit(low, this.#deliverable(), bytesMax);
+    const high = this.#fit(low, this.deliverable, bytesMax);
     this.#delivered = high;
     return this.#cutTo(low, high);
+  }
+
+  /** As `deliver`, when the next entries stood on the disk alone. */
+  deliverReadBack(entries: readonly Entry[]): readonly Entry[] {
+    assert(entries[0]!.index === this.#delivered + 1, "entries are delivered without gap");
+    this.#delivered += entries.length;
+    assert(this.#delivered <= this.deliverable, "only committed entries are read back");
+    return this.readBack(entries);
   }
 
   appliedTo(index: LogIndex): void {
@@ -271,7 +298,7 @@ export class RaftLog {
     this.#compactedIndex = index;
     this.#compactedTerm = term;
     this.#unloadedIndex = index;
-    this.#unloadedTerms.clear();
+    this.#unloadedPart.clear();
     this.#bytes = 0;
     this.#lastIndex = index;
     this.#committed = index;
@@ -290,21 +317,21 @@ export class RaftLog {
     this.#compactedIndex = index;
     if (index < this.#unloadedIndex) return;
     this.#drop(index);
-    this.#unloadedTerms.clear();
+    this.#unloadedPart.clear();
   }
 
   /**
-   * Leaves applied entries to the disk, the oldest first, once those in memory have more than
+   * Leaves entries up to `last` to the disk, the oldest first, once those in memory have more than
    * `bytesMax`: then until they have three quarters of that, so that it is seldom done.
    */
-  unload(bytesMax: number): void {
+  unload(bytesMax: number, last = this.#applied): void {
     if (this.#bytes <= bytesMax) return;
     let bytes = this.#bytes;
     let to = this.#unloadedIndex;
-    while (to < this.#applied && bytes * 4 > bytesMax * 3) {
-      const { index, term, data } = this.#entries[++to - this.#base]!;
-      this.#unloadedTerms.add(index, term);
-      bytes -= data.length;
+    while (to < last && bytes * 4 > bytesMax * 3) {
+      const entry = this.#entries[++to - this.#base]!;
+      this.#unloadedPart.add(entry);
+      bytes -= entry.data.length;
     }
     this.#drop(to);
   }
@@ -328,11 +355,7 @@ export class RaftLog {
 
   #termOf(index: LogIndex): Term {
     if (index > this.#unloadedIndex) return this.#entries[index - this.#base]!.term;
-    return index === this.#compactedIndex ? this.#compactedTerm : this.#unloadedTerms.at(index);
-  }
-
-  #deliverable(): LogIndex {
-    return Math.min(this.#committed, this.#durability.durable);
+    return index === this.#compactedIndex ? this.#compactedTerm : this.#unloadedPart.termAt(index);
   }
 
   /** The last index up to `high` so that the entries from `low` on stay within `bytesMax`. */

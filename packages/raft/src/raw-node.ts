@@ -70,7 +70,10 @@ export interface RawNodeOptions {
   readonly compacted: { readonly index: LogIndex; readonly term: Term };
   /** Entries after `compacted`, without gap. */
   readonly entries: readonly Entry[];
-  /** Entries up to here, all applied, stand on the disk alone: they have no data here. */
+  /**
+   * Normal entries up to here stand on the disk alone and have no data. All are applied or, with a
+   * `backlog`, committed.
+   */
   readonly unloadedTo?: LogIndex | undefined;
   /** Entries up to here are applied and not delivered again; at least compacted.index. */
   readonly applied: LogIndex;
@@ -84,8 +87,21 @@ export interface RawNodeOptions {
    * all, with the terms that `termAt` says. Undefined: not yet; then the host calls `loaded` later.
    */
   readonly unloaded?: (low: LogIndex) => readonly Entry[] | undefined;
+  /** Without it all committed entries are delivered at once, and stay in memory until applied. */
+  readonly backlog?: Backlog | undefined;
   /** Trace of role changes, elections and rejected steps, in etcd's wording. */
   readonly log?: (level: "debug" | "info" | "warn" | "error", message: string) => void;
+}
+
+/** How committed entries wait for an application that is slower than the log. */
+export interface Backlog {
+  /** Data of entries that are delivered and not applied, above which no more are delivered. */
+  readonly applyingBytesMax: number;
+  /**
+   * At least one of the unloaded entries from `low` on. Undefined: not yet; the host asks for a
+   * Ready when they are there.
+   */
+  readonly read: (low: LogIndex) => readonly Entry[] | undefined;
 }
 
 export type ProposalResult =
@@ -197,7 +213,8 @@ export interface RawNode {
   compact(index: LogIndex): void;
   /**
    * Takes the oldest applied entries out of memory when all in it have more than `bytesMax` of data.
-   * Followers that need them get them from the disk, through `unloaded` of the options.
+   * Followers that need them get them from the disk, through `unloaded` of the options. While the
+   * application is behind, committed entries go too, and come back through `backlog`.
    */
   unload(bytesMax: number): void;
   /** The entries that stand on the disk alone and must stay there; undefined for none. */

@@ -37,7 +37,7 @@ export class ReadyQueue {
     const { log } = core;
     return (
       log.hasUnhanded() ||
-      log.hasDeliverable() ||
+      core.delivery.has() ||
       core.messages.length > 0 ||
       core.messagesAfterSync.length > 0 ||
       core.readStates.length > 0 ||
@@ -61,7 +61,7 @@ export class ReadyQueue {
       snapshot,
       messages: takeMessages(core),
       messagesAfterSync: takeMessagesAfterSync(core),
-      committedEntries: log.deliver(core.options.committedBytesMax),
+      committedEntries: core.delivery.take(),
       readStates: takeReadStates(core),
       mustSync: entries.length > 0 || snapshot !== undefined || isVoteNew,
     };

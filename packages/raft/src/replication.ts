@@ -176,7 +176,9 @@ function replicateTo(core: Core, progress: FollowerProgress): void {
 
 /** Undefined when they stand on the disk alone and the host is still to read them. */
 function entriesFrom({ log, options }: Core, low: LogIndex): readonly Entry[] | undefined {
-  return log.slice(low, options.messageBytesMax) ?? options.unloaded?.(low);
+  if (log.isLoaded(low)) return log.slice(low, options.messageBytesMax);
+  const entries = options.unloaded?.(low);
+  return entries && log.readBack(entries);
 }
 
 /** When it can't be sent, the member waits for the answer to a heartbeat, as after a lost probe. */

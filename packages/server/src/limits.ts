@@ -21,7 +21,14 @@ export const serverLimits = {
   /** Source: etcd maxInflightMsgs. */
   raftInflightMessagesMax: 512,
   /**
-   * Data of the log's entries in memory, above which the oldest applied ones stand on the disk alone.
+   * Their data, which a follower with a slow disk holds in memory. Source: 320 MB/s over a line with
+   * a round trip of 100 ms.
+   */
+  raftInflightBytesMax: 32 * 1024 * 1024,
+  /** Data of entries in the apply loop's queue, above which the next ones wait in the log. */
+  applyingBytesMax: 16 * 1024 * 1024,
+  /**
+   * Data of the log's entries in memory, above which the oldest ones stand on the disk alone.
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,

@@ -24,6 +24,7 @@ export type HostTuning = Partial<
     | "snapshot"
     | "unloaded"
     | "unloadedTo"
+    | "backlog"
   >
 >;
 
@@ -101,6 +102,7 @@ export class Host {
       applied: disk.applied,
       snapshot: () => this.snapshot(),
       unloaded: (low) => this.#read(low),
+      backlog: { applyingBytesMax: this.#loadedBytesMax, read: (low) => this.#readBacklog(low) },
     });
     return this.node;
   }
@@ -112,6 +114,7 @@ export class Host {
     for (const message of ready.messages) this.#sinks.send(message);
     for (const state of ready.readStates) this.#sinks.read?.(state);
     if (ready.committedEntries.length > 0) this.#applying.push(ready.committedEntries);
+    this.node.unload(this.#loadedBytesMax);
     return ready;
   }
 
@@ -184,20 +187,30 @@ export class Host {
     };
   }
 
-  /** With a bound, what is applied is read without its data. */
+  /** With a bound, what is committed is read without its data. */
   #entriesAtStart(): Pick<RawNodeOptions, "entries" | "unloadedTo"> {
-    const { applied, entries } = this.disk;
+    const { applied, entries, hardState } = this.disk;
     if (this.#loadedBytesMax === Number.POSITIVE_INFINITY) return { entries: entries.slice() };
     const data = new Uint8Array(0);
-    const read = entries.map((entry) => (entry.index <= applied ? { ...entry, data } : entry));
-    return { entries: read, unloadedTo: applied };
+    const unloadedTo = Math.max(applied, hardState.commit);
+    const read = entries.map((entry) =>
+      entry.index <= unloadedTo && entry.type === EntryType.Normal ? { ...entry, data } : entry,
+    );
+    return { entries: read, unloadedTo };
   }
 
   #read(low: LogIndex): readonly Entry[] | undefined {
     this.#wantedFrom = low;
-    if (this.#readFrom !== low) return undefined;
+    return this.#readFrom === low ? this.#entriesOnDisk(low) : undefined;
+  }
+
+  #readBacklog(low: LogIndex): readonly Entry[] {
+    return this.#entriesOnDisk(low, Math.min(ENTRIES_READ, this.node.unloaded!.last + 1 - low));
+  }
+
+  #entriesOnDisk(low: LogIndex, count = ENTRIES_READ): readonly Entry[] {
     const slot = low - this.disk.compacted.index - 1;
-    const entries = this.disk.entries.slice(slot, slot + ENTRIES_READ);
+    const entries = this.disk.entries.slice(slot, slot + count);
     const isAsked = entries.every(({ index, term }, i) => {
       return index === low + i && term === this.node.termAt(index);
     });

@@ -33,7 +33,7 @@ export interface OpenedRaftLog {
   readonly confState: ConfState | undefined;
   /** For the core alone, which takes them out: they may be 100 MB, of which it needs few for long. */
   readonly entries: Entry[];
-  /** Normal entries up to here have no data: the engine has them, and there are many. */
+  /** Normal entries up to here have no data: they are committed, and there are many. */
   readonly unloadedTo?: LogIndex;
   /** Since the start. */
   readonly writtenBytes: () => number;

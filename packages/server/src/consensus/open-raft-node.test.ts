@@ -30,7 +30,7 @@ test("nothing holds the entries of the log that the core has left to the disk", 
   const node = openRaftNode({
     ...{ member: member as MemberOptions, log, consistentIndex: COUNT },
     ...{ confState: confStateOf([{ id: 1n, isLearner: false }]) },
-    ...{ snapshot: () => undefined, unloaded: () => undefined },
+    ...{ snapshot: () => undefined, backlog: () => undefined, unloaded: () => undefined },
   });
   node.unload(0);
   setFlagsFromString("--expose-gc");

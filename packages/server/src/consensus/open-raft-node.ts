@@ -1,5 +1,6 @@
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
 import {
+  type Backlog,
   type ConfState,
   createRawNode,
   type Entry,
@@ -21,6 +22,7 @@ export function openRaftNode(options: {
   readonly snapshot: () => Snapshot | undefined;
   /** See the core's options. */
   readonly unloaded: (low: LogIndex) => readonly Entry[] | undefined;
+  readonly backlog: Backlog["read"];
 }): RawNode {
   const { member, log } = options;
   return createRawNode({
@@ -31,7 +33,7 @@ export function openRaftNode(options: {
     checkQuorum: true,
     messageBytesMax: serverLimits.raftMessageBytesMax,
     inflightMessagesMax: serverLimits.raftInflightMessagesMax,
-    inflightBytesMax: 0,
+    inflightBytesMax: serverLimits.raftInflightBytesMax,
     uncommittedBytesMax: 0,
     committedBytesMax: serverLimits.raftCommittedBytesMax,
     disableForwarding: false,
@@ -44,6 +46,7 @@ export function openRaftNode(options: {
     applied: options.consistentIndex,
     snapshot: options.snapshot,
     unloaded: options.unloaded,
+    backlog: { applyingBytesMax: serverLimits.applyingBytesMax, read: options.backlog },
     log: (level, message) => member.logger[level](message),
   });
 }

@@ -15,6 +15,7 @@ function open(read: (wanted: WantedEntries) => Promise<Entry[]>) {
   const entries = new UnloadedEntries({
     node: {
       unloaded: { first: 10, last: 90 },
+      appliedIndex: 80,
       termAt: (index) => (index > compacted ? 1 : undefined),
       loaded: () => void events.push("loaded"),
       compact: (index) => {
@@ -53,5 +54,5 @@ test("what can't be read is given up, so that followers get a snapshot", async (
   expect(entries.from(10)).toBeUndefined();
   await settled();
   const text = "can't read old entries of the log; followers that need them get a snapshot";
-  expect(events).toEqual(["read 10..90", text, "compact 90", "loaded", "wake"]);
+  expect(events).toEqual(["read 10..90", text, "compact 80", "loaded", "wake"]);
 });

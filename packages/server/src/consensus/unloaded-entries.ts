@@ -5,7 +5,7 @@ import type { Logger } from "../observe/logger.js";
 import type { EntryReader } from "../storage/wal/entry-reader.js";
 
 export interface UnloadedEntriesOptions {
-  readonly node: Pick<RawNode, "unloaded" | "termAt" | "loaded" | "compact">;
+  readonly node: Pick<RawNode, "unloaded" | "termAt" | "loaded" | "compact" | "appliedIndex">;
   readonly log: Pick<EntryReader, "read">;
   /** The core has something to send. */
   readonly wake: () => void;
@@ -56,7 +56,7 @@ export class UnloadedEntries {
         "first-index": first,
         error: String(error),
       });
-      node.compact(last);
+      node.compact(Math.min(last, node.appliedIndex));
     } finally {
       this.#isReading = false;
       node.loaded();

@@ -10,9 +10,7 @@ import { closeMember, type MemberParts, openMember } from "../boot/open-member.j
 import type { Cluster } from "../cluster/cluster.js";
 import { Consensus } from "../consensus/consensus.js";
 import { LeaderTransfer } from "../consensus/leader-transfer.js";
-import { confStateOf, openRaftNode, snapshotAt } from "../consensus/open-raft-node.js";
 import { ProposalIds } from "../consensus/proposal-ids.js";
-import { UnloadedEntries } from "../consensus/unloaded-entries.js";
 import type { JsonGateway } from "../gateway/json-gateway.js";
 import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
@@ -26,13 +24,13 @@ import { OpenStreams } from "../rpc/open-streams.js";
 import { type WiredServices, wireServices } from "../rpc/services.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ReceivedStores } from "../state/received-stores.js";
-import { EntryReader } from "../storage/wal/entry-reader.js";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
 import { statusFacts } from "./member-status.js";
 import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
+import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
 
 /**
@@ -60,6 +58,7 @@ export class Member {
   readonly local: LocalClient;
   readonly #parts: MemberParts;
   readonly #log: MemberLog;
+  readonly #raft: RaftParts;
   readonly #ids: ProposalIds;
   readonly #membership: MembershipParts;
   readonly #received: ReceivedStores;
@@ -120,6 +119,7 @@ export class Member {
       consensus: () => this.consensus,
       membership: () => this.#membership,
     });
+    this.#raft = wireRaftNode(parts, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, this.id);
     this.#applyFigures = new ApplyFigures(options, this.#log);
@@ -225,6 +225,7 @@ export class Member {
     await this.#transfer.handOver();
     await this.consensus.stop();
     this.applyLoop.stop();
+    await this.#raft.backlog.stop();
     await this.#snapshots.compactor.stop();
     await this.#snapshots.taker.stop();
     await this.#peers.stop();
@@ -251,27 +252,9 @@ export class Member {
   }
 
   #wireConsensus(): Consensus {
-    const { options, disk, cluster, position } = this.#parts;
-    const confState =
-      disk.position.index > 0
-        ? confStateOf(cluster.members())
-        : (disk.log.confState ?? confStateOf([]));
-    const node = openRaftNode({
-      member: options,
-      log: disk.log,
-      confState,
-      consistentIndex: disk.position.index,
-      snapshot: () => snapshotAt(position.current, cluster.members()),
-      unloaded: (low) => unloaded.from(low),
-    });
-    const unloaded = new UnloadedEntries({
-      node,
-      log: new EntryReader({ fs: options.fs, directory: disk.dataDir.walDirectory }),
-      wake: () => this.consensus.wake(),
-      logger: options.logger,
-    });
+    const { options, disk, cluster } = this.#parts;
     return new Consensus({
-      node,
+      node: this.#raft.node,
       ids: this.#ids,
       clock: options.clock,
       log: disk.log.wal,

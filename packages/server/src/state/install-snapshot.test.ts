@@ -238,6 +238,7 @@ test.each(["database", "records"] as const)(
         ...{
           confState: confStateOf(log.memberId),
           snapshot: () => undefined,
+          backlog: () => undefined,
           unloaded: () => undefined,
         },
       });

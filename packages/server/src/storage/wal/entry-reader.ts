@@ -31,9 +31,9 @@ interface Place {
 const PLACES_MAX = 8;
 
 /**
- * Reads entries back from the log that is being written: for followers that need what the member
- * keeps in memory no more. Who reads on finds his place at once; a first read goes through a segment
- * from its beginning.
+ * Reads entries back from the log that is being written, for followers and for an apply loop that
+ * need what has left the memory. A read that continues the last one finds its place at once; a first
+ * one goes through a segment from its beginning.
  */
 export class EntryReader {
   readonly #fs: FileSystem;

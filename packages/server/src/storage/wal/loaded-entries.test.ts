@@ -27,3 +27,9 @@ test("keeps changes of members, and begins again where a leader replaced entries
   entries.cut(0);
   expect(entries.unloadedTo).toBe(0);
 });
+
+test("leaves a backlog of committed entries on the disk", () => {
+  const entries = new LoadedEntries({ applied: 1, bytesMax: 100 });
+  for (const entry of makeEntries(1, 6, { bytes: 100 })) entries.add(entry, entry.index - 2);
+  expect([bytes(entries.list), entries.unloadedTo]).toEqual([[0, 0, 0, 0, 100, 100], 4]);
+});

@@ -1,7 +1,7 @@
 import type { LogIndex } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 
-/** Which entries are read without their data: the oldest that are applied, when there are many. */
+/** Which entries are read without their data: the oldest that are committed, when there are many. */
 export interface LoadingBound {
   readonly applied: LogIndex;
   /** Of the data that stay. */
@@ -26,14 +26,15 @@ export class LoadedEntries {
     return this.#unloaded === 0 ? 0 : this.list[this.#unloaded - 1]!.index;
   }
 
-  add(entry: Entry): void {
+  /** @param commit as far as the log has told it before this entry */
+  add(entry: Entry, commit: LogIndex = 0): void {
     this.list.push(entry);
     this.#bytes += entry.data.length;
     if (this.#bound === undefined) return;
     const { applied, bytesMax } = this.#bound;
     while (this.#bytes > bytesMax) {
       const oldest = this.list[this.#unloaded]!;
-      if (oldest.index > applied) return;
+      if (oldest.index > Math.max(applied, commit)) return;
       this.#bytes -= oldest.data.length;
       // The few others say who the members are.
       if (oldest.type === EntryType.Normal) {

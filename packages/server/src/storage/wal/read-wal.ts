@@ -245,7 +245,7 @@ class Collector {
     }
     // A new leader's entry replaces the one of the same index and all that followed it.
     if (position < entries.list.length) entries.cut(position);
-    entries.add(entry);
+    entries.add(entry, this.#hardState.commit);
   }
 
   #addMetadata(data: Uint8Array): void {

@@ -1,0 +1,63 @@
+import { type LogIndex, rethrowInvariant } from "@kvorum/base";
+import type { Entry, RawNode } from "@kvorum/raft";
+import { serverLimits } from "../limits.js";
+import type { EntryReader } from "../storage/wal/entry-reader.js";
+
+export interface ApplyBacklogOptions {
+  readonly node: Pick<RawNode, "unloaded" | "termAt">;
+  readonly log: Pick<EntryReader, "read">;
+  /** The core has entries to deliver. */
+  readonly wake: () => void;
+  /** The log can't be read, so nothing more can be applied: the member must stop. */
+  readonly onFault: (error: unknown) => void;
+}
+
+/**
+ * Reads back committed entries that have left the memory before they were applied, because this
+ * member's engine is slower than its cluster. The core asks and goes on; it is woken when they are
+ * there.
+ */
+export class ApplyBacklog {
+  readonly #options: ApplyBacklogOptions;
+  #piece: readonly Entry[] | undefined;
+  #reading: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(options: ApplyBacklogOptions) {
+    this.#options = options;
+  }
+
+  /** Hands over some entries from `low` on; undefined when they must be read first. */
+  take(low: LogIndex): readonly Entry[] | undefined {
+    const piece = this.#piece;
+    this.#piece = undefined;
+    if (piece?.[0]?.index === low) return piece;
+    if (!this.#isStopped) this.#reading ??= this.#read(low);
+    return undefined;
+  }
+
+  /** Resolves when the log is read no more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#reading;
+  }
+
+  async #read(first: LogIndex): Promise<void> {
+    const { node, log, wake, onFault } = this.#options;
+    const { last } = node.unloaded!;
+    const termAt = (index: LogIndex) => node.termAt(index);
+    const bytesMax = serverLimits.raftCommittedBytesMax;
+    try {
+      this.#piece = await log.read({ first, last, termAt, bytesMax });
+    } catch (error) {
+      rethrowInvariant(error);
+      // Otherwise a snapshot of the leader has taken their place.
+      if (termAt(first - 1) !== undefined) {
+        this.#isStopped = true;
+        onFault(error);
+      }
+    }
+    this.#reading = undefined;
+    wake();
+  }
+}

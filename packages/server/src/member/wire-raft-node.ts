@@ -1,0 +1,36 @@
+import type { RawNode } from "@kvorum/raft";
+import type { MemberParts } from "../boot/open-member.js";
+import { ApplyBacklog } from "../consensus/apply-backlog.js";
+import { confStateOf, openRaftNode, snapshotAt } from "../consensus/open-raft-node.js";
+import { UnloadedEntries } from "../consensus/unloaded-entries.js";
+import { EntryReader } from "../storage/wal/entry-reader.js";
+
+export interface RaftParts {
+  readonly node: RawNode;
+  readonly backlog: ApplyBacklog;
+}
+
+/**
+ * The core, with the readers of entries that it has left to the disk.
+ * @param wake asks the Ready loop for a turn
+ */
+export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
+  const { options, disk, cluster, position } = parts;
+  const confState =
+    disk.position.index > 0
+      ? confStateOf(cluster.members())
+      : (disk.log.confState ?? confStateOf([]));
+  const node: RawNode = openRaftNode({
+    member: options,
+    log: disk.log,
+    confState,
+    consistentIndex: disk.position.index,
+    snapshot: () => snapshotAt(position.current, cluster.members()),
+    unloaded: (low) => unloaded.from(low),
+    backlog: (low) => backlog.take(low),
+  });
+  const log = new EntryReader({ fs: options.fs, directory: disk.dataDir.walDirectory });
+  const unloaded = new UnloadedEntries({ node, log, wake, logger: options.logger });
+  const backlog = new ApplyBacklog({ node, log, wake, onFault: options.onFault });
+  return { node, backlog };
+}

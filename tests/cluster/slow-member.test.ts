@@ -1,0 +1,53 @@
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { kvorumOn, TestCluster } from "../support/cluster.js";
+import type { ClusterMember } from "../support/cluster-member.js";
+import { kv, put } from "../support/rpc.js";
+
+const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
+const MB = 1_000_000;
+
+async function residentBytes(member: ClusterMember): Promise<number> {
+  const page = await (await fetch(`${member.clientUrl}/metrics`)).text();
+  return Number(/^process_resident_memory_bytes (\S+)/m.exec(page)?.[1]);
+}
+
+test("a member whose engine stalls leaves its backlog in the log, and catches up from there", async () => {
+  // Of two members each must acknowledge every entry.
+  const cluster = await TestCluster.start({
+    programs: Array(2).fill(kvorumOn(ENGINE)),
+    args: ["--election-timeout", "3000"],
+  });
+  try {
+    const slow = await cluster.follower();
+    const leader = await cluster.leader();
+    const stall = join(slow.spec.dataDir, "member", "stall");
+    let count = 0;
+    const putMegabytes = async (megabytes: number) => {
+      for (const end = count + megabytes; count < end; count++) {
+        const request = put({ key: Buffer.from(`k${count}`), value: Buffer.alloc(MB, `${count}`) });
+        await leader.rpc.call(kv.put, request);
+      }
+    };
+    writeFileSync(stall, "");
+    await putMegabytes(150);
+    const withFullBuffers = await residentBytes(slow);
+    await putMegabytes(300);
+    expect((await residentBytes(slow)) - withFullBuffers).toBeLessThan(150 * MB);
+    rmSync(stall);
+    await cluster.equalHash();
+
+    writeFileSync(stall, "");
+    await putMegabytes(120);
+    expect(slow.log).not.toContain("applied snapshot");
+    await slow.stop("SIGKILL");
+    rmSync(stall);
+    slow.launch();
+    await cluster.equalHash();
+    expect(slow.log).not.toContain("applied snapshot");
+  } finally {
+    await cluster.stop();
+  }
+}, 300_000);
