@@ -33,7 +33,7 @@ const VIEWS = {
     const ops = RECORDS.map(([key, value]) => ({ bucket: "key" as const, key, value }));
     const { memory, length } = packOps(ops, new SpareMemory());
     writeOps(environment, memory.subarray(0, length));
-    return new FileView(file);
+    return new FileView({ file, isVerified: true });
   },
   sqlite: (file: string) => sqliteView(file, "put"),
   "sqlite, format version 1": (file: string) => sqliteView(file, "putByStatement"),

@@ -36,7 +36,7 @@ export class ThreadView implements FastView {
       yield batch;
       this.#check();
     }
-    await this.#verified(bucket);
+    if (range.start === undefined) await this.#verified(bucket);
     this.#check();
   }
 

@@ -14,8 +14,9 @@ export interface VerificationOptions {
  * that a start doesn't wait for it. Until a bucket is known to be whole nothing is believed that an
  * engine without checks of its own finds, or doesn't find, there:
  *
- *     get    of a bucket that isn't verified yet checks that one in this thread first
- *     scan   checks each record, and ends when its bucket is verified, so that nothing is missing
+ *     get    checks the pages on its way; if it finds nothing, the whole bucket, in this thread
+ *     scan   checks each record, and ends when its bucket is verified, so that nothing is missing;
+ *            one that begins at a key verifies its own part instead
  *
  *     pending --each bucket--> some verified --last one--> done
  *        \-------------------------\------------------> damaged: the store has failed

@@ -25,6 +25,7 @@ import { type DefragmentHost, defragment } from "./defragment.js";
 import { type Environment, statOf } from "./environment.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
 import type { Commits, CommitThreadData, Result } from "./messages.js";
+import { RecordFinder } from "./record-finder.js";
 import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
 import type { ScanThreadData } from "./worker.js";
@@ -49,6 +50,7 @@ export class LmdbBackend implements Backend {
   #startedThread: ScanThread | undefined;
   #startedCommits: Commits | undefined;
   readonly #verification: Verification;
+  readonly #finder: RecordFinder | undefined;
   #environment: Environment;
   #stat: BackendStat | undefined;
   #lastHandOver: Promise<unknown> = Promise.resolve();
@@ -76,18 +78,19 @@ export class LmdbBackend implements Backend {
       },
       onDamage: (error) => this.#health.fail(error),
     });
+    this.#finder = structure && new RecordFinder(file, structure);
     this.#threadData = { file, structure };
     if (structure !== undefined) this.#thread();
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
-    if (!this.#verification.done) this.#verification.ensure(bucket);
     const { tables, file } = this.#environment;
     let stored: Uint8Array | undefined;
     try {
+      if (!this.#verification.done) stored = this.#findUnverified(bucket, key);
       // The bytes are lmdb-js's own and are overwritten by the next read, hence the copy below.
-      stored = tables[bucket].getBinaryFast(storedKey(key));
+      stored ??= tables[bucket].getBinaryFast(storedKey(key));
     } catch (error) {
       throw toBackendError(error, file);
     }
@@ -152,6 +155,13 @@ export class LmdbBackend implements Backend {
     await this.#startedThread?.close();
     this.#verification.fail(new BackendError("CLOSED", `${this.#directory}: the store is closed`));
     await this.#environment.root.close();
+  }
+
+  /** Undefined when LMDB may be asked: the table is known to be whole by then. */
+  #findUnverified(bucket: Bucket, key: Uint8Array): Buffer | undefined {
+    const stored = this.#finder!.find(bucket, storedKey(key));
+    if (stored === undefined) this.#verification.ensure(bucket);
+    return stored;
   }
 
   async #commitAfterPause(ops: readonly Op[]): Promise<void> {

@@ -20,7 +20,13 @@ import {
 } from "./key-codec.js";
 import type { Tree } from "./page-format.js";
 import { leavesBytes, TreeScan } from "./tree-scan.js";
-import { readTables } from "./verify.js";
+import { readTables, verifyRange } from "./verify.js";
+
+export interface ViewParameters {
+  readonly file: string;
+  /** Its tables are known to be whole. */
+  readonly isVerified: boolean;
+}
 
 /**
  * A view in the scanning thread: the newest trees in the file when it is made. The store has opened
@@ -31,8 +37,10 @@ export class FileView implements ServedView {
   readonly #descriptor: number;
   readonly #pageBytes: number;
   readonly #trees: ReadonlyMap<string, Tree>;
+  readonly #isVerified: boolean;
 
-  constructor(file: string) {
+  constructor({ file, isVerified }: ViewParameters) {
+    this.#isVerified = isVerified;
     this.#file = file;
     this.#descriptor = openSync(file, "r");
     try {
@@ -65,6 +73,8 @@ export class FileView implements ServedView {
     for (const _ of new TreeScan(options, tree, stored, collector).run()) {
       yield* collector.ready();
     }
+    // A scan from the first key waits for the check of the whole table instead.
+    if (!this.#isVerified && range.start !== undefined) verifyRange(options, tree, stored);
     collector.finish();
     yield* collector.ready();
   }

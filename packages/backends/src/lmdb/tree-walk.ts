@@ -12,6 +12,7 @@ import {
   TREE_BYTES,
   type Tree,
 } from "./page-format.js";
+import type { KeyRange } from "./tree-scan.js";
 
 /** A table that a record of the main tree names. */
 export interface Table {
@@ -54,6 +55,10 @@ export class TreeWalk {
   #tables: Table[] = [];
   #depth = 0;
   #hasIntegerKeys = false;
+  /** Set where only a part of the tree is walked. */
+  #range: KeyRange | undefined;
+  /** A page has bytes in use that belong to none of its nodes. */
+  #hasGap = false;
 
   constructor(options: TreeWalkOptions) {
     this.#options = options;
@@ -73,6 +78,18 @@ export class TreeWalk {
     }
   }
 
+  /**
+   * Checks the pages of a range. The tree's counts are of no use for a part, so each page must
+   * account for its bytes instead: LMDB leaves no gap between nodes (mdb_node_del).
+   * @returns false when one doesn't; the walk of the whole tree decides then
+   */
+  isWholeIn(tree: Tree, range: KeyRange): boolean {
+    this.#range = range;
+    this.tree(tree);
+    this.#range = undefined;
+    return !this.#hasGap;
+  }
+
   /** As `tree`, with a pause after each hundred pages or so. One tree at a time. */
   *steps(
     tree: Tree,
@@ -87,6 +104,7 @@ export class TreeWalk {
       if (tree.depth === 1) this.#leafPage(root);
       else yield* this.#branchPage(root, 1);
     }
+    if (this.#range !== undefined) return this.#tables;
     for (const count of ["branchPages", "leafPages", "overflowPages", "entries"] as const) {
       if (this.#found[count] !== tree[count]) {
         throw this.#damaged(tree.root ?? 0, `a tree, which has other ${count} than it says`);
@@ -98,7 +116,8 @@ export class TreeWalk {
   *#branchPage(branch: Child, level: number): Generator<void, void> {
     // A tree that doesn't end is found here at the latest.
     if (level >= this.#depth) throw this.#damaged(branch.number, "a branch");
-    const children = this.#branch(branch);
+    const all = this.#branch(branch);
+    const children = this.#range === undefined ? all : around(this.#range, all);
     if (level + 1 === this.#depth) {
       for (const child of children) this.#leafPage(child);
       yield;
@@ -135,6 +154,7 @@ export class TreeWalk {
     this.#found.entries += count;
     const end = at + this.#options.pageBytes;
     let previous = -1;
+    let nodeBytes = 0;
     for (let i = 0; i < count; i++) {
       const node = at + HEADER_BYTES + bytes.readUInt16LE(at + HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
@@ -154,6 +174,7 @@ export class TreeWalk {
         }
       }
       previous = node;
+      nodeBytes += even(data + stored - node);
       if (flags & BIG_DATA) this.#overflow(number, bytes, data, dataBytes);
       if (flags & TABLE) {
         if (dataBytes !== TREE_BYTES) throw this.#damaged(number, "the record of a table");
@@ -162,6 +183,7 @@ export class TreeWalk {
         this.#tables.push({ name, tree: readTree(bytes, data) });
       }
     }
+    this.#account({ bytes, at }, nodeBytes);
   }
 
   #branch({ number, ...bounds }: Child): Child[] {
@@ -171,16 +193,19 @@ export class TreeWalk {
     const end = at + this.#options.pageBytes;
     const numbers: number[] = [];
     const keys: Buffer[] = [];
+    let nodeBytes = 0;
     for (let i = 0; i < count; i++) {
       const node = at + HEADER_BYTES + bytes.readUInt16LE(at + HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
       const keyEnd = keyStart <= end ? keyStart + bytes.readUInt16LE(node + 6) : end + 1;
       if (keyEnd > end) throw this.#damaged(number, "a branch");
+      nodeBytes += even(keyEnd - node);
       numbers.push(bytes.readUInt32LE(node) + bytes.readUInt16LE(node + 4) * 2 ** 32);
       // A copy, because the window may be used for other pages below.
       keys.push(Buffer.from(bytes.subarray(keyStart, keyEnd)));
     }
     if (count < 2) throw this.#damaged(number, "a branch");
+    this.#account(page, nodeBytes);
     return numbers.map((child, i) => {
       // The first key of a branch says nothing: its child has all that is less than the second.
       const low = i === 0 ? bounds.low : keys[i];
@@ -190,6 +215,11 @@ export class TreeWalk {
       }
       return { number: child, low, high };
     });
+  }
+
+  #account({ bytes, at }: PageAt, nodeBytes: number): void {
+    const upper = bytes.readUInt16LE(at + 22);
+    if (HEADER_BYTES + upper + nodeBytes !== this.#options.pageBytes) this.#hasGap = true;
   }
 
   #overflow(number: number, bytes: Buffer, data: number, dataBytes: number): void {
@@ -230,6 +260,17 @@ export class TreeWalk {
   #damaged(number: number, what: string): Error {
     return damagedPage(this.#options.path, number, what);
   }
+}
+
+/** The children of a range and one on each side, where a damaged key of the branch would show. */
+function around({ start, end }: KeyRange, children: readonly Child[]): readonly Child[] {
+  const below = children.filter(({ high }) => start && high && high.compare(start) <= 0).length;
+  const above = children.filter(({ low }) => end && low && low.compare(end) >= 0).length;
+  return children.slice(Math.max(0, below - 1), children.length - above + 1);
+}
+
+function even(bytes: number): number {
+  return bytes + (bytes % 2);
 }
 
 function isBelow(bytes: Buffer, start: number, end: number, bound: Buffer | undefined): boolean {

@@ -3,10 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { BatchMemory } from "../common/batch-memory.js";
 import { collectNow } from "../conformance/context.js";
 import { Model, noise, revisionKey } from "../conformance/model.js";
 import { BackendError, type Op } from "../port.js";
 import { engine } from "./engine.js";
+import { FileView } from "./file-view.js";
+import { KIND, LEAF } from "./page-format.js";
 import { verifyDataFile } from "./test-verify.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
@@ -93,6 +96,49 @@ test("what is asked before the check is over waits for it or checks itself", asy
   expect(() => writing.stat()).toThrow(BackendError);
   await writing.close();
   expect(readFileSync(damagedFile).equals(bytes)).toBe(true);
+});
+
+/** Copies the file, and hides the last record of each page that has `key`. */
+function shortenPagesWith(key: string): void {
+  const bytes = readFileSync(file);
+  const wanted = latin1ToBytes(key);
+  for (let page = 2 * 4_096; page < bytes.length; page += 4_096) {
+    const isLeaf = (bytes.readUInt16LE(page + 18) & KIND) === LEAF;
+    if (!isLeaf || !bytes.subarray(page, page + 4_096).includes(Buffer.from(wanted))) continue;
+    bytes.writeUInt16LE(bytes.readUInt16LE(page + 20) - 2, page + 20);
+  }
+  writeFileSync(damagedFile, bytes);
+  rmSync(`${damagedFile}-lock`, { force: true });
+}
+
+test("an early get reads only its own pages, and calls no hidden record absent", async () => {
+  const records = model.scan("key");
+  shortenPagesWith(records[300]![0]);
+  const store = await engine.open({ directory: damagedDirectory });
+  const read = ([key]: readonly string[]) => [
+    key,
+    bytesToLatin1(store.get("key", latin1ToBytes(key!))!),
+  ];
+  expect(records.slice(400).map(read)).toEqual(records.slice(400));
+  expect(() => records.map(read)).toThrow(BackendError);
+  await store.close();
+});
+
+test("an early scan from a key verifies its own part, and no other", () => {
+  const records = model.scan("key");
+  shortenPagesWith(records[300]![0]);
+  const view = new FileView({ file: damagedFile, isVerified: false });
+  const countFrom = (first: number) => {
+    const batches = view.scan(
+      "key",
+      { start: latin1ToBytes(records[first]![0]) },
+      new BatchMemory(),
+    );
+    return [...batches].reduce((sum, { count }) => sum + count, 0);
+  };
+  expect(countFrom(400)).toBe(records.length - 400);
+  expect(() => countFrom(200)).toThrow(BackendError);
+  view.close();
 });
 
 test("a store with a changed bit tells of it or is right, and never ends the process", async () => {

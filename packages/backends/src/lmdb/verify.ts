@@ -1,6 +1,7 @@
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { PageFile } from "./page-file.js";
-import { type Meta, newestMeta } from "./page-format.js";
+import { type Meta, newestMeta, type Tree } from "./page-format.js";
+import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
 import { type Table, TreeWalk } from "./tree-walk.js";
 
 /** The trees of a data file at one moment. */
@@ -65,6 +66,18 @@ export function* verifyTables(
   } finally {
     closeSync(descriptor);
   }
+}
+
+/**
+ * Makes sure that damage hides no record of a range. So a start that reads only the newest records
+ * need not wait for the walk over all of them.
+ * @throws BackendError "CORRUPT"
+ */
+export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
+  const { path, descriptor, pageBytes } = source;
+  const file = new PageFile(descriptor, pageBytes, pageBytes);
+  const options = { path, file, ...newestMeta(path, descriptor) };
+  if (!new TreeWalk(options).isWholeIn(tree, range)) new TreeWalk(options).tree(tree);
 }
 
 /** Tables of so many leaf pages are checked within a millisecond. */

@@ -6,6 +6,7 @@ import type { Verification } from "../common/verification.js";
 import type { FastView, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import { type Environment, pinNow } from "./environment.js";
+import type { ViewParameters } from "./file-view.js";
 
 export interface LmdbViewOptions {
   readonly environment: Environment;
@@ -49,8 +50,12 @@ export class LmdbView implements Required<FastView> {
   /** Resolves when the view is frozen. */
   async freeze(): Promise<void> {
     const { thread, health, verification } = this.#options;
+    const parameters: ViewParameters = {
+      file: this.environment.file,
+      isVerified: verification.done,
+    };
     this.#view = thread
-      .openView(this.environment.file)
+      .openView(parameters)
       .then((number) => new ThreadView({ thread, number, health, verification }));
     try {
       await this.#view;

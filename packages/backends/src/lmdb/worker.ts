@@ -2,7 +2,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
-import { FileView } from "./file-view.js";
+import { FileView, type ViewParameters } from "./file-view.js";
 import { type Structure, verifyTables } from "./verify.js";
 
 /** What the thread is started with. */
@@ -16,7 +16,7 @@ export interface ScanThreadData {
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { file, structure } = workerData as ScanThreadData;
-serveScans(port, file, (parameters) => new FileView(parameters as string));
+serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters));
 if (structure !== undefined) {
   serveVerification(port, file, { steps: verifyTables(file, structure) });
 }

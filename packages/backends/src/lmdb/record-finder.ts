@@ -1,0 +1,49 @@
+import { closeSync, openSync } from "node:fs";
+import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
+import type { Structure } from "./verify.js";
+
+/**
+ * Finds records without LMDB, and checks each page on the way: for tables that are not verified yet,
+ * which nobody changes. Damage may still hide a record, so only what is found can be believed.
+ */
+export class RecordFinder {
+  readonly #path: string;
+  readonly #structure: Structure;
+  readonly #window: Buffer;
+
+  constructor(path: string, structure: Structure) {
+    this.#path = path;
+    this.#structure = structure;
+    this.#window = Buffer.allocUnsafe(leavesBytes(structure.meta.pageBytes));
+  }
+
+  /**
+   * The stored value, valid until the next call.
+   * @throws BackendError "CORRUPT"
+   */
+  find(table: string, key: Buffer): Buffer | undefined {
+    const { meta, tables } = this.#structure;
+    const tree = tables.find(({ name }) => name === table)?.tree;
+    if (tree === undefined) return undefined;
+    let found: Buffer | undefined;
+    const visitor: RecordVisitor = {
+      window: this.#window,
+      isFull: false,
+      inline(bytes, _keyStart, valueStart, valueEnd) {
+        found = bytes.subarray(valueStart, valueEnd);
+      },
+      large(_key, value) {
+        found = value;
+      },
+    };
+    const range = { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
+    const descriptor = openSync(this.#path, "r");
+    try {
+      const file = { path: this.#path, descriptor, pageBytes: meta.pageBytes };
+      for (const _ of new TreeScan(file, tree, range, visitor).run());
+      return found;
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+}
