@@ -1,4 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
+import { watchLimits } from "./limits.js";
 
 /** The events of one response, for any number of watchers that were given everything up to `from`. */
 export class Batch {
@@ -34,6 +35,15 @@ export class Batch {
     for (const event of options.events) length += event.length;
     this.bodyLength = length;
     this.length = options.head.length + length;
+  }
+
+  /**
+   * The events as they go to an output. Large ones stay apart: their bytes are shared with the
+   * responses of all watchers that are behind, each of which would hold a copy of a mebibyte.
+   */
+  get parts(): readonly Uint8Array[] {
+    const areLarge = this.bodyLength >= this.events.length * watchLimits.joinedEventBytesMax;
+    return areLarge ? this.events : [this.body];
   }
 
   /** All events back to back; made once, and for a single event not even copied. */

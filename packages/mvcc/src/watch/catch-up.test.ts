@@ -218,3 +218,44 @@ describe("reset", () => {
     expect(await sent()).toEqual(["0@2: a=2", "1@6: a=5, a=6", "0@6: a=3, a=4, a=5, a=6"]);
   });
 });
+
+describe("a client that takes one response at a time", () => {
+  /** Four watchers, each three responses behind. */
+  beforeEach(() => {
+    for (let i = 0; i < 7; i++) store.put("a", "v".repeat(300_000));
+    for (let i = 0; i < 4; i++) create("a", { startRevision: 3, prevKv: true });
+    output.accepts = () => false;
+  });
+
+  /** @returns how often the history was read for them */
+  async function take(responses: number): Promise<number> {
+    let reads = 0;
+    for (let i = 0; i < responses; i++) {
+      stream.drained();
+      reads += await settle();
+    }
+    return reads;
+  }
+
+  it("has the history read once, and each event encoded once", async () => {
+    const write = vi.spyOn(output, "write");
+    expect(await take(12)).toBe(1);
+    expect(output.take().flatMap(({ events }) => events)).toHaveLength(24);
+    const parts = write.mock.calls.flatMap(([some]) => some);
+    expect(new Set(parts.filter(({ length }) => length > 1_000)).size).toBe(6);
+  });
+
+  it("has nothing kept for it when it stops reading", async () => {
+    await take(2);
+    clock.advance(2 * watchLimits.sliceIdleMs);
+    expect(await take(1)).toBe(1);
+  });
+
+  it("gets no previous value that was compacted meanwhile", async () => {
+    await take(1);
+    store.compact(3);
+    await take(1);
+    const hasPrevious = output.take().map(({ events }) => events[0]!.prevKv !== undefined);
+    expect(hasPrevious).toEqual([true, false]);
+  });
+});

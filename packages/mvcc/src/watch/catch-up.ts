@@ -1,6 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 import { type LogSlice, loggedRevision } from "./event-log.js";
 import { watchLimits } from "./limits.js";
+import { SliceCache } from "./slice-cache.js";
 import { SliceReader } from "./slice-reader.js";
 import type { WatchCore } from "./watch-core.js";
 import type { HubStream, Watcher } from "./watcher.js";
@@ -26,14 +27,14 @@ export class CatchUp {
   readonly #ready = new Set<HubStream>();
   #isRunning = false;
   #isClosed = false;
-  /** The last history read. */
-  #slice: LogSlice | undefined;
+  readonly #slices: SliceCache;
   /** Changes when the store's content is replaced; a read from before is worth nothing. */
   #epoch = 0;
 
   constructor(core: WatchCore, onError: (error: unknown) => void) {
     this.#core = core;
     this.#onError = onError;
+    this.#slices = new SliceCache(core.clock);
   }
 
   /** `stream` has lagging watchers and takes events. */
@@ -47,13 +48,13 @@ export class CatchUp {
   /** The store's content was replaced. */
   reset(): void {
     this.#epoch++;
-    this.#slice = undefined;
+    this.#slices.clear();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#ready.clear();
-    this.#slice = undefined;
+    this.#slices.clear();
   }
 
   readonly #turn = (): void => {
@@ -61,14 +62,16 @@ export class CatchUp {
     const chosen = this.#choose();
     const first = this.#serveFromLog(chosen);
     if (first === undefined) {
-      if (this.#core.counters.slowWatchers === 0) this.#core.log.forgetBytes();
+      if (this.#core.counters.slowWatchers === 0) {
+        this.#core.log.forgetBytes();
+        this.#slices.clear();
+      }
       this.#isRunning = this.#ready.size > 0;
       if (this.#isRunning) this.#core.clock.soon(this.#turn);
-      else this.#slice = undefined;
       return;
     }
-    const slice = this.#slice;
-    if (slice !== undefined && slice.from <= first.next && first.next < slice.next) {
+    const slice = this.#slices.find(first.next, this.#core.source);
+    if (slice !== undefined) {
       this.#serve(chosen, this.#completed(slice));
       this.#core.clock.soon(this.#turn);
       return;
@@ -138,8 +141,9 @@ export class CatchUp {
         return;
       }
       const revisions = read.revisions.map(loggedRevision);
-      this.#slice = { from, next: read.next, revisions };
-      this.#serve(chosen, this.#completed(this.#slice));
+      const slice = { from, next: read.next, revisions };
+      this.#slices.add(slice);
+      this.#serve(chosen, this.#completed(slice));
     }
     clock.soon(this.#turn);
   }

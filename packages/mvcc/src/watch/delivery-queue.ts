@@ -157,7 +157,7 @@ export class DeliveryQueue {
       const watcher = recipients.watchers[this.#sent]!;
       const isOpen = isSplit
         ? writeFragments(watcher, batch, options)
-        : options.output.write([batch.head, watcher.idField, batch.body]);
+        : options.output.write([batch.head, watcher.idField, ...batch.parts]);
       if (this.#isClosed) return false;
       this.#counters.bytesSent += size;
       this.#advance(recipients, batch, 1);

@@ -19,6 +19,12 @@ export const watchLimits = {
   recentRevisionsMax: 4_096,
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
+  /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */
+  slicesMax: 3,
+  /** They go when none was asked for in this time, or at most twice that. */
+  sliceIdleMs: 1_000,
+  /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */
+  joinedEventBytesMax: 1_024,
   /** Responses are handed to the transport in chunks of at most this. */
   chunkBytes: 64 * 1024,
   /** Above this a response's events are handed over as they are, not copied for each watcher. */

@@ -1,0 +1,54 @@
+import type { Clock, MainRevision, Timer } from "@kvorum/base";
+import type { LogSlice } from "./event-log.js";
+import { watchLimits } from "./limits.js";
+
+/**
+ * The last reads of the history, with the wire bytes that were made of them. A read holds several
+ * responses, and a slow client takes one at a time: so reads are kept while their watchers wait for
+ * their streams, and dropped when nobody has asked for a while.
+ */
+export class SliceCache {
+  readonly #clock: Clock;
+  /** The one used last at the end. */
+  #slices: LogSlice[] = [];
+  /** The compaction they know of: a later one takes previous values away. */
+  #compactRevision: MainRevision = 0;
+  #timer: Timer | undefined;
+  #wasUsed = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A slice that has revision `main`. */
+  find(
+    main: MainRevision,
+    store: { readonly compactRevision: MainRevision },
+  ): LogSlice | undefined {
+    if (store.compactRevision !== this.#compactRevision) this.clear();
+    this.#compactRevision = store.compactRevision;
+    const at = this.#slices.findLastIndex(({ from, next }) => from <= main && main < next);
+    if (at < 0) return undefined;
+    const [slice] = this.#slices.splice(at, 1);
+    this.add(slice!);
+    return slice;
+  }
+
+  add(slice: LogSlice): void {
+    if (this.#slices.push(slice) > watchLimits.slicesMax) this.#slices.shift();
+    this.#wasUsed = true;
+    this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
+  }
+
+  clear(): void {
+    this.#slices = [];
+    this.#timer?.clear();
+    this.#timer = undefined;
+  }
+
+  readonly #expire = (): void => {
+    if (this.#wasUsed) this.#timer = this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
+    else this.clear();
+    this.#wasUsed = false;
+  };
+}
