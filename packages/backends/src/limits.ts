@@ -74,6 +74,12 @@ export const MEASURE_BYTES = 2 << 20;
 export const LEVELDB_WRITE_BUFFER_BYTES = 2 << 20;
 
 /**
+ * Bytes of one of LevelDB's tables. It keeps 990 open, and a read from any other one first reads its
+ * index. Source: 20 GB of a cluster's objects made 4,138 tables of LevelDB's own 2 MiB.
+ */
+export const LEVELDB_TABLE_BYTES = 8 << 20;
+
+/**
  * Bytes of the store that LevelDB compacts in one step of a defragmentation: up to half a second,
  * which closing the store waits for.
  */

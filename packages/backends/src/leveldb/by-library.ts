@@ -2,6 +2,7 @@ import { defineEngine } from "../define/define-engine.js";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
 import { FIRST_KEY, LAST_KEY, storedKey, storedRange } from "./key-codec.js";
 import { openStore } from "./open-store.js";
+import { SETTINGS } from "./settings.js";
 
 /**
  * The same stores, read and written by LevelDB alone, whatever its files look like. An iterator holds
@@ -10,8 +11,9 @@ import { openStore } from "./open-store.js";
  */
 export const engine = defineEngine({
   name: "leveldb",
-  async open({ directory }) {
-    const store = await openStore(directory);
+  settings: SETTINGS,
+  async open({ directory, settings }) {
+    const store = await openStore(directory, settings);
     let last: Promise<unknown> = Promise.resolve();
     const inTurn = <Result>(work: () => Promise<Result>): Promise<Result> => {
       const turn = last.then(work);

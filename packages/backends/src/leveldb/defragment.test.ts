@@ -1,9 +1,11 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ClassicLevel } from "classic-level";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { Defragmentation } from "../common/defragmentation.js";
 import { noise, revisionKey } from "../conformance/model.js";
+import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import {
   boundsOfParts,
@@ -16,7 +18,7 @@ import { engine } from "./engine.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
 import { readLogs } from "./log-cursor.js";
 import { Manifest } from "./manifest.js";
-import { type LeveldbStore, openStore } from "./open-store.js";
+import type { LeveldbStore } from "./open-store.js";
 import type { StoredRange } from "./record-cursor.js";
 import { unusedShare } from "./unused-share.js";
 import type { LiveFiles } from "./version-edit.js";
@@ -24,7 +26,12 @@ import type { LiveFiles } from "./version-edit.js";
 const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-defragment-"));
 const directory = join(parent, "store");
 const totalBytes = 9_000_000;
-const store: LeveldbStore = await openStore(directory);
+/** With LevelDB's own small tables, so that a few megabytes make several. */
+const store: LeveldbStore = new ClassicLevel(directory, {
+  ...{ keyEncoding: "buffer", valueEncoding: "buffer" },
+  writeBufferSize: LEVELDB_WRITE_BUFFER_BYTES,
+});
+await store.open();
 /** The bounds of what was compacted, and whether commits spanned all keys. */
 let compacted: { readonly start: string; readonly end: string; readonly isSpanned: boolean }[] = [];
 let isSpanned = false;

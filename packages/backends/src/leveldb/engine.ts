@@ -1,12 +1,13 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { openByForm } from "../common/open-by-form.js";
+import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import { type Backend, BackendError, type Engine } from "../port.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
 import { repairManifest } from "./repair-manifest.js";
+import { type LeveldbSettings, settingsOf } from "./settings.js";
 import { TableFiles } from "./table-files.js";
 import { type LinkedTables, linkTables, removeLinks, removeOldLinks } from "./unverified-tables.js";
 import { verifyLogs } from "./verify-logs.js";
@@ -14,15 +15,28 @@ import { verifyTables } from "./verify-tables.js";
 import type { LiveFiles } from "./version-edit.js";
 
 /** LevelDB: a log-structured merge tree with Snappy. The smallest files. */
-export const engine: Engine = {
-  name: "leveldb",
-  capabilities: CAPABILITIES,
-  open: (options) =>
-    openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "LevelDB" }),
-};
+export const engine: Engine = engineWith({});
+
+function engineWith(given: Readonly<Record<string, string>>): Engine {
+  const settings = settingsOf(given);
+  const form: KnownForm = {
+    open: (directory) => open(directory, settings),
+    async byLibrary() {
+      const { engine } = await import("./by-library.js");
+      return { engine: engine.configure!(given) };
+    },
+    library: "LevelDB",
+  };
+  return {
+    name: "leveldb",
+    capabilities: CAPABILITIES,
+    configure: engineWith,
+    open: (options) => openByForm(options, form),
+  };
+}
 
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */
-async function open(directory: string): Promise<Backend> {
+async function open(directory: string, settings: LeveldbSettings): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let store: LeveldbStore | undefined;
   try {
@@ -32,7 +46,7 @@ async function open(directory: string): Promise<Backend> {
       unverified = await verifyBeforeOpen(directory, live);
       await verifyLogs(directory, live);
     }
-    store = await openStore(directory).catch((error) => openRepaired(directory, error));
+    store = await openOrRepair(directory, settings);
     // LevelDB has made a new CURRENT and a new log, and leaves their names to the file system.
     await syncDirectory(directory);
     await removeOldLinks(directory, unverified?.links);
@@ -45,11 +59,15 @@ async function open(directory: string): Promise<Backend> {
   }
 }
 
-/** Only after LevelDB has refused a store, so that no other process has it open. */
-async function openRepaired(directory: string, refusal: unknown): Promise<LeveldbStore> {
-  const isLocked = toBackendError(refusal, directory).code === "LOCKED";
-  if (isLocked || !(await repairManifest(directory))) throw refusal;
-  return openStore(directory);
+/** Repairs only a store that LevelDB has refused, so that no other process has it open. */
+async function openOrRepair(directory: string, settings: LeveldbSettings): Promise<LeveldbStore> {
+  try {
+    return await openStore(directory, settings);
+  } catch (refusal) {
+    const isLocked = toBackendError(refusal, directory).code === "LOCKED";
+    if (isLocked || !(await repairManifest(directory))) throw refusal;
+    return openStore(directory, settings);
+  }
 }
 
 /**

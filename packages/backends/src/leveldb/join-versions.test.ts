@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { writeSealed } from "../common/record-checksum.js";
 import { noise } from "../conformance/model.js";
+import { LEVELDB_TABLE_BYTES } from "../limits.js";
 import { engine } from "./engine.js";
 import { partedKeys } from "./join-versions.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
@@ -19,7 +20,7 @@ const parent = mkdtempSync(join(tmpdir(), "kvorum-parted-"));
 const parted = join(parent, "parted");
 const KEY = Buffer.from("consistent_index");
 const STORED_KEY = storedKey("meta", KEY);
-const VERSIONS = [1, 2, 3, 4].map((version) => noise(1_000_000, version));
+const VERSIONS = [1, 2, 3, 4].map((version) => noise(LEVELDB_TABLE_BYTES / 2 - 50_000, version));
 const NEWEST = VERSIONS.at(-1)!;
 
 beforeAll(async () => {

@@ -7,13 +7,15 @@ import { TableFiles } from "./table-files.js";
 import type { IndexEntry, OpenTable } from "./table-format.js";
 import type { LiveTable } from "./version-edit.js";
 
-/** Blocks of each table that are looked at: some 64 in the tables of 32 MiB. */
-const BLOCKS_LOOKED_AT = 4;
+/** Blocks of each table that are looked at: some 32 in the tables of 32 MiB. */
+const BLOCKS_LOOKED_AT = 8;
+/** Records of each such block. Source: about as many of a cluster's changes fill one. */
+const RECORDS_LOOKED_AT = 12;
 
 /**
  * About which share of the tables in a range is taken by records that were deleted. A sample says so
  * at any time, also after a start, and counts by what the records take on the disk, which nobody else
- * knows: of some blocks the first record is looked up.
+ * knows: of some blocks the first records are looked up.
  */
 export function unusedShare(
   store: LeveldbStore,
@@ -28,7 +30,7 @@ export function unusedShare(
       const table = files.table(number);
       for (const entry of someOf(blocksOf(table, range))) {
         bytes += entry.block.length;
-        if (isUnused(store, table, entry)) unusedBytes += entry.block.length;
+        unusedBytes += entry.block.length * unusedShareOf(store, table, entry);
       }
     }
   } finally {
@@ -54,10 +56,18 @@ function someOf(blocks: readonly IndexEntry[]): readonly IndexEntry[] {
   return some;
 }
 
-function isUnused(store: LeveldbStore, table: OpenTable, entry: IndexEntry): boolean {
+/** By bytes: small records die sooner than the large ones between them. */
+function unusedShareOf(store: LeveldbStore, table: OpenTable, entry: IndexEntry): number {
   const { file, descriptor } = table;
   const parts = { meta: [], data: [entry] };
-  const first = new TableCursor([{ file, descriptor, parts }], { gte: FIRST_KEY, lt: LAST_KEY });
-  if (!first.advance()) return false;
-  return store.getSync(Buffer.from(first.key.subarray(0, first.keyLength))) === undefined;
+  const record = new TableCursor([{ file, descriptor, parts }], { gte: FIRST_KEY, lt: LAST_KEY });
+  let bytes = 0;
+  let unusedBytes = 0;
+  for (let i = 0; i < RECORDS_LOOKED_AT && record.advance(); i++) {
+    const key = Buffer.from(record.key.subarray(0, record.keyLength));
+    const recordBytes = key.length + record.valueEnd - record.valueStart;
+    bytes += recordBytes;
+    if (store.getSync(key) === undefined) unusedBytes += recordBytes;
+  }
+  return bytes === 0 ? 0 : unusedBytes / bytes;
 }

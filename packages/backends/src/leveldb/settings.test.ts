@@ -1,0 +1,43 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { collectNow } from "../conformance/context.js";
+import { Model, noise, revisionKey } from "../conformance/model.js";
+import { loadEngine } from "../load-engine.js";
+import type { Op } from "../port.js";
+
+const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
+afterAll(() => rmSync(parent, { recursive: true }));
+
+/** Values that resemble one another, and of which none can be compressed alone. */
+const ops = Array.from({ length: 1_000 }, (_, i): Op => {
+  const value = Buffer.concat([noise(5_000, 0), noise(100, i)]);
+  return { bucket: "key", key: revisionKey(i, 0), value };
+});
+
+/** Also reads the store with the default settings. */
+async function storedBytes(backend: string): Promise<number> {
+  const directory = mkdtempSync(join(parent, "store-"));
+  const written = await (await loadEngine(backend)).open({ directory });
+  await written.commit(ops);
+  await written.defragment(() => {});
+  const { sizeBytes } = written.stat();
+  await written.close();
+  const model = new Model();
+  model.apply(ops);
+  const store = await (await loadEngine("leveldb")).open({ directory });
+  expect(await collectNow(store, "key")).toEqual(model.scan("key"));
+  await store.close();
+  return sizeBytes;
+}
+
+test("blocks take in several objects, and a store of any block size is read", async () => {
+  const small = await storedBytes("leveldb?block=4KiB");
+  expect(await storedBytes("leveldb")).toBeLessThan(small / 2);
+  expect(await storedBytes("leveldb?block=4MiB")).toBeLessThan(small / 2);
+});
+
+test.each(["100B", "1GB", "large"])("a block of %s is refused", async (block) => {
+  await expect(loadEngine(`leveldb?block=${block}`)).rejects.toThrow(`not "${block}"`);
+});

@@ -1,0 +1,22 @@
+import { readSettings, type SettingValues } from "../define/settings.js";
+import { BackendError } from "../port.js";
+
+/**
+ * `block` is what LevelDB compresses together, and unpacks to read one record. Source: a cluster's
+ * objects took 43 % of their size with LevelDB's own 4 KiB, 33 % with 32 KiB, and 31 % with 64 KiB,
+ * where a read took nearly twice as long.
+ */
+export const SETTINGS = { block: "32KiB" } as const;
+
+export type LeveldbSettings = SettingValues<typeof SETTINGS>;
+
+/** LevelDB would silently take the nearest of these. Source: SanitizeOptions in its db_impl.cc. */
+const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
+
+/** @throws BackendError "ENGINE" that names a wrong one */
+export function settingsOf(given: Readonly<Record<string, string>>): LeveldbSettings {
+  const settings = readSettings(SETTINGS, given);
+  if (settings.block >= BLOCK_BYTES.least && settings.block <= BLOCK_BYTES.most) return settings;
+  const text = `its setting "block" is a size from 1KiB to 4MiB, not "${given.block}"`;
+  throw new BackendError("ENGINE", text);
+}
