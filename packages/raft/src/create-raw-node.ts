@@ -185,9 +185,9 @@ class RaftNode implements RawNode {
     this.#core.log.compact(index);
   }
 
-  unload(bytesMax: number): void {
+  unload(bytesMax: number, last = this.lastIndex): void {
     const { log, delivery } = this.#core;
-    log.unload(bytesMax, delivery.lastToUnload());
+    log.unload(bytesMax, Math.min(last, delivery.lastToUnload()));
   }
 
   get unloaded(): { readonly first: LogIndex; readonly last: LogIndex } | undefined {

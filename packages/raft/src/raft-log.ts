@@ -325,7 +325,7 @@ export class RaftLog {
    * `bytesMax`: then until they have three quarters of that, so that it is seldom done.
    */
   unload(bytesMax: number, last = this.#applied): void {
-    if (this.#bytes <= bytesMax) return;
+    if (this.#bytes <= bytesMax || last <= this.#unloadedIndex) return;
     let bytes = this.#bytes;
     let to = this.#unloadedIndex;
     while (to < last && bytes * 4 > bytesMax * 3) {

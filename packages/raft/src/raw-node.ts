@@ -215,8 +215,9 @@ export interface RawNode {
    * Takes the oldest applied entries out of memory when all in it have more than `bytesMax` of data.
    * Followers that need them get them from the disk, through `unloaded` of the options. While the
    * application is behind, committed entries go too, and come back through `backlog`.
+   * @param last none behind it goes
    */
-  unload(bytesMax: number): void;
+  unload(bytesMax: number, last?: LogIndex): void;
   /** The entries that stand on the disk alone and must stay there; undefined for none. */
   readonly unloaded: { readonly first: LogIndex; readonly last: LogIndex } | undefined;
   /** `unloaded` has entries that it didn't have before. */

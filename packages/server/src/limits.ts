@@ -32,6 +32,12 @@ export const serverLimits = {
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,
+  /**
+   * The same for entries that no member is known to need. They die before the collector has moved
+   * them to the old generation; a new leader reads from its disk what a follower still lacks.
+   * Source: keeping 5,000 entries of 2 kB took 45 MB and a tenth more processor time.
+   */
+  logTailBytesMax: 512 * 1024,
   /** Pieces of the log that are held after they were read back, each for a follower or two. */
   logPiecesMax: 4,
   /** Entries of the log that are forgotten together, once no member needs them. */

@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
 import { encodeMembership } from "../storage/snap-files/membership-json.js";
@@ -17,6 +17,7 @@ let applied: { index: number; term: number };
 let failing: string;
 let isLogNeeded: boolean;
 let matchedByAll: number;
+const unload = vi.fn();
 let unloaded: RawNode["unloaded"];
 
 beforeEach(() => {
@@ -58,7 +59,10 @@ function open(isPersistent = true): LogCompactor {
           return matchedByAll;
         },
         compact: (index) => void events.push(`compact ${index}`),
-        unload: () => {},
+        unload,
+        get isLeader() {
+          return matchedByAll > 0;
+        },
         get unloaded() {
           return unloaded;
         },
@@ -135,6 +139,15 @@ test("what stands on the disk alone stays there, until it is compacted", async (
   unloaded = undefined;
   await reach(compactor, 2 * COUNT + 2);
   expect(events.at(-1)).toBe("release 202");
+});
+
+test("memory keeps a short tail of the log, and on a leader what a follower lacks", () => {
+  const compactor = open();
+  compactor.applied(20);
+  expect(unload).toHaveBeenCalledWith(serverLimits.logTailBytesMax, 20);
+  matchedByAll = 25;
+  compactor.applied(30);
+  expect(unload).toHaveBeenCalledWith(serverLimits.logTailBytesMax, 25);
 });
 
 test("between snapshots memory keeps what a member lacks, and what one that joins may begin with", async () => {

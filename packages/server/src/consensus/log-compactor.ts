@@ -29,8 +29,7 @@ export interface LogCompactorOptions {
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
  * durably committed.
  *
- * Between two of them, entries leave the memory when they are large or followers far behind; then
- * their segments are held.
+ * Between two of them entries leave the memory early, and their segments are held for followers.
  */
 export class LogCompactor {
   readonly #options: LogCompactorOptions;
@@ -50,6 +49,8 @@ export class LogCompactor {
   /** Called after each batch of applied entries. */
   applied(index: LogIndex): void {
     const { member, node, isPersistent } = this.#options;
+    const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
+    node.unload(serverLimits.logTailBytesMax, unneeded);
     node.unload(serverLimits.logMemoryBytesMax);
     if (!isPersistent) return;
     this.#trim(index);
@@ -87,9 +88,8 @@ export class LogCompactor {
   }
 
   /**
-   * Drops entries from memory once every member has them, but for the newest, with which a joining
-   * member may begin. Short-lived entries are cheap to collect as garbage: keeping the ten thousand
-   * of a whole interval cost a fifth of a busy server's processor time.
+   * Gives entries up once every member has them, but for the newest, with which a joining member
+   * may begin.
    */
   #trim(applied: LogIndex): void {
     const { member, node } = this.#options;
