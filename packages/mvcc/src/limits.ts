@@ -40,6 +40,13 @@ export const limits = {
   rangeChunkUnits: 160_000,
   /** A key whose record is read costs this many units, one that is only counted costs 1. */
   rangeFetchUnits: 20,
+  /**
+   * A range gives others a turn after this long, however few records it has read: each may wait for
+   * the disk. Source: half the time between two heartbeats.
+   */
+  rangeStallMs: 50,
+  /** Records between two looks at the clock for that. */
+  rangeStallRecords: 50,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
   listedRestsMax: 256,
   /** Records of one range behind which the others don't displace what the value cache holds. */

@@ -1,13 +1,13 @@
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type OpenedStore, openStore } from "./testing/open-store.js";
+import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
 import { deleteOf, plain, putOf, rangeOf } from "./testing/requests.js";
 
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 
 let opened: OpenedStore;
 beforeEach(async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   for (let i = 0; i < 100; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(50)));
 });
 afterEach(() => opened.close());

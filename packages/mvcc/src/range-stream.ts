@@ -78,6 +78,8 @@ function* chunksOf(
     }
     yield { kvs: chunk.kvs, last: undefined };
     from = chunk.next;
+    // It has fewer than were asked for when it has waited for the disk.
+    chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
     chunkLimit = Math.min(chunkLimit, limit - sent);
@@ -100,7 +102,9 @@ function readChunk(
     readonly keysMax: number;
   },
 ): StreamChunk {
-  const { at, request, keysMax } = options;
+  const { at, request } = options;
+  let { keysMax } = options;
+  const stallsAtMs = state.clock.nowMs() + limits.rangeStallMs;
   const isScan = keysMax > limits.rangeScanKeys;
   const kvs: RawKeyValue[] = [];
   let bytes = 0;
@@ -117,6 +121,8 @@ function readChunk(
       : state.reader.read(found.main, found.sub, isScan);
     kvs.push(kv);
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
+    const isTimeToLook = kvs.length % limits.rangeStallRecords === 0;
+    if (isTimeToLook && state.clock.nowMs() >= stallsAtMs) keysMax = kvs.length;
     if (kvs.length === keysMax) lastKey = key();
     return true;
   });

@@ -1,7 +1,7 @@
 import { etcdserverpb, type RawRangeResponse } from "@kvorum/api";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
-import { type OpenedStore, openStore } from "./testing/open-store.js";
+import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
 import { deleteOf, plain, putOf, rangeOf } from "./testing/requests.js";
 import { TreeIndex } from "./tree-index.js";
 
@@ -10,7 +10,7 @@ const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserve
 let opened: OpenedStore;
 /** create, mod, version and value are each in another order than the keys. */
 beforeAll(async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   const { store, leases } = opened;
   leases.grant(9n);
   store.put(putOf("c", "3")); // 2
@@ -114,7 +114,7 @@ describe("a long range", () => {
   const total = limits.rangeChunkUnits / limits.rangeFetchUnits + 200;
   let long: OpenedStore;
   beforeAll(async () => {
-    long = await openStore();
+    long = await openStore(UNTIMED);
     for (let i = 0; i < total; i++) {
       long.store.put(putOf(`k${String(i).padStart(6, "0")}`, `${(i * 7919) % total}`));
     }
@@ -155,7 +155,7 @@ describe("a listing in pages", () => {
   const LIMIT = 7;
 
   async function fill(): Promise<OpenedStore> {
-    const listed = await openStore();
+    const listed = await openStore(UNTIMED);
     for (let i = 0; i < KEYS; i++) listed.store.put(putOf(`p${100 + i}`, "v"));
     return listed;
   }

@@ -77,12 +77,12 @@ export function rangeInChunks(
  */
 function workAStretch({ clock }: StoreState, range: RangeRead): boolean {
   const startMs = clock.nowMs();
-  let left = limits.rangeChunkUnits;
-  // A process that lost its core for a while still gets this far.
-  for (let step = STRETCH_UNITS_MIN; left > 0; step = STEP_UNITS) {
+  for (let done = 0; done < limits.rangeChunkUnits; ) {
+    const step = done < STRETCH_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
     if (range.step(step)) return true;
-    left -= step;
-    if (clock.nowMs() - startMs >= STRETCH_MS) return false;
+    done += step;
+    const mostMs = done < STRETCH_UNITS_MIN ? limits.rangeStallMs : STRETCH_MS;
+    if (clock.nowMs() - startMs >= mostMs) return false;
   }
   return false;
 }
@@ -277,9 +277,11 @@ export class RangeRead {
 
 /** How long a range keeps others waiting at one time, about. */
 const STRETCH_MS = 3;
-/** Work that is done at one time whatever the clock says. */
+/** Work that is done at one time unless it stalls, even if the process lost its core meanwhile. */
 const STRETCH_UNITS_MIN = 1_000 * limits.rangeFetchUnits;
-/** Work between two looks at the clock: about 0.1 ms from a cache, 1 ms from an engine. */
+/** Work between two looks at the clock until then. */
+const FIRST_STEP_UNITS = limits.rangeStallRecords * limits.rangeFetchUnits;
+/** The same from then on: about 0.1 ms from a cache, 1 ms from an engine. */
 const STEP_UNITS = 250 * limits.rangeFetchUnits;
 /** Items that may still be turned into records in the turn that ended the walk. */
 const KEYS_AFTER_WALK = 100;

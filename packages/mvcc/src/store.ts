@@ -136,7 +136,7 @@ export class Store implements WatchSource {
   }
 
   /**
-   * A read at one revision. Synchronous up to about a thousand records; a longer one goes on over
+   * A read at one revision. Synchronous up to about a thousand quick records; else it goes on over
    * several turns, its revision pinned, and then `request` is borrowed until the promise settles.
    * @param reader once it is cancelled, nothing more is read and the reply is not whole
    * @throws ApiError futureRevision | compacted

@@ -64,6 +64,9 @@ export interface OpenStoreOptions {
   readonly store?: Partial<StoreOptions>;
 }
 
+/** For tests of how much a range does at a time, which a busy machine must not change. */
+export const UNTIMED: OpenStoreOptions = { store: { clock: { ...nodeClock, nowMs: () => 0 } } };
+
 /** A store over the memory engine, with the real clock. */
 export async function openStore(options: OpenStoreOptions = {}): Promise<OpenedStore> {
   const disk = options.disk ?? new MemoryDisk();

@@ -1,4 +1,5 @@
 import { decodeRangeRequest } from "@kvorum/api";
+import type { Clock } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import type { RangeChunk } from "@kvorum/mvcc";
 import { refuse } from "../auth/auth-applier.js";
@@ -14,6 +15,7 @@ import { validateRange } from "./txn-validation.js";
 
 export interface RangeStreamOptions {
   readonly opened: OpenedStore;
+  readonly clock: Clock;
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly reads: ReadIndexQueue;
@@ -60,6 +62,7 @@ async function send(
   call: StreamCall,
   {
     replier,
+    clock,
     opened,
     who,
     pace,
@@ -75,6 +78,8 @@ async function send(
     const { revision, more, count } = last ?? NOT_LAST;
     const response = { kind: "range", revision, kvs, more, count } as const;
     if (!replier.sendChunk(call, response, last !== undefined)) await pace.drained();
+    // A short chunk may have waited long for the disk.
+    else if (last === undefined) await new Promise<void>((resolve) => clock.soon(resolve));
   }
   refuse(opened.auth.staleRefusal(who));
   call.end();

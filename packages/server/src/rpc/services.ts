@@ -125,6 +125,7 @@ function keyServices(
   const { proposer, reads } = consensus;
   const refusals = new RequestRefusals(opened.auth, () => opened.lessor);
   const kv = new KvService({
+    clock: member.clock,
     readTurns: new WorkTurns(member.clock),
     identities,
     refusals,
