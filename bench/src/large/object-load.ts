@@ -15,7 +15,7 @@ export interface ObjectLoad {
 }
 
 /** Width of a point of the timeline: an hour has no more of them than a plot can show. */
-const SLICE_MS = 1000;
+export const SLICE_MS = 1000;
 /** Calls of an open loop under way at most: ten seconds of a stalled server at the usual rate. */
 const OPEN_CALLS_MAX = 10_000;
 

@@ -7,7 +7,8 @@ import type { Phase } from "./phase.js";
 import { RANGE } from "./read.js";
 import { CRASH, RESTART } from "./restart.js";
 import { SNAPSHOT } from "./snapshot.js";
-import { timeLapseOf, updatesFor } from "./updates.js";
+import { timeLapseOf } from "./time-lapse.js";
+import { updatesFor } from "./updates.js";
 
 /** In the order in which they run: the store is as the filling left it until changes begin. */
 export const PHASES: readonly Phase[] = [

@@ -9,7 +9,7 @@ import type { Phase, PhaseContext } from "./phase.js";
 
 /** Changes a second: a cluster of some thousand nodes. */
 const RATE_PER_SECOND = 500;
-const MINUTE_CHANGES = 60 * RATE_PER_SECOND;
+export const MINUTE_CHANGES = 60 * RATE_PER_SECOND;
 /** How often it is looked whether a compaction is due. */
 const POLL_MS = 20;
 
@@ -18,16 +18,7 @@ export function updatesFor(minutes: number): Phase {
   return {
     name: "updates",
     title: `${minutes} minutes of changes, ${RATE_PER_SECOND} a second, with a compaction a minute`,
-    run: (context) => runUpdates(context, { minutes, ratePerSecond: RATE_PER_SECOND }),
-  };
-}
-
-/** The same changes and compactions in a closed loop. An engine has less time to tidy up then. */
-export function timeLapseOf(minutes: number): Phase {
-  return {
-    name: "updates",
-    title: `the changes and compactions of ${minutes} minutes, as fast as they go`,
-    run: (context) => runUpdates(context, { minutes, ratePerSecond: undefined }),
+    run: (context) => runUpdates(context, minutes),
   };
 }
 
@@ -37,15 +28,9 @@ interface Life {
   isOver: boolean;
 }
 
-async function runUpdates(
-  context: PhaseContext,
-  {
-    minutes,
-    ratePerSecond,
-  }: { readonly minutes: number; readonly ratePerSecond: number | undefined },
-): Promise<LoadResult> {
+async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadResult> {
   const { objects } = context;
-  const load = { ...context.load, ratePerSecond };
+  const load = { ...context.load, ratePerSecond: RATE_PER_SECOND };
   const prng = createPrng(load.seed + 2);
   const before = objects.putBytes;
   const life: Life = { changes: 0, isOver: false };

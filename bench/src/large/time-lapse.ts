@@ -1,0 +1,55 @@
+import { createPrng } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { runClosedLoop } from "../load/closed-loop.js";
+import { connectAll } from "../load/connect-all.js";
+import { type LoadResult, resultOf } from "../load/load-result.js";
+import { Tally } from "../load/tally.js";
+import { nextChange } from "../objects/cluster-life.js";
+import { RpcClient } from "../workloads/rpc-client.js";
+import { SLICE_MS } from "./object-load.js";
+import type { Phase, PhaseContext } from "./phase.js";
+import { MINUTE_CHANGES } from "./updates.js";
+
+/**
+ * The changes and compactions of `updatesFor` without the idle time between them. They take turns:
+ * in real time few changes come during a compaction, and at full speed those of minutes would, which
+ * stay on the disk.
+ */
+export function timeLapseOf(minutes: number): Phase {
+  return {
+    name: "updates",
+    title: `the changes and compactions of ${minutes} minutes, in turns and as fast as they go`,
+    run: (context) => runTimeLapse(context, minutes),
+  };
+}
+
+async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): Promise<LoadResult> {
+  const prng = createPrng(load.seed + 2);
+  const choose = () => nextChange(objects, prng);
+  const before = objects.putBytes;
+  const connections = await connectAll(load);
+  const tally = new Tally(SLICE_MS);
+  const startMs = nodeClock.nowMs();
+  tally.measure(startMs, Number.POSITIVE_INFINITY);
+  let longestCompactionMs = 0;
+  try {
+    const client = new RpcClient(connections[0]!);
+    for (let minute = 0; minute < minutes; minute++) {
+      const { revision } = objects;
+      let left = Math.min(1, minutes - minute) * MINUTE_CHANGES;
+      const goesOn = (): boolean => --left > 0;
+      await runClosedLoop({ connections, streams: load.streams, choose, tally, goesOn });
+      const compactionStartMs = nodeClock.nowMs();
+      await client.compact(revision);
+      longestCompactionMs = Math.max(longestCompactionMs, nodeClock.nowMs() - compactionStartMs);
+    }
+  } finally {
+    for (const connection of connections) connection.close();
+  }
+  const untilMs = nodeClock.nowMs();
+  const figures = { dataBytes: objects.liveBytes, longestCompactionMs };
+  return {
+    ...resultOf(tally, { seconds: (untilMs - startMs) / 1000, untilMs, figures }),
+    putBytes: objects.putBytes - before,
+  };
+}
