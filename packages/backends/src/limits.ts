@@ -114,6 +114,13 @@ export const LEVELDB_DELETED_BYTES = 1 << 10;
  */
 export const SQLITE_VACUUM_STEP_PAGES = 512;
 
+/**
+ * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's
+ * writes wait while these are synced. Source: beside a compaction the p99 of 500 changes a second was
+ * 114 ms without a bound, and 16 to 20 with this one.
+ */
+export const SQLITE_DELETED_BYTES_MAX = 2 << 20;
+
 /** Time without a commit after which SQLite's journal, some 8 MB under load, is emptied. */
 export const SQLITE_REST_MS = 1_000;
 

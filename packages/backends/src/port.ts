@@ -65,7 +65,8 @@ export interface Capabilities {
   readonly zeroCopyReads?: boolean;
   /**
    * Bytes of deleted records from which on a commit should get no more deletions, because each costs
-   * the more the more there are. Absent: they cost the same in any number.
+   * the more, or holds the disk the longer, the more there are.
+   * Absent: they cost the same in any number.
    */
   readonly deletedBytesMax?: number;
   /** A deletion reads nothing of the store, so a compaction need not wait for commits. */

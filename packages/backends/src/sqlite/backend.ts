@@ -9,7 +9,7 @@ import { Places } from "../common/places.js";
 import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
-import { VIEWS_MAX } from "../limits.js";
+import { SQLITE_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
   type Backend,
   type BackendStat,
@@ -23,7 +23,10 @@ import {
 import type { Connection, Statement } from "./connection.js";
 import type { Committer, ViewParameters } from "./messages.js";
 
-export const CAPABILITIES: Capabilities = { persistent: true };
+export const CAPABILITIES: Capabilities = {
+  persistent: true,
+  deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
+};
 
 export interface SqliteBackendOptions {
   readonly file: string;
