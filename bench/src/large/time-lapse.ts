@@ -25,7 +25,11 @@ export function timeLapseOf(minutes: number): Phase {
 
 async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): Promise<LoadResult> {
   const prng = createPrng(load.seed + 2);
-  const choose = () => nextChange(objects, prng);
+  let changes = 0;
+  const choose = () => {
+    changes++;
+    return nextChange(objects, prng);
+  };
   const before = objects.putBytes;
   const connections = await connectAll(load);
   const tally = new Tally(SLICE_MS);
@@ -36,8 +40,7 @@ async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): P
     const client = new RpcClient(connections[0]!);
     for (let minute = 0; minute < minutes; minute++) {
       const { revision } = objects;
-      let left = Math.min(1, minutes - minute) * MINUTE_CHANGES;
-      const goesOn = (): boolean => --left > 0;
+      const goesOn = (): boolean => changes < Math.min(minute + 1, minutes) * MINUTE_CHANGES;
       await runClosedLoop({ connections, streams: load.streams, choose, tally, goesOn });
       const compactionStartMs = nodeClock.nowMs();
       await client.compact(revision);
