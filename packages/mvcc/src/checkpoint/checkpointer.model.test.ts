@@ -16,6 +16,8 @@ import { RandomRequests } from "../testing/random-requests.js";
 import { plain, rangeOf } from "../testing/requests.js";
 
 const RUNS = 4;
+/** Now and then no start of the first runs finds a checkpoint; more are made until one does. */
+const RUNS_MAX = 40;
 const LIVES = 6;
 const STEPS = 120;
 const MODES: readonly CrashMode[] = ["drop", "tear", "keep"];
@@ -39,7 +41,8 @@ test("a start from a checkpoint equals one that reads the whole store", async ()
   const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
   console.log(`KVORUM_SEED=${first}`);
   let used = 0;
-  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
+  const runs = () => (used > 0 ? RUNS : RUNS_MAX);
+  for (let seed = first; seed < first + (given === undefined ? runs() : 1); seed++) {
     try {
       used += await new Run(seed).all();
     } catch (error) {
