@@ -64,9 +64,8 @@ export interface Capabilities {
   /** `get` returns memory of the engine: valid until the next commit settles. Default: a copy. */
   readonly zeroCopyReads?: boolean;
   /**
-   * Bytes of deleted records from which on a commit should get no more deletions, because each costs
-   * the more, or holds the disk the longer, the more there are.
-   * Absent: they cost the same in any number.
+   * Bytes of deleted records from which on a commit should get no more deletions, for an engine
+   * that many of them slow down. Absent: no bound.
    */
   readonly deletedBytesMax?: number;
   /** A deletion reads nothing of the store, so a compaction need not wait for commits. */

@@ -31,6 +31,8 @@ export class ThreadView implements FastView {
 
   async *scan(bucket: Bucket, range: ScanRange = {}): AsyncGenerator<FastBatch> {
     this.#check();
+    if (range.end !== undefined) await this.#verified(bucket);
+    this.#check();
     for await (const batch of this.#thread.scan(this.#number, bucket, range)) {
       this.#check();
       yield batch;

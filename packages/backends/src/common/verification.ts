@@ -15,8 +15,9 @@ export interface VerificationOptions {
  * engine without checks of its own finds, or doesn't find, there:
  *
  *     get    checks the pages on its way; if it finds nothing, the whole bucket, in this thread
- *     scan   checks each record, and ends when its bucket is verified, so that nothing is missing;
- *            one that begins at a key verifies its own part instead
+ *     scan   of a whole bucket checks each record, and ends when the bucket is verified
+ *            from a key on, as a start makes it, first verifies that part
+ *            up to a key begins when the bucket is verified: its reader may leave early
  *
  *     pending --each bucket--> some verified --last one--> done
  *        \-------------------------\------------------> damaged: the store has failed

@@ -28,7 +28,7 @@ test("a long key whose head is damaged where it is stored is found", async () =>
 });
 
 function keysOf(bucket: "lease"): string[] {
-  const view = new FileView({ file: file, isVerified: true });
+  const view = new FileView({ file, isVerified: true });
   try {
     const batches = [...view.scan(bucket, {}, new BatchMemory())];
     return batches.flatMap((batch) => new PackedBatch(batch).keys.map(digest));

@@ -70,11 +70,12 @@ export class FileView implements ServedView {
       descriptor: this.#descriptor,
       pageBytes: this.#pageBytes,
     };
+    // Other scans wait for the check of the whole table, see `Verification`.
+    const isTail = range.start !== undefined && range.end === undefined;
+    if (isTail && !this.#isVerified) verifyRange(options, tree, stored);
     for (const _ of new TreeScan(options, tree, stored, collector).run()) {
       yield* collector.ready();
     }
-    // A scan from the first key waits for the check of the whole table instead.
-    if (!this.#isVerified && range.start !== undefined) verifyRange(options, tree, stored);
     collector.finish();
     yield* collector.ready();
   }

@@ -99,8 +99,8 @@ test("what is asked before the check is over waits for it or checks itself", asy
 });
 
 /** Copies the file, and hides the last record of each page that has `key`. */
-function shortenPagesWith(key: string): void {
-  const bytes = readFileSync(file);
+function shortenPagesWith(key: string, source = file): void {
+  const bytes = readFileSync(source);
   const wanted = latin1ToBytes(key);
   for (let page = 2 * 4_096; page < bytes.length; page += 4_096) {
     const isLeaf = (bytes.readUInt16LE(page + 18) & KIND) === LEAF;
@@ -140,6 +140,27 @@ test("an early scan from a key verifies its own part, and no other", () => {
   expect(() => countFrom(200)).toThrow(BackendError);
   view.close();
 });
+
+test.each([undefined, revisionKey(9_000, 0)])(
+  "an early scan gives no batch that lacks a hidden record (%#)",
+  async (end) => {
+    const long = mkdtempSync(join(parent, "long-"));
+    const written = await engine.open({ directory: long });
+    const keys = Array.from({ length: 8_000 }, (_, i) => revisionKey(i, 0));
+    await written.commit(keys.map((key, i): Op => ({ bucket: "key", key, value: noise(900, i) })));
+    await written.close();
+    shortenPagesWith(bytesToLatin1(keys[20]!), join(long, "data.000001.mdb"));
+    const store = await engine.open({ directory: damagedDirectory });
+    const firstBatch = async () => {
+      const view = await store.view();
+      for await (const batch of view.scan("key", { start: keys[1], end })) return batch.keys.length;
+      return 0;
+    };
+    await expect(firstBatch().finally(() => store.close())).rejects.toMatchObject({
+      code: "CORRUPT",
+    });
+  },
+);
 
 test("a store with a changed bit tells of it or is right, and never ends the process", async () => {
   console.log(`KVORUM_SEED=${seed}`);
