@@ -58,7 +58,7 @@ export class Delivery {
     return entries;
   }
 
-  /** The last entry that may leave the memory: none that an application that keeps up is to get. */
+  /** The last entry that may leave the memory. Unapplied ones go only while the application lags. */
   lastToUnload(): LogIndex {
     const log = this.#log;
     const isBehind = this.#isFull() || !log.isLoaded(log.delivered + 1);

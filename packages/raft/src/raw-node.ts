@@ -215,7 +215,7 @@ export interface RawNode {
    * Takes the oldest applied entries out of memory when all in it have more than `bytesMax` of data.
    * Followers that need them get them from the disk, through `unloaded` of the options. While the
    * application is behind, committed entries go too, and come back through `backlog`.
-   * @param last none behind it goes
+   * @param last entries above this index stay in memory
    */
   unload(bytesMax: number, last?: LogIndex): void;
   /** The entries that stand on the disk alone and must stay there; undefined for none. */
