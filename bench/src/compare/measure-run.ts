@@ -3,7 +3,6 @@ import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { runWorkload } from "../workloads/run-workload.js";
 import type { Workload } from "../workloads/workload.js";
-import { clusterControlOf } from "./cluster-control.js";
 import { findLeader, type Host, type Leadership } from "./host.js";
 import {
   anonymousBytes,
@@ -48,9 +47,8 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const { memory } = host.options;
   memory?.takePeak();
   const control = isCluster ? undefined : controlOf(host);
-  const cluster = isCluster ? clusterControlOf(host) : undefined;
   const watch = new UsageWatch(() => sumUsage(host.members.map(({ pid }) => processUsage(pid))));
-  const context = { load, server: control, cluster, onConnected };
+  const context = { load, server: control, onConnected };
   const result = await runWorkload(workload, context).finally(() => watch.stop());
   const own = process.cpuUsage(ownBefore);
   const after = host.members.map(({ pid }) => processUsage(pid));

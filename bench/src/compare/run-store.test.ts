@@ -7,9 +7,9 @@ import { renderText } from "../report/render-text.js";
 import { runStore, storeSetting } from "./run-store.js";
 import { kvorumTarget } from "./target.js";
 
-// Starts two servers, of which one is killed.
+// Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {
-  const phases = findPhases("list,crash", 0.05, { isTimeLapse: true });
+  const phases = findPhases("list,crash,follower", 0.05, { isTimeLapse: true });
   const kept: number[] = [];
   const comparison = await runStore(
     {
@@ -29,14 +29,16 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
   expect(comparison.runs.map(({ workload }) => workload)).toEqual([
     "fill",
     "list",
-    "crash",
     "updates",
+    "crash",
+    "follower",
   ]);
   for (const { result } of comparison.runs) expect(result.errors).toEqual({});
-  expect(kept).toEqual([1, 2, 3, 4]);
-  const updated = comparison.runs[3]!.result;
+  expect(kept).toEqual([1, 2, 3, 4, 5]);
+  const updated = comparison.runs[2]!.result;
   expect(updated.total).toBe(1_500);
   expect(updated.figures.longestCompactionMs).toBeGreaterThan(0);
+  expect(comparison.runs[4]!.result.figures.timesCopy).toBeGreaterThan(0);
   const [filled] = comparison.runs;
   expect(filled!.result.figures.dataBytes).toBeGreaterThan(3e6);
   expect(renderText(comparison, undefined)).toMatch(/3 MB .*kvorum lmdb/);

@@ -25,30 +25,20 @@ export function storeSetting(phases: readonly Phase[]): Setting {
  * phases of one, then its data are removed. What follows a failed filling is left out.
  */
 export function runStore(options: ComparisonOptions, store: StoreOptions): Promise<Comparison> {
-  const alone = store.phases.filter(({ members }) => members === undefined);
-  const hosts = [
-    ...(alone.length > 0 ? [alone] : []),
-    ...store.phases.filter(({ members }) => members !== undefined).map((phase) => [phase]),
-  ];
-  const steps = options.targets.length * (hosts.length + store.phases.length);
+  const steps = options.targets.length * (1 + store.phases.length);
   return inSession(options, steps, async (session) => {
     for (const target of options.targets) {
-      for (const phases of hosts) {
-        if (!options.isInterrupted()) await runHost(session, { target, phases, store });
-      }
+      if (!options.isInterrupted()) await runHost(session, target, store);
     }
   });
 }
 
 /** The phases of one host, from its start to its end. */
-async function runHost(
-  session: Session,
-  run: { readonly target: Target; readonly phases: readonly Phase[]; readonly store: StoreOptions },
-): Promise<void> {
-  const { target, phases, store } = run;
+async function runHost(session: Session, target: Target, store: StoreOptions): Promise<void> {
+  const { phases } = store;
   const memory = new MemoryWatch();
   const directory = join(session.directory, "store");
-  const start = { targets: [target], directory, members: phases[0]!.members ?? 1, memory };
+  const start = { targets: [target], directory, members: 1, memory };
   const share = store.share();
   try {
     await withHosts(session, start, async ([host]) => {

@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { RestoredServer, ServerControl, StartCost } from "../workloads/workload.js";
+import { addFollower } from "./add-follower.js";
 import { whilePortsAreTaken } from "./free-ports.js";
 import type { Host } from "./host.js";
 import { processUsage } from "./process-usage.js";
@@ -14,14 +15,14 @@ import { type ServerProcess, startServer } from "./server-process.js";
  * its place.
  */
 export function controlOf(host: Host): ServerControl {
-  const { dataDir, endpoint } = host.members[0]!;
+  const { dataDir, endpoint, place } = host.members[0]!;
   const { identity, memory, moreArgs = [] } = host.options;
   const port = Number(endpoint.slice(endpoint.lastIndexOf(":") + 1));
   const startAgain = async (): Promise<StartCost> => {
     // From here on the peak is that of the new process.
     memory?.takePeak();
     const server = await whilePortsAreTaken(() =>
-      startServer(host.target, { dataDir, port, identity, memory, moreArgs }),
+      startServer(host.target, { dataDir, port, place, identity, memory, moreArgs }),
     );
     host.members[0] = server;
     return startCostOf(server);
@@ -36,6 +37,7 @@ export function controlOf(host: Host): ServerControl {
       await host.members[0]!.kill();
       return startAgain();
     },
+    addFollower: () => addFollower(host),
     startEmpty: () => startEmpty(host, `${dataDir}-empty`),
     restore: (file) => restore(host, file, `${dataDir}-restored`),
   };
@@ -53,7 +55,7 @@ async function startEmpty(host: Host, dataDir: string): Promise<StartCost> {
 }
 
 /** Of a server that has just answered for the first time. */
-export function startCostOf({ pid, readyMs }: ServerProcess): StartCost {
+function startCostOf({ pid, readyMs }: ServerProcess): StartCost {
   const { cpuSeconds = Number.NaN } = processUsage(pid);
   return { readyMs, cpuMs: cpuSeconds * 1000 };
 }

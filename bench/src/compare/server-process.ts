@@ -1,9 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
-import { callOnce } from "../load/call-once.js";
 import { ClientConnection } from "../wire/connection.js";
-import type { TlsOptions } from "../wire/transport.js";
+import { RpcClient } from "../workloads/rpc-client.js";
 import { freePorts } from "./free-ports.js";
 import type { Identity } from "./identity.js";
 import type { MemoryWatch } from "./memory-watch.js";
@@ -21,8 +20,7 @@ export interface ServerProcess {
   readonly endpoint: string;
   readonly dataDir: string;
   readonly pid: number;
-  /** Undefined for a cluster of its own. */
-  readonly place: Place | undefined;
+  readonly place: Place;
   /** From the start of the process to its first answer of a linearizable read. */
   readonly readyMs: number;
   /** How it was started, as one line. */
@@ -42,6 +40,8 @@ export interface StartOptions {
   readonly moreArgs?: readonly string[];
   /** Its place among several members; a cluster of its own unless given. */
   readonly place?: Place;
+  /** Counts as started with its first serializable answer, since it gives no others. */
+  readonly isLearner?: boolean;
   /** Sees how much memory it takes, its start included. */
   readonly memory?: MemoryWatch | undefined;
 }
@@ -59,7 +59,8 @@ export interface Place {
  */
 export async function startServer(target: Target, options: StartOptions): Promise<ServerProcess> {
   const port = options.port ?? (await freePorts(1))[0]!;
-  const args = [...target.args, ...(await serverArgs(port, options)), ...(options.moreArgs ?? [])];
+  const place = options.place ?? (await placeAlone());
+  const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
   const startMs = nodeClock.nowMs();
   // A group of its own: a terminal's Ctrl-C reaches the bench alone, which ends its servers. Without
   // a terminal, whoever ends the whole group means them as well.
@@ -80,7 +81,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const endpoint = `127.0.0.1:${port}`;
   // Ends a connection as well that the system has accepted, and the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
-  while (!(await answers(endpoint, options.identity?.client))) {
+  while (!(await answers(endpoint, options))) {
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
@@ -102,7 +103,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
     ...{
       endpoint,
       dataDir: options.dataDir,
-      place: options.place,
+      place,
       readyMs,
       pid: child.pid ?? 0,
       commandLine,
@@ -120,17 +121,21 @@ process.once("exit", () => {
   for (const child of children) child.kill("SIGKILL");
 });
 
+/** Of a server's port, for clients or peers. */
+export function urlOf(port: number, identity: Identity | undefined): string {
+  return `${identity === undefined ? "http" : "https"}://127.0.0.1:${port}`;
+}
+
+async function placeAlone(): Promise<Place> {
+  const [peerPort] = await freePorts(1);
+  const self = { name: "default", peerPort: peerPort! };
+  return { ...self, members: [self] };
+}
+
 /** Data directory, addresses, certificates: what every server is told alike. */
-async function serverArgs(port: number, options: StartOptions): Promise<string[]> {
-  const { dataDir, identity } = options;
-  const scheme = identity === undefined ? "http" : "https";
-  const url = (number: number): string => `${scheme}://127.0.0.1:${number}`;
-  const alone = async (): Promise<Place> => {
-    const [peerPort] = await freePorts(1);
-    const self = { name: "default", peerPort: peerPort! };
-    return { ...self, members: [self] };
-  };
-  const { name, peerPort, members } = options.place ?? (await alone());
+function serverArgs(port: number, place: Place, { dataDir, identity }: StartOptions): string[] {
+  const url = (number: number): string => urlOf(number, identity);
+  const { name, peerPort, members } = place;
   const cluster = members.map((member) => `${member.name}=${url(member.peerPort)}`).join(",");
   return [
     ...["--name", name, "--data-dir", dataDir],
@@ -141,12 +146,14 @@ async function serverArgs(port: number, options: StartOptions): Promise<string[]
   ];
 }
 
-/** Whether a linearizable read of some key is answered: `RangeRequest { key = "k" }`. */
-async function answers(endpoint: string, tls: TlsOptions | undefined): Promise<boolean> {
+/** Whether a read of some key is answered. */
+async function answers(endpoint: string, options: StartOptions): Promise<boolean> {
+  const { identity, isLearner = false } = options;
+  const tls = identity?.client;
   let connection: ClientConnection | undefined;
   try {
     connection = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
-    await callOnce(connection, "/etcdserverpb.KV/Range", Buffer.from([0x0a, 1, 0x6b]));
+    await new RpcClient(connection).range({ key: Buffer.from("k"), serializable: isLearner });
     return true;
   } catch (error) {
     if (error instanceof BenchError) return false;

@@ -24,7 +24,7 @@ export async function checkObjects(
   let left = READS;
   const { errors } = await runObjectLoad({
     load: { ...load, connections: 1 },
-    choose: () => rangeObject(objects, Math.max(0, objects.pick(prng, "pods"))),
+    choose: () => rangeObject(objects, Math.max(0, objects.pickAny(prng))),
     goesOn: () => --left > 0,
   });
   return { ...errors, ...(!isWhole && { [`${count} objects are there, not ${objects.live}`]: 1 }) };

@@ -5,45 +5,52 @@ import { SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
 import { nextChange } from "../objects/cluster-life.js";
 import { checkObjects } from "./check-objects.js";
-import { fillStore } from "./fill.js";
 import { runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
-/** Three members keep three stores and send a fourth, so theirs has at most this size. */
-const SIZE_BYTES_MAX = 1e9;
 /**
  * Changes behind the filling, so that the leader has no longer the whole log: by default a member
  * of etcd and one of Kvorum keep 5,000 entries behind a snapshot, which is made every 10,000.
  */
 const CHANGES = 16_000;
+/**
+ * Changes meanwhile. Without any, etcd 3.7.1 may never serve: a snapshot doesn't move the applied
+ * index by which it refuses requests as too many, its own first one among them.
+ */
+const RATE_PER_SECOND = 50;
 
-/** A follower that lost everything gets the leader's store, and serves again. */
+/** A follower that lost everything gets the leader's store, and serves again. No phase can follow. */
 export const FOLLOWER: Phase = {
   name: "follower",
-  title: "three members, of which one lost everything, to its first linearizable answer",
-  members: 3,
+  title: "a second member that starts with nothing, to its first linearizable answer",
   run: runFollower,
 };
 
-async function runFollower(context: PhaseContext): Promise<LoadResult> {
-  const { load, objects, cluster } = context;
-  if (cluster === undefined)
-    throw new BenchError("CHECK", "only a cluster of our own has followers");
-  const sizeBytes = Math.min(context.sizeBytes, SIZE_BYTES_MAX);
-  const filling = await fillStore(objects, { load, sizeBytes });
+async function runFollower({ load, objects, server }: PhaseContext): Promise<LoadResult> {
+  if (server === undefined) throw new BenchError("CHECK", "only our own server gets a follower");
   const prng = createPrng(load.seed);
   let left = CHANGES;
   const choose = () => nextChange(objects, prng);
   const changes = await runObjectLoad({ load, choose, goesOn: () => --left > 0 });
-  const { endpoint, readyMs, cpuMs, copyMs } = await cluster.replaceFollower();
-  const wrong = await checkObjects({ ...load, endpoints: [endpoint] }, objects);
+  let isBack = false;
+  const [{ endpoint, readyMs, cpuMs, copyMs, stop }, meanwhile] = await Promise.all([
+    server.addFollower().finally(() => {
+      isBack = true;
+    }),
+    runObjectLoad({
+      load: { ...load, ratePerSecond: RATE_PER_SECOND },
+      choose,
+      goesOn: () => !isBack,
+    }),
+  ]);
+  const wrong = await checkObjects({ ...load, endpoints: [endpoint] }, objects).finally(stop);
   const tally = new Tally(SLICE_MS);
   tally.measure(0, Number.POSITIVE_INFINITY);
   tally.success(0, readyMs);
   const seconds = readyMs / 1000;
   return {
     ...resultOf(tally, { seconds, untilMs: 0, unit: "bytes", count: objects.liveBytes }),
-    ...{ timeline: [], errors: sumOfErrors(filling.errors, changes.errors, wrong) },
+    ...{ timeline: [], errors: sumOfErrors(changes.errors, meanwhile.errors, wrong) },
     figures: { readyMs, cpuMs, copyMs, timesCopy: readyMs / copyMs, dataBytes: objects.liveBytes },
   };
 }

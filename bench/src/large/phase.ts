@@ -16,7 +16,5 @@ export interface Phase {
   readonly name: string;
   /** One line for people. */
   readonly title: string;
-  /** Set where it takes a fresh cluster of so many members, which it fills itself. */
-  readonly members?: number;
   run(context: PhaseContext): Promise<LoadResult>;
 }

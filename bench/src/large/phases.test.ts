@@ -4,11 +4,11 @@ import { findPhases, PHASES } from "./phases.js";
 const names = (list?: string, minutes?: number): string[] =>
   findPhases(list, minutes).map(({ name }) => name);
 
-it("puts the filling before what needs it, and a cluster, which fills itself, behind the rest", () => {
+it("puts the filling first, updates before other changes, and the follower last", () => {
   expect(names()).toEqual(PHASES.map(({ name }) => name));
   expect(names("snapshot,restart")).toEqual(["fill", "restart", "snapshot"]);
-  expect(names("follower,crash", 5)).toEqual(["fill", "crash", "updates", "follower"]);
-  expect(names("follower")).toEqual(["follower"]);
+  expect(names("follower,crash", 5)).toEqual(["fill", "updates", "crash", "follower"]);
+  expect(names("follower")).toEqual(["fill", "follower"]);
   expect(names("fill")).toEqual(["fill"]);
   expect(() => names("fill,backup")).toThrow("--phases backup: there are fill, restart,");
 });

@@ -16,9 +16,9 @@ export const PHASES: readonly Phase[] = [
 ];
 
 /**
- * Those that a list names, or all; behind the filling, which all need that have no servers of their
- * own.
- * @param updateMinutes of changes that are measured behind the others; 0 is none
+ * Those that a list names, or all; behind the filling, which all need.
+ * @param updateMinutes of changes that are measured before the compaction, which would leave them
+ *   room on the disk; 0 is none
  * @throws BenchError "USAGE"
  */
 export function findPhases(
@@ -32,11 +32,10 @@ export function findPhases(
     const known = PHASES.map(({ name }) => name).join(", ");
     throw new BenchError("USAGE", `--phases ${unknown}: there are ${known}`);
   }
-  const chosen = PHASES.filter((phase) => phase !== FILL && names.includes(phase.name));
   const phaseOf = isTimeLapse ? timeLapseOf : updatesFor;
   const updates = updateMinutes > 0 ? [phaseOf(updateMinutes)] : [];
-  const alone = [...chosen.filter((phase) => phase.members === undefined), ...updates];
-  const isFilled = alone.length > 0 || names.includes(FILL.name);
-  const clusters = chosen.filter((phase) => phase.members !== undefined);
-  return [...(isFilled ? [FILL] : []), ...alone, ...clusters];
+  return PHASES.flatMap((phase) => [
+    ...(phase === COMPACTION ? updates : []),
+    ...(phase === FILL || names.includes(phase.name) ? [phase] : []),
+  ]);
 }

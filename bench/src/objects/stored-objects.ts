@@ -50,6 +50,16 @@ export class StoredObjects {
     return -1;
   }
 
+  /** The same of whatever kind, also where most objects are gone; -1 where there is none. */
+  pickAny(prng: Prng): number {
+    const first = prng.below(this.created);
+    for (let i = 0; i < this.created; i++) {
+      const number = (first + i) % this.created;
+      if (this.#revisions[number]! > 0) return number;
+    }
+    return -1;
+  }
+
   /**
    * Takes an object in hand, so that no other call changes it; returns its revision. If the call
    * fails nobody knows the object's state, and it stays in hand.

@@ -63,18 +63,18 @@ export class RpcClient {
     return etcdserverpb.StatusResponse.decode(bytes);
   }
 
-  /** Removes the member of that name, and adds one with its address; it starts with nothing. */
-  async replaceMember(name: string): Promise<void> {
-    const { MemberListRequest, MemberListResponse } = etcdserverpb;
-    const list = MemberListRequest.encode({ linearizable: true }).finish();
-    const { members } = MemberListResponse.decode(await this.#call("Cluster/MemberList", list));
-    const member = members.find((one) => one.name === name);
-    if (member === undefined) throw new BenchError("CHECK", `the cluster has no member ${name}`);
-    const removal = etcdserverpb.MemberRemoveRequest.encode({ ID: member.ID }).finish();
-    await this.#call("Cluster/MemberRemove", removal);
-    const { peerURLs } = member;
-    const addition = etcdserverpb.MemberAddRequest.encode({ peerURLs, isLearner: false }).finish();
-    await this.#call("Cluster/MemberAdd", addition);
+  /** @returns its id */
+  async addLearner(peerUrl: string): Promise<bigint> {
+    const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
+    const bytes = MemberAddRequest.encode({ peerURLs: [peerUrl], isLearner: true }).finish();
+    const { member } = MemberAddResponse.decode(await this.#call("Cluster/MemberAdd", bytes));
+    if (member === undefined) throw new BenchError("CHECK", "the added member was not named");
+    return member.ID;
+  }
+
+  async promote(id: bigint): Promise<void> {
+    const bytes = etcdserverpb.MemberPromoteRequest.encode({ ID: id }).finish();
+    await this.#call("Cluster/MemberPromote", bytes);
   }
 
   #call(method: string, bytes: Uint8Array): Promise<Buffer> {

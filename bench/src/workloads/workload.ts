@@ -12,12 +12,8 @@ export interface ServerControl {
   startEmpty(): Promise<StartCost>;
   /** Restores a snapshot file into a new data directory and starts a server on it. */
   restore(file: string): Promise<RestoredServer>;
-}
-
-/** What a workload may do to the members of a cluster. */
-export interface ClusterControl {
-  /** A follower loses all it has, and comes back as a new member. */
-  replaceFollower(): Promise<FollowerReturn>;
+  /** Starts a second member with nothing. Once that has stopped, the server has no quorum. */
+  addFollower(): Promise<Follower>;
 }
 
 export interface StartCost {
@@ -27,11 +23,11 @@ export interface StartCost {
   readonly cpuMs: number;
 }
 
-export interface FollowerReturn extends StartCost {
-  /** Of the new member. */
+export interface Follower extends StartCost {
   readonly endpoint: string;
-  /** What copying the files of its store took before, until they were on the disk. */
+  /** What copying the files of the leader's store took before, until they were on the disk. */
   readonly copyMs: number;
+  stop(): Promise<void>;
 }
 
 export interface RestoredServer {
@@ -45,8 +41,6 @@ export interface WorkloadContext {
   readonly load: LoadOptions;
   /** Undefined against a server that somebody else runs. */
   readonly server: ServerControl | undefined;
-  /** Set where it goes to a cluster of our own. */
-  readonly cluster?: ClusterControl | undefined;
   /** Set in a process that runs a share of the load. */
   readonly team?: Team;
   /** Told by loads of single calls, so that these are not charged with what connecting costs. */
