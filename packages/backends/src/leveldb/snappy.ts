@@ -17,44 +17,61 @@ export function plainLength(packed: Buffer, at: number): number {
 
 /**
  * Writes the plain bytes of the block at [at, end) to the start of `plain`, which has room for them.
- * Source: Snappy, format_description.txt.
+ * What stands behind them in `plain` may be overwritten. Source: Snappy, format_description.txt.
  */
 export function inflateInto(plain: Buffer, packed: Buffer, at: number, end: number): void {
+  const source = viewOf(packed);
+  const target = viewOf(plain);
+  const lastRead = packed.length - STEP_BYTES;
+  const lastWrite = plain.length - STEP_BYTES;
   while (packed[at++]! >= 0x80);
-  let filled = 0;
-  while (at < end) {
+  for (let filled = 0, count = 0; at < end; filled += count) {
     const tag = packed[at++]!;
+    count = (tag >> 2) + 1;
     if ((tag & 3) === 0) {
-      let count = (tag >> 2) + 1;
       if (count > 60) {
         const bytes = count - 60;
-        count = packed.readUIntLE(at, bytes) + 1;
+        count = (bytes === 1 ? packed[at]! : packed.readUIntLE(at, bytes)) + 1;
         at += bytes;
       }
-      const to = filled + count;
-      // The call costs as much as some dozens of bytes.
-      if (count > NATIVE_BYTES_MIN) {
-        packed.copy(plain, filled, at, at + count);
-        at += count;
-        filled = to;
-      } else while (filled < to) plain[filled++] = packed[at++]!;
+      if (count < NATIVE_BYTES_MIN && at + count <= lastRead && filled + count <= lastWrite) {
+        for (let i = 0; i < count; i += STEP_BYTES) copyStep(target, filled + i, source, at + i);
+      } else packed.copy(plain, filled, at, at + count);
+      at += count;
       continue;
     }
-    let count = (tag >> 2) + 1;
     let offset: number;
     if ((tag & 3) === 1) {
       count = ((tag >> 2) & 7) + 4;
       offset = ((tag >> 5) << 8) | packed[at++]!;
     } else if ((tag & 3) === 2) {
-      offset = packed[at]! | (packed[at + 1]! << 8);
+      offset = source.getUint16(at, true);
       at += 2;
     } else {
-      offset = packed.readUInt32LE(at);
+      offset = source.getInt32(at, true);
       at += 4;
     }
-    // Byte by byte, because a copy may overlap what it writes.
-    for (const to = filled + count; filled < to; filled++) plain[filled] = plain[filled - offset]!;
+    const from = filled - offset;
+    // A copy may overlap what it writes, but not within a word.
+    if (offset >= WORD_BYTES && filled + count <= lastWrite) {
+      for (let i = 0; i < count; i += STEP_BYTES) copyStep(target, filled + i, target, from + i);
+    } else for (let i = 0; i < count; i++) plain[filled + i] = plain[from + i]!;
   }
 }
 
-const NATIVE_BYTES_MIN = 64;
+const WORD_BYTES = 4;
+/** Most literals and copies are shorter; what is copied too much is overwritten by the next one. */
+const STEP_BYTES = 4 * WORD_BYTES;
+/** From here on a call into Node is quicker than steps. */
+const NATIVE_BYTES_MIN = 256;
+
+function copyStep(target: DataView, to: number, source: DataView, from: number): void {
+  target.setInt32(to, source.getInt32(from, true), true);
+  target.setInt32(to + 4, source.getInt32(from + 4, true), true);
+  target.setInt32(to + 8, source.getInt32(from + 8, true), true);
+  target.setInt32(to + 12, source.getInt32(from + 12, true), true);
+}
+
+function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}
