@@ -9,13 +9,15 @@ function entriesFrom(first: number, count: number): Entry[] {
   });
 }
 
-function open(read: (wanted: WantedEntries) => Promise<Entry[]>) {
+function open(read: (wanted: WantedEntries) => Promise<Entry[]>, applied = () => 80) {
   const events: string[] = [];
   let compacted = 0;
   const entries = new UnloadedEntries({
     node: {
       unloaded: { first: 10, last: 90 },
-      appliedIndex: 80,
+      get appliedIndex() {
+        return applied();
+      },
       termAt: (index) => (index > compacted ? 1 : undefined),
       loaded: () => void events.push("loaded"),
       compact: (index) => {
@@ -55,4 +57,17 @@ test("what can't be read is given up, so that followers get a snapshot", async (
   await settled();
   const text = "can't read old entries of the log; followers that need them get a snapshot";
   expect(events).toEqual(["read 10..90", text, "compact 80", "loaded", "wake"]);
+});
+
+test("what can't be read, nor given up yet, is tried again only once it is applied", async () => {
+  let applied = 80;
+  const { entries, events } = open(
+    () => Promise.reject(new Error("broken")),
+    () => applied,
+  );
+  for (applied of [80, 80, 84, 88]) {
+    expect(entries.from(85)).toBeUndefined();
+    await settled();
+  }
+  expect(events.filter((one) => one.startsWith("compact"))).toEqual(["compact 80", "compact 88"]);
 });

@@ -21,6 +21,8 @@ export class UnloadedEntries {
   /** Read lately, each without a gap, the newest last. */
   #pieces: (readonly Entry[])[] = [];
   #isReading = false;
+  /** The last entry at which a read has failed. */
+  #unreadable = 0;
 
   constructor(options: UnloadedEntriesOptions) {
     this.#options = options;
@@ -32,6 +34,8 @@ export class UnloadedEntries {
       const at = low - piece[0]!.index;
       if (at >= 0 && at < piece.length) return at === 0 ? piece : piece.slice(at);
     }
+    // It can be given up only once it is applied. The core asks again with each heartbeat.
+    if (low === this.#unreadable && low > this.#options.node.appliedIndex) return undefined;
     // One at a time: who asked meanwhile asks again when that one is there.
     if (!this.#isReading) void this.#read(low);
     return undefined;
@@ -56,6 +60,7 @@ export class UnloadedEntries {
         "first-index": first,
         error: String(error),
       });
+      this.#unreadable = first;
       node.compact(Math.min(last, node.appliedIndex));
     } finally {
       this.#isReading = false;
