@@ -2,6 +2,7 @@ import { assert } from "@kvorum/base";
 import type { DeadRevisionSink } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
+import { countKeys } from "./packed/count-keys.js";
 import { EntryTable } from "./packed/entry-table.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import { type KeyRange, KeyTree } from "./packed/key-tree.js";
@@ -45,7 +46,7 @@ export class TreeIndex {
       return this.#creation(main);
     }
     const index = this.#objectOf(key, handle);
-    if (!index.isLive) this.#liveKeys++;
+    if (!index.isLive) this.#addLive(this.#tree.leafOf(key), 1);
     return this.putLive(index, main, sub, lease);
   }
 
@@ -71,7 +72,7 @@ export class TreeIndex {
     const lease = index.lease;
     if (!index.hasHistory) this.#withHistory.push(index);
     index.tombstone(main, sub);
-    this.#liveKeys--;
+    this.#addLive(this.#tree.leafOf(key), -1);
     return lease;
   }
 
@@ -103,7 +104,7 @@ export class TreeIndex {
       replaced.sub = index.sub;
       if (!index.hasHistory) this.#withHistory.push(index);
       index.tombstone(main, sub++);
-      this.#liveKeys--;
+      this.#addLive(leaf, -1);
       visitor(index.key, lease);
     });
   }
@@ -136,16 +137,11 @@ export class TreeIndex {
   }
 
   /**
-   * Counts the keys of the range that existed at `at`, looking at up to `keysMax` keys.
+   * Counts the keys of the range that existed at `at`, looking at about `keysMax` keys.
    * @returns the count, and where to go on, or undefined at the end
    */
   count(range: KeyRange, at: number, keysMax: number): { count: number; next: string | undefined } {
-    const entries = this.#entries;
-    let count = 0;
-    const next = this.#walk(range, keysMax, (leaf, i) => {
-      if (entries.exists(leaf.valueAt(i), at)) count++;
-    });
-    return { count, next };
+    return countKeys(this.#tree, this.#entries, { range, at, keysMax });
   }
 
   /** Puts what `change` makes of the key's entry in its place; for a restore. */
@@ -154,7 +150,7 @@ export class TreeIndex {
     const before = handle === undefined ? undefined : this.#entries.unpack(key, handle);
     const { isLive: wasLive = false, hasHistory: hadHistory = false } = before ?? {};
     const entry = change(before);
-    this.#liveKeys += Number(isLiveEntry(entry)) - Number(wasLive);
+    this.#addLive(this.#tree.leafOf(key), Number(isLiveEntry(entry)) - Number(wasLive));
     if (!hadHistory && hasHistory(entry)) this.#withHistory.push(entry);
     if (handle !== undefined) this.#entries.free(handle);
     this.#tree.set(key, this.#entries.add(entry));
@@ -271,6 +267,12 @@ export class TreeIndex {
     if (isLeft) this.#tree.set(key, this.#entries.add(entry));
     else this.#tree.delete(key);
     return false;
+  }
+
+  /** Keys that stay in their leaf were deleted, or put again. */
+  #addLive(leaf: KeyLeaf, keys: number): void {
+    this.#liveKeys += keys;
+    leaf.census = undefined;
   }
 
   #creation(main: number): PutOutcome {

@@ -109,6 +109,14 @@ export class EntryTable {
     return (!isObject(handle) && this.#newestOfRows <= at) || this.find(handle, at, this.#found);
   }
 
+  /** A revision behind which the key was neither created nor deleted. */
+  steadySince(handle: number): number {
+    if (handle >= 0) return handle;
+    const object = this.object(handle);
+    if (object === undefined) return this.#newestOfRows;
+    return object.isLive ? object.created : object.main;
+  }
+
   /** As `KeyIndex.keep`. */
   keep(handle: number, at: number, into: FoundRevision): boolean {
     return this.object(handle)?.keep(at, into) ?? this.find(handle, at, into);

@@ -16,6 +16,8 @@ export class KeyLeaf {
   /** The leaf that begins at `high`. */
   next: KeyLeaf | undefined = undefined;
   count = 0;
+  /** Kept for who counts, until a key comes or goes. */
+  census: Census | undefined = undefined;
   readonly #values: Float64Array;
   /** One more than there are keys. */
   readonly #starts: Int32Array;
@@ -106,6 +108,7 @@ export class KeyLeaf {
     for (let at = 0; at < length; at++) suffixes[start + at] = key.charCodeAt(skipped + at);
     this.#values[i] = value;
     this.count++;
+    this.census = undefined;
   }
 
   remove(i: number): void {
@@ -114,6 +117,7 @@ export class KeyLeaf {
     this.#suffixes.copyWithin(starts[i]!, starts[i + 1]!, starts[this.count]!);
     this.#values.copyWithin(i, i + 1, this.count);
     this.count--;
+    this.census = undefined;
     for (let j = i + 1; j <= this.count; j++) starts[j] = starts[j + 1]! - length;
   }
 
@@ -169,6 +173,7 @@ export class KeyLeaf {
     this.#prefix = prefix;
     this.#suffixes = suffixes;
     this.count = to - from;
+    this.census = undefined;
   }
 
   #resize(bytes: number): void {
@@ -176,6 +181,12 @@ export class KeyLeaf {
     this.#suffixes.copy(suffixes, 0, 0, this.#starts[this.count]);
     this.#suffixes = suffixes;
   }
+}
+
+/** So many keys of a leaf exist at every revision from `since` on. */
+export interface Census {
+  readonly liveKeys: number;
+  readonly since: number;
 }
 
 /** A leaf takes 3.5 kB beside its suffixes, and an insertion moves half of its keys. */

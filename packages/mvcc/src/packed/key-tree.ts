@@ -26,6 +26,12 @@ export class KeyTree {
     return this.#leaves.size;
   }
 
+  /** The leaf in which a key stands, or would stand. */
+  leafOf(key: string): KeyLeaf {
+    this.#seek(key);
+    return this.#leaf;
+  }
+
   get(key: string): number | undefined {
     return this.#seek(key) ? this.#leaf.valueAt(this.#place) : undefined;
   }

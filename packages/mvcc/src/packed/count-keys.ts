@@ -1,0 +1,56 @@
+import type { EntryTable } from "./entry-table.js";
+import type { Census, KeyLeaf } from "./key-leaf.js";
+import type { KeyRange, KeyTree } from "./key-tree.js";
+
+export interface CountRequest {
+  readonly range: KeyRange;
+  readonly at: number;
+  /** It ends with the leaf in which it has looked at so many keys. */
+  readonly keysMax: number;
+}
+
+/**
+ * Counts the keys of a range that existed at a revision, as each reply to a range must. A leaf in
+ * which no key has come or gone since then is looked into once, and keeps its census: most changes
+ * are updates.
+ * @returns the count, and where to go on, or undefined at the end
+ */
+export function countKeys(
+  tree: KeyTree,
+  entries: EntryTable,
+  { range, at, keysMax }: CountRequest,
+): { count: number; next: string | undefined } {
+  let count = 0;
+  let left = keysMax;
+  let next: string | undefined;
+  tree.walk(range, (leaf, from, to) => {
+    const isWhole = to - from === leaf.count;
+    if (isWhole && leaf.census === undefined) {
+      leaf.census = censusOf(leaf, entries);
+      left -= leaf.count;
+    }
+    if (isWhole && leaf.census!.since <= at) count += leaf.census!.liveKeys;
+    else {
+      for (let i = from; i < to; i++) if (entries.exists(leaf.valueAt(i), at)) count++;
+      left -= to - from;
+    }
+    left -= LEAF_COST_KEYS;
+    if (left <= 0 && to === leaf.count) next = leaf.high;
+    return left > 0;
+  });
+  return { count, next };
+}
+
+/** Passing a leaf takes about as long as looking at so many keys. */
+const LEAF_COST_KEYS = 4;
+
+function censusOf(leaf: KeyLeaf, entries: EntryTable): Census {
+  let liveKeys = 0;
+  let since = 0;
+  for (let i = 0; i < leaf.count; i++) {
+    const handle = leaf.valueAt(i);
+    if (entries.object(handle)?.isLive ?? true) liveKeys++;
+    since = Math.max(since, entries.steadySince(handle));
+  }
+  return { liveKeys, since };
+}
