@@ -1,3 +1,4 @@
+import { nodeClock } from "@kvorum/base/node";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { createObjects } from "../objects/object-writes.js";
@@ -11,6 +12,8 @@ import type { Phase } from "./phase.js";
  * entries that a member keeps of its log would then be most of its memory.
  */
 const TRANSACTION_BYTES = 8 * 1024;
+/** Before the disk is measured: up to 64 MiB of what was acknowledged stand in the log alone. */
+const COMMIT_WAIT_MS = 2_000;
 
 /** Creates objects until the store has its size; the rate is their bytes a second. */
 export const FILL: Phase = {
@@ -18,6 +21,7 @@ export const FILL: Phase = {
   title: "fill the store, at least 8 KiB a transaction",
   async run({ load, objects, sizeBytes }) {
     const result = await fillStore(objects, { load, sizeBytes });
+    await new Promise<void>((resolve) => nodeClock.after(COMMIT_WAIT_MS, resolve));
     const { live, liveBytes, putBytes } = objects;
     return {
       ...{ ...result, unit: "bytes", count: liveBytes, total: liveBytes, putBytes },

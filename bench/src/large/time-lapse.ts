@@ -10,6 +10,9 @@ import { SLICE_MS } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 import { MINUTE_CHANGES } from "./updates.js";
 
+/** Of the last minute's idle time, in which an engine may give space back before it is measured. */
+const LAST_REST_MS = 30_000;
+
 /**
  * The changes and compactions of `updatesFor` without the idle time between them. They take turns:
  * in real time few changes come during a compaction, and at full speed those of minutes would, which
@@ -50,6 +53,8 @@ async function runTimeLapse({ load, objects }: PhaseContext, minutes: number): P
     for (const connection of connections) connection.close();
   }
   const untilMs = nodeClock.nowMs();
+  const restMs = LAST_REST_MS * Math.min(1, minutes);
+  await new Promise<void>((resolve) => nodeClock.after(restMs, resolve));
   const figures = { dataBytes: objects.liveBytes, longestCompactionMs };
   return {
     ...resultOf(tally, { seconds: (untilMs - startMs) / 1000, untilMs, figures }),
