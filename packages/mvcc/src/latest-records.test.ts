@@ -99,7 +99,7 @@ test("keeps all records while there is room, then drops the oldest", () => {
   expect(cache.count).toBeLessThan(1_100);
 });
 
-test("keeps new keys while there is room, and gives the memory of a load back that nobody used", () => {
+test("keeps new keys while there is room, but few of a load that nobody uses", () => {
   const key = (i: number) => Buffer.from(`key-${String(i).padStart(8, "0")}`);
   const record = (i: number) => recordOf(key(i), 60, i % 200);
   const putNew = (cache: LatestRecords, i: number) => {
@@ -108,13 +108,12 @@ test("keeps new keys while there is room, and gives the memory of a load back th
   };
   for (const isUsed of [false, true]) {
     const cache = new LatestRecords(100_000);
-    for (let i = 0; i < 900; i++) putNew(cache, i);
-    expect(cache.count).toBe(900);
+    for (let i = 0; i < 50; i++) putNew(cache, i);
     if (isUsed) expect(get(cache, key(7))).toEqual(record(7));
-    for (let i = 900; i < 2_000; i++) putNew(cache, i);
+    for (let i = 50; i < 2_000; i++) putNew(cache, i);
     expect(get(cache, key(1_999))).toBeUndefined();
-    expect(get(cache, key(7))).toEqual(isUsed ? record(7) : undefined);
-    if (!isUsed) expect(cache.count).toBe(0);
+    expect(get(cache, key(900))).toEqual(isUsed ? record(900) : undefined);
+    if (!isUsed) expect(cache.count).toBeLessThan(100);
     cache.seek(key(1_999));
     cache.putSought(key(1_999), placeOf(record(1_999)), undefined);
     expect(get(cache, key(1_999))).toEqual(record(1_999));
@@ -133,7 +132,7 @@ test("is as new once it was cleared, also after a load that it had no room for",
     cache.putNew(key, placeOf(recordOf(key, 1_000, 0)));
     return key;
   };
-  for (let i = 0; i < 100; i++) put(i);
+  for (let i = 0; i < 100; i++) get(cache, put(i));
   cache.clear();
   expect(cache.count).toBe(0);
   expect(get(cache, Buffer.from("key 1"))).toBeUndefined();

@@ -119,24 +119,31 @@ export class LatestRecords {
   /**
    * As `putSought`, of a key that is new. It is kept while there is room that was never used: a
    * million keys that are loaded would only displace each other, and others that are used. They come
-   * with their next put or their first read then, and the memory of a load that nobody has used so
-   * far is given back.
+   * with their next put or their first read then. Until anything here is asked for, they get only a
+   * small part of the room.
    */
   putNew(key: Uint8Array, record: RecordPlace): void {
-    const bytes = entryBytes(record.end - record.start);
-    const hasRoom = !this.#isOutgrown && this.#usedBytes + bytes <= this.#ringBytesMax;
-    if (hasRoom || this.#soughtSlot !== -1) {
-      this.putSought(key, record, undefined);
-      return;
+    if (this.#soughtSlot === -1) {
+      const bytes = this.#usedBytes + entryBytes(record.end - record.start);
+      if (!this.#isUsed && bytes > this.#ringBytesMax * UNUSED_SHARE) return;
+      this.#isOutgrown ||= bytes > this.#ringBytesMax;
+      if (this.#isOutgrown) return;
     }
-    if (this.#isOutgrown) return;
-    this.#isOutgrown = true;
-    if (!this.#isUsed) this.#forget();
+    this.putSought(key, record, undefined);
   }
 
   /** As new. */
   clear(): void {
-    this.#forget();
+    this.#ring = EMPTY;
+    this.#words = new Int32Array(0);
+    this.#head = 0;
+    this.#tail = 0;
+    this.#usedBytes = 0;
+    this.#slots = new Int32Array(0);
+    this.#slotMask = 0;
+    this.#entries = [];
+    this.#count = 0;
+    this.#soughtSlot = -1;
     this.#isOutgrown = false;
     this.#isUsed = false;
   }
@@ -161,19 +168,6 @@ export class LatestRecords {
     this.#insertSlot(hash, start / 4 + 1, entry);
     this.#count++;
     return start + HEAD_BYTES;
-  }
-
-  #forget(): void {
-    this.#ring = EMPTY;
-    this.#words = new Int32Array(0);
-    this.#head = 0;
-    this.#tail = 0;
-    this.#usedBytes = 0;
-    this.#slots = new Int32Array(0);
-    this.#slotMask = 0;
-    this.#entries = [];
-    this.#count = 0;
-    this.#soughtSlot = -1;
   }
 
   /** Word by word: both ends are padded, and a view for `set` would cost more than the copying. */
@@ -326,6 +320,8 @@ const HEAD_BYTES = HEAD_WORDS * 4;
 const DEAD = -1;
 /** A record above this share of the memory is not kept. */
 const LARGE_FACTOR = 4;
+/** What new keys may fill of a cache that nobody has used yet. */
+const UNUSED_SHARE = 1 / 16;
 const WORDWISE_BYTES_MAX = 1_024;
 const RING_BYTES_MIN = 64 * 1024;
 /** The first leap reaches the default bound. */
