@@ -5,8 +5,11 @@ export const limits = {
    * which none is written: a start reads them within a second.
    */
   sinceBytesMin: 256 * 1024 ** 2,
-  /** The share of the store that must have come since. */
-  sinceShare: 1 / 16,
+  /**
+   * The share of the store that must have come since: what a start after a crash reads. Source: of
+   * 20 GB some two seconds where the engine compresses.
+   */
+  sinceShare: 1 / 32,
   /** Bytes that must have come since, in terms of the last checkpoint's: it is written again whole. */
   sinceOfCheckpoint: 2,
   /**
