@@ -22,11 +22,12 @@ export const LMDB_MAP_BYTES = 2 ** 34;
 
 /**
  * Entries of LMDB's list of free pages that one commit reads: one or two for each stretch of them.
- * When there are more, and none has the right length, it takes new pages. Source: measured with
- * changes of objects of 8 kB and their compactions. 1,000 let the file grow by 4 % that nothing used,
- * 3,000 by 0.2 %, and commits took as long as in a store that has nothing free.
+ * It reads the newest first, and takes new pages when none has the right length: so short stretches
+ * that nobody needs hide all older ones. More entries cost each commit time. Source: with 8 GB of a
+ * cluster's objects the unused space grew by 19 MB and more for each minute's changes with 4,000, and
+ * by 3 MB with these, which took about a sixth longer.
  */
-export const LMDB_FREE_LIST_ENTRIES_MAX = 4_000;
+export const LMDB_FREE_LIST_ENTRIES_MAX = 16_000;
 
 /**
  * Bytes of deleted records in one commit of LMDB. It keeps the pages that a commit has freed in one

@@ -1,0 +1,30 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { openUnsyncedEnvironment, statOf } from "./environment.js";
+
+test("large values find free space behind thousands of single pages that were freed later", () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
+  const environment = openUnsyncedEnvironment(join(directory, "data.mdb"));
+  const { root, tables } = environment;
+  onTestFinished(async () => {
+    await root.close();
+    rmSync(directory, { recursive: true });
+  });
+  const keyOf = (i: number) => Buffer.from(String(i).padStart(6, "0"));
+  const commit = (count: number, change: (i: number) => unknown) =>
+    root.transactionSync(() => {
+      for (let i = 0; i < count; i++) change(i);
+    });
+  const [page, large] = [Buffer.alloc(3_000), Buffer.alloc(40_000)];
+  commit(10_000, (i) => tables.key.put(keyOf(i), page));
+  commit(500, (i) => tables.lease.put(keyOf(i), large));
+  commit(500, (i) => tables.lease.remove(keyOf(i)));
+  commit(5_000, (i) => tables.key.remove(keyOf(2 * i)));
+  // What a commit has freed can be used from the next but one on.
+  commit(1, (i) => tables.meta.put(keyOf(i), page));
+  const before = statOf(environment).sizeBytes;
+  commit(400, (i) => tables.lease.put(keyOf(i), large));
+  expect(statOf(environment).sizeBytes - before).toBeLessThan(40 * large.length);
+});
