@@ -1,5 +1,4 @@
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -49,11 +48,15 @@ describe("a hangup", () => {
     const node = await start();
     const args = [KVORUMCTL, "--endpoints", node.endpoint, "watch", "k", "--rev", "1"];
     const watch = spawn("nohup", args, { stdio: ["ignore", "pipe", "ignore"] });
+    let output = "";
+    watch.stdout.on("data", (bytes) => {
+      output += bytes;
+    });
     await write(node, "first");
-    await once(watch.stdout, "data");
+    await expect.poll(() => output, { timeout: 20_000 }).toContain("first");
     watch.kill("SIGHUP");
     await write(node, "second");
-    expect(String(await once(watch.stdout, "data"))).toContain("second");
+    await expect.poll(() => output, { timeout: 20_000 }).toContain("second");
     watch.kill();
   });
 });
