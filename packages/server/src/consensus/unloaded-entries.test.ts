@@ -71,3 +71,12 @@ test("what can't be read, nor given up yet, is tried again only once it is appli
   }
   expect(events.filter((one) => one.startsWith("compact"))).toEqual(["compact 80", "compact 88"]);
 });
+
+test("nor do two followers take turns at what can't be read", async () => {
+  const { entries, events } = open(() => Promise.reject(new Error("broken")));
+  for (const low of [85, 87, 85, 87]) {
+    entries.from(low);
+    await settled();
+  }
+  expect(events.filter((one) => one.startsWith("read"))).toEqual(["read 85..90", "read 87..90"]);
+});

@@ -21,7 +21,7 @@ export class UnloadedEntries {
   /** Read lately, each without a gap, the newest last. */
   #pieces: (readonly Entry[])[] = [];
   #isReading = false;
-  /** The last entry at which a read has failed. */
+  /** The highest entry at which a read has failed. */
   #unreadable = 0;
 
   constructor(options: UnloadedEntriesOptions) {
@@ -35,7 +35,7 @@ export class UnloadedEntries {
       if (at >= 0 && at < piece.length) return at === 0 ? piece : piece.slice(at);
     }
     // It can be given up only once it is applied. The core asks again with each heartbeat.
-    if (low === this.#unreadable && low > this.#options.node.appliedIndex) return undefined;
+    if (low <= this.#unreadable && low > this.#options.node.appliedIndex) return undefined;
     // One at a time: who asked meanwhile asks again when that one is there.
     if (!this.#isReading) void this.#read(low);
     return undefined;
@@ -60,7 +60,7 @@ export class UnloadedEntries {
         "first-index": first,
         error: String(error),
       });
-      this.#unreadable = first;
+      this.#unreadable = Math.max(this.#unreadable, first);
       node.compact(Math.min(last, node.appliedIndex));
     } finally {
       this.#isReading = false;
