@@ -121,7 +121,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --data kubernetes   pods, nodes, leases, events and others as an API server stores them
   --size BYTES        such as 1GB or 20GB, of keys and values (default 1GB)
   --phases LIST       ${PHASES.map(({ name }) => name).join(", ")}
-                      (default: all; fill where they need it); the report is written after each
+                      (default: all; fill always runs); the report is written after each
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
   --time-lapse        the same changes and compactions, as fast as the server takes them
                       One server at a time, 10 connections with 10 streams each`,

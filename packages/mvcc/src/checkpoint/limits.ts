@@ -7,7 +7,7 @@ export const limits = {
   sinceBytesMin: 256 * 1024 ** 2,
   /**
    * The share of the store that must have come since: what a start after a crash reads. Source: of
-   * 20 GB some two seconds where the engine compresses.
+   * 20 GB an estimated two seconds where the engine compresses.
    */
   sinceShare: 1 / 32,
   /** Bytes that must have come since, in terms of the last checkpoint's: it is written again whole. */
