@@ -53,14 +53,16 @@ test(
     const args = ["--enable-v2"];
     const cluster = await TestCluster.start({ programs: engines.map(kvorumOn), args });
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
-    const [first, second] = endpoints as [string, string, string];
+    const [first, ...others] = endpoints as [string, string, string];
     const followers = endpoints.map(follow);
     try {
       const counter = "/v2/keys/counter";
       await askV2(first, { method: "PUT", path: counter, body: "value=0" });
       // Who reads on another member with quorum sees what was answered before.
-      const seen = await askV2(second, { method: "GET", path: `${counter}?quorum=true` });
-      expect(eventOf(seen).node.value).toBe("0");
+      for (const other of others) {
+        const seen = await askV2(other, { method: "GET", path: `${counter}?quorum=true` });
+        expect(eventOf(seen).node.value).toBe("0");
+      }
       await Promise.all(
         endpoints.map(async (endpoint) => {
           for (let at = 0; at < INCREMENTS; at++) {
@@ -76,13 +78,18 @@ test(
       await cluster.leader();
       for (const endpoint of left) await increment(endpoint);
       const short = "/v2/keys/short";
-      await askV2(left[0]!, { method: "PUT", path: short, body: "value=1&ttl=1" });
-      const gone = await askV2(left[1]!, { method: "GET", path: `${short}?wait=true` });
+      const set = await askV2(left[0]!, { method: "PUT", path: short, body: "value=1&ttl=1" });
+      // The other member may not have applied it yet, or its expiry already.
+      const next = `${short}?wait=true&waitIndex=${eventOf(set).node.modifiedIndex + 1}`;
+      const gone = await askV2(left[1]!, { method: "GET", path: next });
       expect(eventOf(gone).action).toBe("expire");
       for (const endpoint of left) {
         const read = await askV2(endpoint, { method: "GET", path: `${counter}?quorum=true` });
         expect(eventOf(read).node.value).toBe(String(total + left.length));
         const { events } = followers[endpoints.indexOf(endpoint)]!;
+        await eventually("expiry in the stream", 10_000, async () =>
+          events.find(({ action }) => action === "expire"),
+        );
         expect(events.map(({ node }) => node.modifiedIndex)).toEqual(events.map((_, at) => at + 1));
         expect(events.filter(({ action }) => action === "create")).toHaveLength(total);
         expect(events.at(-1)).toMatchObject({ action: "expire", node: { key: "/short" } });

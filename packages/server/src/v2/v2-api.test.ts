@@ -58,9 +58,10 @@ describe("the v2 API", () => {
   });
 
   it("removes what has expired while others write all the time", async () => {
-    await ask("/v2/keys/short", "PUT", { value: "x", ttl: "1" });
+    const { json } = await ask("/v2/keys/short", "PUT", { value: "x", ttl: "1" });
+    const next = json.node.modifiedIndex + 1;
     let isOver = false;
-    const gone = ask("/v2/keys/short?wait=true").finally(() => {
+    const gone = ask(`/v2/keys/short?wait=true&waitIndex=${next}`).finally(() => {
       isOver = true;
     });
     const write = async () => {
