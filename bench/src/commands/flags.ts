@@ -72,6 +72,7 @@ const FLAGS = {
   "scratch-dir": { type: "string", verbs: [...STARTING, "guard"] },
   guard: { type: "boolean", verbs: ["guard", "compare"] },
   update: { type: "boolean", verbs: ["guard"] },
+  against: { type: "string", verbs: ["guard"] },
   stages: { type: "string", verbs: ["micro"] },
   from: { type: "string", multiple: true, verbs: ["readme", "page"] },
   file: { type: "string", verbs: ["readme"] },

@@ -5,11 +5,18 @@ import { runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
 import { settingsOf } from "../compare/settings.js";
 import { median } from "../compare/statistics.js";
-import { type GuardRatios, judge, LOSS_MAX, ratiosByRound } from "../guard/judge.js";
+import { ofCheckout, type Target } from "../compare/target.js";
+import {
+  type GuardRatios,
+  judge,
+  judgeTwins,
+  LOSS_MAX,
+  ratiosByRound,
+  type Verdict,
+} from "../guard/judge.js";
 import { formatRatio } from "../report/format.js";
 import { renderFaults } from "../report/table.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import type { Workload } from "../workloads/workload.js";
 import { withProgress } from "./compare.js";
 import { loadOptions, targetsOf } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
@@ -22,32 +29,59 @@ const SECONDS = 1.5;
 
 /**
  * Compares a short run with the checked-in ratios to etcd, which hold on any machine far better
- * than rates do. Returns 1 when a ratio was lost in two of three rounds. @throws BenchError
+ * than rates do, or with another checkout. Returns 1 when a ratio was lost in two of three rounds.
+ * @throws BenchError
  */
-export async function runGuard({ flags, text }: CommandLine): Promise<number> {
+export async function runGuard(line: CommandLine): Promise<number> {
+  const { flags } = line;
+  if (flags.against !== undefined) return runAgainst(line, flags.against);
   const targets = await targetsOf(flags);
   if (!targets.some((target) => target.isReference)) {
     throw new BenchError("USAGE", "the guard needs an etcd to compare with: --etcd PATH");
   }
-  const workloads = findWorkloads(flags.workloads?.split(",") ?? WORKLOADS);
-  const comparison = await withProgress(runComparison, {
-    ...{ kind: "compare", command: text, targets, rounds: ROUNDS, isSecure: false },
-    settings: settingsOf([1], workloads),
-    load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
-    scratchDir: flags["scratch-dir"],
-  });
+  const comparison = await measure(line, targets);
   const known = JSON.parse(readFileSync(GUARD_FILE, "utf8")) as GuardRatios;
   const reference = comparison.targets.find((target) => target.isReference);
   console.log(`Held against ${reference?.name} ${reference?.version ?? ""}`.trimEnd());
-  for (const line of renderFaults(comparison)) console.log(line);
+  printFaults(comparison);
   if (flags.update) {
-    const updated = withMeasured(known, comparison, workloads);
+    const updated = withMeasured(known, comparison);
     writeFileSync(GUARD_FILE, `${JSON.stringify(updated, null, 2)}\n`);
     console.log(`Written: ${GUARD_FILE}`);
     return 0;
   }
-  const expected = restrict(known, comparison);
-  const verdicts = judge(comparison, expected);
+  return conclude(judge(comparison, restrict(known, comparison)));
+}
+
+async function runAgainst(line: CommandLine, directory: string): Promise<number> {
+  const other = (["update", "etcd"] as const).find((name) => line.flags[name] !== undefined);
+  if (other !== undefined) {
+    throw new BenchError("USAGE", `--against takes no ratios to etcd: leave out --${other}`);
+  }
+  const targets = await targetsOf({ ...line.flags, "no-etcd": true });
+  const pairs = targets.map((target) => [target, ofCheckout(target, directory)] as const);
+  const comparison = await measure(line, pairs.flat());
+  console.log(`Held against ${directory}`);
+  printFaults(comparison);
+  const twins = new Map(pairs.map(([target, twin]) => [target.name, twin.name]));
+  return conclude(judgeTwins(comparison, twins));
+}
+
+function measure({ flags, text }: CommandLine, targets: readonly Target[]): Promise<Comparison> {
+  return withProgress(runComparison, {
+    ...{ kind: "compare", command: text, targets, rounds: ROUNDS, isSecure: false },
+    settings: settingsOf([1], findWorkloads(flags.workloads?.split(",") ?? WORKLOADS)),
+    load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
+    scratchDir: flags["scratch-dir"],
+  });
+}
+
+function printFaults(comparison: Comparison): void {
+  for (const line of renderFaults(comparison)) console.log(line);
+}
+
+/** Prints them, and returns the exit code. */
+function conclude(verdicts: readonly Verdict[]): number {
   for (const { workload, target, expected: wanted, ratios, hasFailed } of verdicts) {
     const seen = ratios.map(formatRatio).join(" ");
     const change = `${formatRatio(wanted)} before, now ${seen}`;
@@ -75,13 +109,9 @@ function restrict(ratios: GuardRatios, { targets, workloads }: Comparison): Guar
  * `known` with the ratios of this run in their places; what it did not measure stays.
  * @throws BenchError "CHECK" where no round ran cleanly
  */
-function withMeasured(
-  known: GuardRatios,
-  comparison: Comparison,
-  workloads: readonly Workload[],
-): GuardRatios {
+function withMeasured(known: GuardRatios, comparison: Comparison): GuardRatios {
   const others = comparison.targets.filter((target) => !target.isReference);
-  const measured = workloads.map(({ name }) => {
+  const measured = comparison.workloads.map(({ name }) => {
     const ratios = others.map((target) => {
       const ratio = median(ratiosByRound(comparison, name, target.name));
       if (Number.isFinite(ratio)) return [target.name, Number(ratio.toFixed(2))] as const;

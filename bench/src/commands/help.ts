@@ -172,6 +172,7 @@ once. It needs \`go\` on PATH, and the network the first time.`,
   ],
   guard: [
     `  --update            writes bench/guard.json anew instead of judging by it
+  --against DIR       judges by another checkout, built, in the same run; needs no etcd
   --workloads LIST    (default put,range,mixed,txn-put)
   --engines LIST      (${ALL_ENGINES})
   --etcd PATH         (default: the one on PATH); the guard needs one

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { findEtcds } from "./target.js";
+import { findEtcds, kvorumTarget, ofCheckout, versionOf } from "./target.js";
 
 it("calls several etcds by their versions, and holds the others against the first", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-target-"));
@@ -21,6 +21,24 @@ it("calls several etcds by their versions, and holds the others against the firs
       ["etcd 3.7.0 #3", false],
     ]);
     await expect(findEtcds([join(directory, "none")])).rejects.toThrow("is no program");
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+it("runs the server of another checkout, which must be built", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-target-"));
+  const server = join(directory, "packages", "server");
+  const program = join(server, "bin", "kvorum.js");
+  try {
+    for (const name of ["bin", "dist"]) mkdirSync(join(server, name), { recursive: true });
+    writeFileSync(program, '#!/bin/sh\necho "kvorum Version: other"', { mode: 0o755 });
+    const target = await kvorumTarget("memory");
+    expect(() => ofCheckout(target, directory)).toThrow("is no built checkout");
+    writeFileSync(join(server, "dist", "main.js"), "");
+    const twin = ofCheckout(target, directory);
+    expect(twin.args).toEqual(["--backend", "memory"]);
+    expect(await versionOf(twin)).toBe("other");
   } finally {
     rmSync(directory, { recursive: true });
   }

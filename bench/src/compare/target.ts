@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
-import { accessSync, constants } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { accessSync, constants, existsSync } from "node:fs";
+import { delimiter, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { loadEngine } from "@kvorum/backends";
@@ -49,6 +49,26 @@ export async function kvorumTarget(engine: string): Promise<Target> {
     isPersistent: capabilities.persistent,
     utility: { command: process.execPath, args: [KVORUMUTL] },
     restoreArgs: ["--backend", engine],
+  };
+}
+
+/**
+ * A target of `kvorumTarget` with the server of another checkout.
+ * @throws BenchError "USAGE"
+ */
+export function ofCheckout(target: Target, directory: string): Target {
+  const server = resolve(directory, "packages", "server");
+  if (!existsSync(join(server, "dist", "main.js"))) {
+    const remedy = "run npm ci and npm run build in one, and name its directory";
+    throw new BenchError("USAGE", `--against ${directory} is no built checkout: ${remedy}`);
+  }
+  return {
+    ...target,
+    name: `${target.name} before`,
+    // By its own first line, which is not that of a shell script in every release.
+    command: join(server, "bin", "kvorum.js"),
+    args: target.args.filter((arg) => arg !== KVORUM),
+    versionArgs: ["--version"],
   };
 }
 

@@ -21,21 +21,45 @@ export interface Verdict {
 /** Holds each round's ratio to the reference against the checked-in one. */
 export function judge(comparison: Comparison, ratios: GuardRatios): Verdict[] {
   return Object.entries(ratios).flatMap(([workload, targets]) =>
-    Object.entries(targets).map(([target, expected]) => {
-      const measured = ratiosByRound(comparison, workload, target);
-      const losses = measured.filter((ratio) => !(ratio >= expected * (1 - LOSS_MAX)));
-      // A round without a ratio (a run that failed) counts as lost.
-      const missing = (comparison.options.rounds as number) - measured.length;
-      const hasFailed = losses.length + missing >= ROUNDS_TO_FAIL;
-      return { workload, target, expected, ratios: measured, hasFailed };
-    }),
+    Object.entries(targets).map(([target, expected]) =>
+      verdictOf(comparison, { workload, target, expected }),
+    ),
   );
 }
 
+/**
+ * Holds each round's rate of a target against that of its twin, in every workload.
+ * @param twins their names, by those of the targets
+ */
+export function judgeTwins(comparison: Comparison, twins: ReadonlyMap<string, string>): Verdict[] {
+  return comparison.workloads.flatMap(({ name: workload }) =>
+    [...twins].map(([target, twin]) =>
+      verdictOf(comparison, { workload, target, expected: 1 }, twin),
+    ),
+  );
+}
+
+function verdictOf(
+  comparison: Comparison,
+  { workload, target, expected }: Pick<Verdict, "workload" | "target" | "expected">,
+  reference?: string,
+): Verdict {
+  const ratios = ratiosByRound(comparison, workload, target, reference);
+  const losses = ratios.filter((ratio) => !(ratio >= expected * (1 - LOSS_MAX)));
+  // A round without a ratio (a run that failed) counts as lost.
+  const missing = (comparison.options.rounds as number) - ratios.length;
+  const hasFailed = losses.length + missing >= ROUNDS_TO_FAIL;
+  return { workload, target, expected, ratios, hasFailed };
+}
+
 /** The ratios of the rounds in which both the target and the reference ran cleanly. */
-export function ratiosByRound(comparison: Comparison, workload: string, target: string): number[] {
-  const reference = comparison.targets.find((candidate) => candidate.isReference);
-  const against = runsOf(comparison, workload, reference?.name ?? "");
+export function ratiosByRound(
+  comparison: Comparison,
+  workload: string,
+  target: string,
+  reference = comparison.targets.find(({ isReference }) => isReference)?.name ?? "",
+): number[] {
+  const against = runsOf(comparison, workload, reference);
   return runsOf(comparison, workload, target).flatMap((run) => {
     const other = against.find((candidate) => candidate.round === run.round);
     const isClean = Object.keys(run.result.errors).length === 0;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
 import { median, pairedRatio, spread } from "../compare/statistics.js";
-import { judge } from "../guard/judge.js";
+import { judge, judgeTwins } from "../guard/judge.js";
 import { LatencyHistogram } from "../load/latency-histogram.js";
 import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
@@ -128,6 +128,17 @@ describe("the guard", () => {
     expect(failed([2560, 2560, 2560])).toBe(false);
     expect(failed([2000, 3000, 3000])).toBe(false);
     expect(failed([2000, 2500, 3000])).toBe(true);
+  });
+
+  it("holds a target against its twin, whatever etcd does", () => {
+    const runs = (name: string, rates: readonly number[]) =>
+      rates.map((rate, round) => run(name, round, rate));
+    const others = [...runs("etcd", [10, 10, 10]), ...runs("twin", [1000, 2000, 4000])];
+    const twins = new Map([["kvorum lmdb", "twin"]]);
+    const verdict = (rates: readonly number[]) =>
+      judgeTwins(comparison([...others, ...runs("kvorum lmdb", rates)]), twins)[0];
+    expect(verdict([500, 2000, 3600])).toMatchObject({ ratios: [0.5, 1, 0.9], hasFailed: false });
+    expect(verdict([500, 2000, 3200])).toMatchObject({ hasFailed: true });
   });
 
   it("counts runs that are missing or went wrong as lost", () => {
