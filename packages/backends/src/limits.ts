@@ -95,7 +95,24 @@ export const LEVELDB_DEFRAGMENT_REST_RATIO = 2;
  */
 export const LEVELDB_RECLAIM_PART_BYTES = 8 << 20;
 
-/** How long such a step waits for LevelDB's own compactions at most, and how often it looks. */
+/**
+ * The time of a byte that LevelDB has to write anew, by which commits are slowed down. Source: it
+ * compacted a MiB in 16 ms, and a committed byte takes a third in a table. A slower machine
+ * comes nearer to the stop, where the pauses grow.
+ */
+export const LEVELDB_PACE_MS_OF_BYTE = 8 / 2 ** 20;
+
+/** Of these bytes, so many slow nothing down: a stop for two seconds lets no request fail. */
+export const LEVELDB_PACE_FREE_BYTES = 128 << 20;
+
+/** The slowest pace, 2 MiB a second, and the longest pause: a request has 7 s. */
+export const LEVELDB_PACE_MS_OF_BYTE_MAX = 500 / 2 ** 20;
+export const LEVELDB_PACE_PAUSE_MS_MAX = 2_000;
+
+/** How often the pace is worked out, for which all tables are sorted. */
+export const LEVELDB_PACE_LOOK_MS = 250;
+
+/** How long a step of giving space back waits for LevelDB's own compactions at most, and how often it looks. */
 export const LEVELDB_BACKLOG_WAIT_MS = 10_000;
 export const LEVELDB_BACKLOG_POLL_MS = 100;
 

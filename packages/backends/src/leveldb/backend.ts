@@ -26,9 +26,18 @@ import { KeyScratch, storedKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
-import { type LinkedTables, removeLinks, UnverifiedTables } from "./unverified-tables.js";
+import { type LinkedTables, removeLinks } from "./table-links.js";
+import { UnverifiedTables } from "./unverified-tables.js";
 
 export const CAPABILITIES: Capabilities = { persistent: true, blindDeletes: true };
+
+/** What a start leaves to do while the store is open. */
+interface LeftToDo {
+  /** Whose large part is to be verified, if any. */
+  readonly unverified: LinkedTables | undefined;
+  /** Directories of links that are to go. */
+  readonly leftovers: readonly string[];
+}
 
 /**
  * A store in LevelDB: one space of keys, a bucket is a prefix byte, a commit is one synced batch.
@@ -45,6 +54,7 @@ export class LeveldbBackend implements Backend {
   /** What the store was opened with, until the thread has found all of it whole. */
   #unverified: UnverifiedTables | undefined;
   readonly #links: string | undefined;
+  readonly #leftoversGone: Promise<void>;
   #startedThread: StoreThread | undefined;
   #lastCommit: Promise<void> = Promise.resolve();
   readonly #defragmentation: Defragmentation;
@@ -55,31 +65,28 @@ export class LeveldbBackend implements Backend {
   private constructor(
     directory: string,
     store: LeveldbStore,
-    {
-      size,
-      unverified,
-    }: { readonly size: EstimatedSize; readonly unverified: LinkedTables | undefined },
+    { size, unverified, leftovers }: LeftToDo & { readonly size: EstimatedSize },
   ) {
     this.#directory = directory;
     this.#store = store;
     this.#size = size;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
+    this.#leftoversGone = removeLeftovers(leftovers);
     this.#links = unverified?.links;
     if (unverified === undefined) return;
     this.#unverified = new UnverifiedTables(directory, unverified);
     this.#thread(unverified);
   }
 
-  /** @param unverified whose large part is to be verified, if any */
   static async create(
     directory: string,
     store: LeveldbStore,
-    unverified: LinkedTables | undefined,
+    left: LeftToDo,
   ): Promise<LeveldbBackend> {
     const size = sizeOfStore(directory);
     await size.measure();
-    return new LeveldbBackend(directory, store, { size, unverified });
+    return new LeveldbBackend(directory, store, { ...left, size });
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -136,6 +143,7 @@ export class LeveldbBackend implements Backend {
     await this.#startedThread?.close();
     this.#unverified?.close();
     if (this.#unverified !== undefined) await removeLinks(this.#links!);
+    await this.#leftoversGone;
     await this.#size.close();
     await this.#store.close();
   }
@@ -224,4 +232,9 @@ export class LeveldbBackend implements Backend {
     });
     return this.#startedThread;
   }
+}
+
+/** What can't be removed only takes space, and the next start tries again. */
+async function removeLeftovers(leftovers: readonly string[]): Promise<void> {
+  for (const links of leftovers) await removeLinks(links).catch(() => {});
 }

@@ -7,13 +7,7 @@ import { Defragmentation } from "../common/defragmentation.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
-import {
-  boundsOfParts,
-  type DefragmentHost,
-  defragment,
-  hasBacklog,
-  reclaim,
-} from "./defragment.js";
+import { boundsOfParts, type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { engine } from "./engine.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
 import { readLogs } from "./log-cursor.js";
@@ -151,21 +145,11 @@ test("a store gives the space of deleted records back by itself", async () => {
   await backend.close();
 });
 
-test("there is a backlog when the upper levels have twice what they should", () => {
-  const live = (level: number, count: number, sizeBytes: number): LiveFiles => {
-    const table = { level, sizeBytes, smallest: FIRST_KEY, largest: LAST_KEY };
-    const tables = new Map(
-      Array.from({ length: count }, (_, number) => [number, { ...table, number }]),
-    );
-    return { tables, firstLog: 1, previousLog: 0 };
-  };
-  expect([4, 7, 8].map((count) => hasBacklog(live(0, count, 1)))).toEqual([false, false, true]);
-  expect([5, 9, 10].map((count) => hasBacklog(live(1, count, 2 << 20)))).toEqual([
-    false,
-    false,
-    true,
-  ]);
-  expect(hasBacklog(live(2, 100, 2 << 20))).toBe(false);
+test("a part is left out when the compaction of another has given its space back", async () => {
+  const unusedShare = async () => (compacted.some(({ start, end }) => start !== end) ? 0 : 1);
+  const cutTables = async () => [FIRST_KEY, Buffer.of(1), Buffer.of(2), LAST_KEY];
+  await reclaim({ ...host(new Defragmentation(directory)), unusedShare, cutTables });
+  expect(compacted.map(({ end }) => end)).toEqual(["00", "01"]);
 });
 
 function tableBytes(): number {

@@ -46,7 +46,10 @@ export async function defragment(
   const { totalBytes } = host;
   await spanned(host, {
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
-    before: async (share) => onProgress({ doneBytes: Math.floor(totalBytes * share), totalBytes }),
+    async isDue(_part, share) {
+      onProgress({ doneBytes: Math.floor(totalBytes * share), totalBytes });
+      return true;
+    },
   });
   onProgress({ doneBytes: totalBytes, totalBytes });
 }
@@ -58,13 +61,23 @@ export async function defragment(
  * it does what it is asked for first; so the parts are small, and its own work goes before each.
  */
 export async function reclaim(host: DefragmentHost): Promise<void> {
+  const isWorthwhile = async (part: Part): Promise<boolean> =>
+    (await host.unusedShare(part)) >= UNUSED_SHARE_MAX;
   const worthwhile: Part[] = [];
   for (const part of partsOf(await host.cutTables(LEVELDB_RECLAIM_PART_BYTES))) {
     host.steps.check();
-    if ((await host.unusedShare(part)) >= UNUSED_SHARE_MAX) worthwhile.push(part);
+    if (await isWorthwhile(part)) worthwhile.push(part);
   }
   if (worthwhile.length === 0) return;
-  await spanned(host, { parts: async () => worthwhile, before: () => backlogDone(host) });
+  await spanned(host, {
+    parts: async () => worthwhile,
+    async isDue(part) {
+      // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
+      if (!(await isWorthwhile(part))) return false;
+      await backlogDone(host);
+      return true;
+    },
+  });
 }
 
 /** Or a while later, since a store under full load is never done. */
@@ -79,8 +92,8 @@ async function backlogDone({ steps, hasBacklog }: DefragmentHost): Promise<void>
 interface PartsWork {
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
-  /** Awaited before each part. @param share of the parts that are done */
-  before(share: number): Promise<void>;
+  /** Asked right before each part. @param share of the parts that are done */
+  isDue(part: Part, share: number): Promise<boolean>;
 }
 
 async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
@@ -93,7 +106,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
     const parts = await work.parts();
     for (const [i, { gte, lt }] of parts.entries()) {
       steps.check();
-      await work.before(i / parts.length);
+      if (!(await work.isDue({ gte, lt }, i / parts.length))) continue;
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
@@ -127,23 +140,4 @@ export function boundsOfParts(live: LiveFiles, partBytes: number): Buffer[] {
   }
   bounds.push(LAST_KEY);
   return bounds;
-}
-
-/** Source: LevelDB's kL0_CompactionTrigger. */
-const LEVEL_0_TABLES = 4;
-/** Source: MaxBytesForLevel in LevelDB's version_set.cc. */
-const LEVEL_1_BYTES = 10 << 20;
-
-/**
- * Whether the upper levels have twice what makes LevelDB compact them. With 12 tables in level 0
- * commits wait, and if level 1 is even further behind it is compacted first.
- */
-export function hasBacklog({ tables }: LiveFiles): boolean {
-  let unsorted = 0;
-  let bytes = 0;
-  for (const { level, sizeBytes } of tables.values()) {
-    if (level === 0) unsorted++;
-    if (level === 1) bytes += sizeBytes;
-  }
-  return unsorted >= 2 * LEVEL_0_TABLES || bytes >= 2 * LEVEL_1_BYTES;
 }

@@ -9,7 +9,13 @@ import { readLiveFiles } from "./read-live-files.js";
 import { repairManifest } from "./repair-manifest.js";
 import { type LeveldbSettings, settingsOf } from "./settings.js";
 import { TableFiles } from "./table-files.js";
-import { type LinkedTables, linkTables, removeLinks, removeOldLinks } from "./unverified-tables.js";
+import {
+  type LinkedTables,
+  linkReplaced,
+  linkTables,
+  oldLinks,
+  removeLinks,
+} from "./table-links.js";
 import { verifyLogs } from "./verify-logs.js";
 import { verifyTables } from "./verify-tables.js";
 import type { LiveFiles } from "./version-edit.js";
@@ -38,6 +44,7 @@ function engineWith(given: Readonly<Record<string, string>>): Engine {
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */
 async function open(directory: string, settings: LeveldbSettings): Promise<Backend> {
   let unverified: LinkedTables | undefined;
+  let replaced: string | undefined;
   let store: LeveldbStore | undefined;
   try {
     await prepareDirectory(directory);
@@ -45,16 +52,19 @@ async function open(directory: string, settings: LeveldbSettings): Promise<Backe
     if (live !== undefined) {
       unverified = await verifyBeforeOpen(directory, live);
       await verifyLogs(directory, live);
+      replaced = await linkReplaced(directory, live);
     }
     store = await openOrRepair(directory, settings);
     // LevelDB has made a new CURRENT and a new log, and leaves their names to the file system.
     await syncDirectory(directory);
-    await removeOldLinks(directory, unverified?.links);
+    const leftovers = await oldLinks(directory, unverified?.links);
     if (live !== undefined) await joinVersions(store, { directory, live });
-    return await LeveldbBackend.create(directory, store, unverified);
+    return await LeveldbBackend.create(directory, store, { unverified, leftovers });
   } catch (error) {
     await store?.close();
     if (unverified !== undefined) await removeLinks(unverified.links);
+    // A full disk may be the cause, so what only takes space goes.
+    if (replaced !== undefined) await removeLinks(replaced);
     throw explainOpen(toBackendError(error, directory), directory);
   }
 }

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -112,8 +112,35 @@ test("much space of tables that were replaced is given back when they are let go
   await store.compactRange(FIRST_KEY, LAST_KEY);
   const tables = (): string[] => readdirSync(directory).filter((name) => name.endsWith(".ldb"));
   expect(tables().length).toBeGreaterThanOrEqual(held.tables.length);
+  const compactRange = store.compactRange.bind(store);
+  let names: number[] = [];
+  store.compactRange = (start: Buffer, end: Buffer) => {
+    names = tables().map((name) => statSync(join(directory, name)).nlink);
+    return compactRange(start, end);
+  };
   await held.release();
-  while (tables().length > 0) await new Promise(setImmediate);
+  expect(new Set(names), "LevelDB, which holds up reads meanwhile, frees none").toEqual(
+    new Set([2]),
+  );
+  await expect.poll(() => tablesUnder(directory)).toEqual([]);
   manifest.close();
   await store.close();
 });
+
+test("a start does not wait until the tables that a crash has left are freed", async () => {
+  const directory = join(parent, "left");
+  const before = await engine.open({ directory });
+  await before.commit([{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(1) }]);
+  await before.close();
+  for (let i = 0; i < 50; i++) writeFileSync(join(directory, `${900_000 + i}.ldb`), "replaced");
+  const left = (): string[] => tablesUnder(directory).filter((name) => /9\d{5}\.ldb$/.test(name));
+  const store = await engine.open({ directory });
+  expect(left()).not.toEqual([]);
+  await store.close();
+  expect(left()).toEqual([]);
+});
+
+function tablesUnder(directory: string): string[] {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return names.filter((name) => name.endsWith(".ldb"));
+}

@@ -6,6 +6,7 @@ import { BackendError } from "../port.js";
 import { FIRST_KEY } from "./key-codec.js";
 import { fileNumber, type Manifest } from "./manifest.js";
 import type { LeveldbStore } from "./open-store.js";
+import { linkReplaced, removeLinks } from "./table-links.js";
 import type { LiveFiles, LiveTable } from "./version-edit.js";
 
 /** A log up to where it was. */
@@ -61,7 +62,14 @@ export async function holdFiles(
       throw error;
     }
     if (logs !== undefined && manifest.isRead) {
-      return heldFiles({ store, manifest, hold, tables: [...live.tables.values()], logs });
+      return heldFiles({
+        directory,
+        store,
+        manifest,
+        hold,
+        tables: [...live.tables.values()],
+        logs,
+      });
     }
     closeLogs(logs ?? []);
     await hold.close();
@@ -73,17 +81,26 @@ export async function holdFiles(
 }
 
 function heldFiles(parts: {
+  readonly directory: string;
   readonly store: LeveldbStore;
   readonly manifest: Manifest;
   readonly hold: Hold;
   readonly tables: readonly LiveTable[];
   readonly logs: readonly OpenLog[];
 }): HeldFiles {
-  const { store, manifest, hold, tables, logs } = parts;
+  const { directory, store, manifest, hold, tables, logs } = parts;
   const release = async (): Promise<void> => {
     closeLogs(logs);
-    await hold.close();
-    removeReplaced(store, tables, manifest.read());
+    let links: string | undefined;
+    try {
+      const now = manifest.read();
+      if (replacedBytes(tables, now) < LEVELDB_REPLACED_BYTES_MAX) return;
+      links = await linkReplaced(directory, now);
+    } finally {
+      await hold.close();
+    }
+    // Nobody waits for it: it fails when the store is closed, and the next start removes them then.
+    void removeReplaced(store, links).catch(() => {});
   };
   return { tables, logs, release };
 }
@@ -103,12 +120,15 @@ function holdTables(store: LeveldbStore): Hold {
  * LevelDB removes tables only when it changes its files, which may be long after they were let go.
  * Where they take much space, it is made to write what it has in memory to a table.
  */
-function removeReplaced(store: LeveldbStore, held: readonly LiveTable[], now: LiveFiles): void {
-  let replacedBytes = 0;
-  for (const { number, sizeBytes } of held) if (!now.tables.has(number)) replacedBytes += sizeBytes;
-  if (replacedBytes < LEVELDB_REPLACED_BYTES_MAX) return;
-  // Nobody waits for it: it fails when the store is closed, and the next start removes them then.
-  void store.compactRange(FIRST_KEY, FIRST_KEY).catch(() => {});
+async function removeReplaced(store: LeveldbStore, links: string | undefined): Promise<void> {
+  await store.compactRange(FIRST_KEY, FIRST_KEY);
+  if (links !== undefined) await removeLinks(links);
+}
+
+function replacedBytes(held: readonly LiveTable[], now: LiveFiles): number {
+  let bytes = 0;
+  for (const { number, sizeBytes } of held) if (!now.tables.has(number)) bytes += sizeBytes;
+  return bytes;
 }
 
 function isTakenOver(store: LeveldbStore, { tables }: LiveFiles): boolean {

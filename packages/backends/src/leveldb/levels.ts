@@ -18,6 +18,27 @@ export class Levels {
     this.#levels = levels;
   }
 
+  /** Down to the lowest that has a table. */
+  get count(): number {
+    return this.#levels.length;
+  }
+
+  bytesOf(level: number): number {
+    return (this.#levels[level] ?? []).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /** Of the tables in the next level that a compaction of all of this one writes anew; not level 0. */
+  bytesUnder(level: number): number {
+    const above = this.#levels[level] ?? [];
+    let bytes = 0;
+    let at = 0;
+    for (const { smallest, largest, sizeBytes } of this.#levels[level + 1] ?? []) {
+      while (at < above.length && above[at]!.largest.compare(smallest) < 0) at++;
+      if (at < above.length && above[at]!.smallest.compare(largest) <= 0) bytes += sizeBytes;
+    }
+    return bytes;
+  }
+
   /**
    * The tables that can hold keys of a range, in sorted runs, newest first: each table of level 0 by
    * itself, those of any other level together.

@@ -1,5 +1,5 @@
 import type { SentError } from "../common/scan-messages.js";
-import type { LinkedTables } from "./unverified-tables.js";
+import type { LinkedTables } from "./table-links.js";
 
 /** What the thread is started with. */
 export interface StoreThreadData {

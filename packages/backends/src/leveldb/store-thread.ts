@@ -6,7 +6,7 @@ import { SpareMemory } from "../common/spare-memory.js";
 import { BackendError, type Op } from "../port.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import type { StoredRange } from "./record-cursor.js";
-import type { LinkedTables } from "./unverified-tables.js";
+import type { LinkedTables } from "./table-links.js";
 
 interface Waiter {
   resolve(answer: ThreadAnswer): void;

@@ -8,7 +8,8 @@ import { engine } from "./engine.js";
 import { storedKey } from "./key-codec.js";
 import { readLiveFiles } from "./read-live-files.js";
 import type { StoredRange } from "./record-cursor.js";
-import { linkTables, removeLinks, UnverifiedTables } from "./unverified-tables.js";
+import { linkTables, removeLinks } from "./table-links.js";
+import { UnverifiedTables } from "./unverified-tables.js";
 import type { LiveTable } from "./version-edit.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-unverified-"));

@@ -1,5 +1,4 @@
-import { linkSync, rmdirSync, unlinkSync } from "node:fs";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { rmdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { asBuffer } from "@kvorum/base";
 import { CheckedBlocks } from "./checked-blocks.js";
@@ -7,18 +6,9 @@ import { Levels } from "./levels.js";
 import type { StoredRange } from "./record-cursor.js";
 import { blocksIn } from "./table-cursor.js";
 import { TableFiles, tableName } from "./table-files.js";
+import type { LinkedTables } from "./table-links.js";
 import { checkBlocks, verifyTables } from "./verify-tables.js";
 import type { LiveTable } from "./version-edit.js";
-
-/** Tables that are held by hard links in a directory of their own. */
-export interface LinkedTables {
-  /** In the store's directory, where LevelDB leaves names alone that it does not know. */
-  readonly links: string;
-  readonly tables: readonly LiveTable[];
-}
-
-/** How directories of links begin; each has another end, so that no process takes those of another. */
-const LINKS = "unverified-";
 
 /**
  * The tables that a store was opened with, until the large part of each has been checked. LevelDB
@@ -115,51 +105,3 @@ export class UnverifiedTables {
     }
   }
 }
-
-/**
- * Keeps tables for `UnverifiedTables`, before LevelDB opens the store; undefined where the file
- * system has no hard links.
- */
-export async function linkTables(
-  directory: string,
-  tables: readonly LiveTable[],
-  link = linkSync,
-): Promise<LinkedTables | undefined> {
-  const links = await mkdtemp(join(directory, LINKS));
-  try {
-    for (const { number } of tables) {
-      link(join(directory, tableName(number)), join(links, tableName(number)));
-    }
-    return { links, tables };
-  } catch (error) {
-    await removeLinks(links);
-    if (NO_LINKS.has((error as NodeJS.ErrnoException).code)) return undefined;
-    throw error;
-  }
-}
-
-export async function removeLinks(links: string): Promise<void> {
-  await rm(links, { recursive: true, force: true });
-}
-
-/**
- * Removes what processes have left that ended without closing the store. Only when LevelDB has opened
- * it, so that no other process has.
- */
-export async function removeOldLinks(directory: string, own: string | undefined): Promise<void> {
-  for (const name of await readdir(directory)) {
-    const path = join(directory, name);
-    if (name.startsWith(LINKS) && path !== own) await removeLinks(path);
-  }
-}
-
-/** What systems say where there are none, or too many of one file. */
-const NO_LINKS: ReadonlySet<string | undefined> = new Set([
-  "EPERM",
-  "EACCES",
-  "ENOTSUP",
-  "EOPNOTSUPP",
-  "ENOSYS",
-  "EINVAL",
-  "EMLINK",
-]);

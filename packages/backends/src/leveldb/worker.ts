@@ -1,12 +1,14 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { asBuffer, assert } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { unpackOps } from "../common/packed-ops.js";
 import type { SentError } from "../common/scan-messages.js";
 import { sentError, serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
 import { LEVELDB_VERIFY_REST_RATIO } from "../limits.js";
 import type { Bucket } from "../port.js";
-import { boundsOfParts, hasBacklog } from "./defragment.js";
+import { CommitPace, hasBacklog } from "./backlog.js";
+import { boundsOfParts } from "./defragment.js";
 import { holdFiles } from "./held-files.js";
 import { LAST_KEY, prefixInto } from "./key-codec.js";
 import { Manifest } from "./manifest.js";
@@ -14,8 +16,9 @@ import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js
 import { openStore } from "./open-store.js";
 import { StoreFiles } from "./store-files.js";
 import { StoreView, type TableVerification } from "./store-view.js";
+import type { LinkedTables } from "./table-links.js";
 import { unusedShare } from "./unused-share.js";
-import { type LinkedTables, UnverifiedTables } from "./unverified-tables.js";
+import { UnverifiedTables } from "./unverified-tables.js";
 
 /** The thread that fills batches and scans, on the LevelDB that the store has opened. */
 const port = parentPort;
@@ -44,6 +47,7 @@ let failure: SentError | undefined;
 let last: Promise<unknown> = Promise.resolve();
 /** Each commit changes the last key, too; `defragment` says why. */
 let isSpanning = false;
+const pace = new CommitPace(nodeClock);
 
 /** Undefined when all tables are verified. */
 let verification = unverified && startVerification(port, unverified);
@@ -109,7 +113,9 @@ async function close(): Promise<void> {
 
 async function write(packed: Buffer): Promise<void> {
   // It grows by a little with every few commits; a view would have to wait for all of it.
-  manifest!.read();
+  const live = manifest!.read();
+  const pauseMs = pace.admit(packed.length, live);
+  if (pauseMs > 0) await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
   const batch = store.batch();
   unpackOps(packed, {
     // A batch copies at once, so the key may stand in memory that is used again.
