@@ -112,7 +112,7 @@ export const LEVELDB_PACE_PAUSE_MS_MAX = 2_000;
 /** How often the pace is worked out, for which all tables are sorted. */
 export const LEVELDB_PACE_LOOK_MS = 250;
 
-/** How long a step of giving space back waits for LevelDB's own compactions at most, and how often it looks. */
+/** How long a step of giving space back waits for a short backlog of LevelDB at most, and how often it looks. */
 export const LEVELDB_BACKLOG_WAIT_MS = 10_000;
 export const LEVELDB_BACKLOG_POLL_MS = 100;
 

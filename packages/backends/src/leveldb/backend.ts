@@ -61,6 +61,8 @@ export class LeveldbBackend implements Backend {
   /** What commits have changed since the space of deleted records was last reclaimed. */
   #changedBytes = 0;
   #reclaiming: Promise<void> | undefined;
+  /** A defragmentation waits for the end of that, and does all of its work. */
+  #isDefragmentAsked = false;
 
   private constructor(
     directory: string,
@@ -130,7 +132,9 @@ export class LeveldbBackend implements Backend {
 
   async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
     this.#health.check();
+    this.#isDefragmentAsked = true;
     await this.#reclaiming;
+    this.#isDefragmentAsked = false;
     await this.#defragmentation.run(() => this.#defragment((host) => defragment(host, onProgress)));
   }
 
@@ -173,9 +177,11 @@ export class LeveldbBackend implements Backend {
     const enough = Math.max(LEVELDB_RECLAIM_BYTES_MIN, this.#size.bytes / LEVELDB_RECLAIM_PARTS);
     if (this.#changedBytes < enough || this.#reclaiming !== undefined) return;
     this.#changedBytes = 0;
+    const isWanted = (): boolean => !this.#isDefragmentAsked;
+    if (!isWanted()) return;
     // Without it everything goes on, on more space; what the medium has to say the next commit tells.
     this.#reclaiming = this.#defragmentation
-      .run(() => this.#defragment(reclaim))
+      .run(() => this.#defragment((host) => reclaim(host, isWanted)))
       .catch(() => {})
       .finally(() => {
         this.#reclaiming = undefined;
@@ -191,7 +197,7 @@ export class LeveldbBackend implements Backend {
         steps: this.#defragmentation,
         spanCommits: (isOn) => this.#thread().spanCommits(isOn),
         cutTables: (partBytes) => this.#thread().cutTables(partBytes),
-        hasBacklog: () => this.#thread().hasBacklog(),
+        backlog: () => this.#thread().backlog(),
         unusedShare: (part) => this.#thread().unusedShare(part),
       });
       await this.#size.settled();

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { revisionKey } from "../conformance/model.js";
-import { CommitPace, hasBacklog } from "./backlog.js";
+import { backlogOf, CommitPace } from "./backlog.js";
 import { storedKey } from "./key-codec.js";
 import type { LiveFiles } from "./version-edit.js";
 
@@ -39,10 +39,25 @@ function pauseAfter(bytes: number, files: LiveFiles): number {
 
 test("there is a backlog when the upper levels have twice what they should", () => {
   const has = (level: number) => (count: number) =>
-    hasBacklog(live(tables(level, { count, sizeBytes: 2 * MIB })));
+    backlogOf(live(tables(level, { count, sizeBytes: 2 * MIB }))) !== "none";
   expect([4, 7, 8].map(has(0))).toEqual([false, false, true]);
   expect([5, 9, 10].map(has(1))).toEqual([false, false, true]);
   expect(has(2)(100)).toBe(false);
+});
+
+test("a backlog is long while LevelDB works on a level with much under it", () => {
+  expect(backlogOf(store({ deletions: 25, newMiB: 101 }))).toBe("long");
+  expect(backlogOf(store({ deletions: 25, newMiB: 99 }))).toBe("none");
+  expect(backlogOf(store({ deletions: 1, newMiB: 400 }))).toBe("none");
+});
+
+test.each([0, 1])("deletions count while they are still in level %i", (level) => {
+  const files = live(
+    tables(level, { sizeBytes: 1_000, width: 250 }),
+    tables(2, { sizeBytes: 290 * MIB, from: 1_000 }),
+    tables(3, { count: 250 }),
+  );
+  expect([backlogOf(files), pauseAfter(MIB, files)]).toEqual(["long", 500]);
 });
 
 test.each([

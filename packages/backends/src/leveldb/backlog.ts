@@ -17,17 +17,21 @@ const LEVEL_1_BYTES = 10 << 20;
 const STOP_SCORE = 3;
 
 /**
- * Whether the upper levels have twice what makes LevelDB compact them. With 12 tables in level 0
- * commits wait, and if level 1 is even further behind it is compacted first.
+ * The compactions that LevelDB has to do by itself:
+ *
+ * - "short": level 0 or 1 has twice its size. With 12 tables in level 0 commits wait, and if level 1
+ *   is even further behind it is compacted first.
+ * - "long": a lower level is above its size, and much under it has to be written anew.
  */
-export function hasBacklog({ tables }: LiveFiles): boolean {
-  let unsorted = 0;
-  let bytes = 0;
-  for (const { level, sizeBytes } of tables.values()) {
-    if (level === 0) unsorted++;
-    if (level === 1) bytes += sizeBytes;
+export type Backlog = "none" | "short" | "long";
+
+export function backlogOf({ tables }: LiveFiles): Backlog {
+  const levels = new Levels(tables.values());
+  for (let level = 2; level + 1 < levels.count; level++) {
+    if (levels.bytesOf(level) > sizeOf(level) && workMsOf(levels, level) > 0) return "long";
   }
-  return unsorted >= 2 * LEVEL_0_TABLES || bytes >= 2 * LEVEL_1_BYTES;
+  const unsorted = [...tables.values()].filter(({ level }) => level === 0).length;
+  return unsorted >= 2 * LEVEL_0_TABLES || levels.bytesOf(1) >= 2 * sizeOf(1) ? "short" : "none";
 }
 
 /**
@@ -72,12 +76,22 @@ function msOfByte(levels: Levels): number {
   let bytes = levels.bytesOf(0) + levels.bytesOf(1);
   for (let level = 2; level + 1 < levels.count; level++) {
     bytes += levels.bytesOf(level);
-    const sizeBytes = LEVEL_1_BYTES * 10 ** (level - 1);
+    const sizeBytes = sizeOf(level);
     if (bytes <= sizeBytes) continue;
-    const workMs = (levels.bytesUnder(level) - LEVELDB_PACE_FREE_BYTES) * LEVELDB_PACE_MS_OF_BYTE;
+    const workMs = workMsOf(levels, level);
     const wholeRoom = (STOP_SCORE - 1) * sizeBytes;
     const room = Math.max(1, STOP_SCORE * sizeBytes - bytes);
     slowest = Math.max(slowest, workMs / room - workMs / wholeRoom);
   }
   return Math.min(LEVELDB_PACE_MS_OF_BYTE_MAX, slowest);
+}
+
+/** The bytes above which LevelDB compacts a level. */
+function sizeOf(level: number): number {
+  return LEVEL_1_BYTES * 10 ** (level - 1);
+}
+
+/** What it takes until a level shrinks, beyond the time that commits can wait for it. */
+function workMsOf(levels: Levels, level: number): number {
+  return Math.max(0, levels.bytesUnder(level) - LEVELDB_PACE_FREE_BYTES) * LEVELDB_PACE_MS_OF_BYTE;
 }

@@ -7,6 +7,7 @@ import { Defragmentation } from "../common/defragmentation.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
+import type { Backlog } from "./backlog.js";
 import { boundsOfParts, type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { engine } from "./engine.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
@@ -29,8 +30,8 @@ await store.open();
 /** The bounds of what was compacted, and whether commits spanned all keys. */
 let compacted: { readonly start: string; readonly end: string; readonly isSpanned: boolean }[] = [];
 let isSpanned = false;
-/** What the host answers when it is asked for a backlog, from the end; then no. */
-let backlogs: boolean[] = [];
+/** What the host answers when it is asked for a backlog, from the end; then none. */
+let backlogs: Backlog[] = [];
 const compactRange = store.compactRange.bind(store);
 store.compactRange = async (start: Buffer, end: Buffer) => {
   compacted.push({ start: start.toString("hex"), end: end.toString("hex"), isSpanned });
@@ -118,7 +119,7 @@ test("the space of deleted records is given back, where there is much of it", as
     await store.del(storedKey("key", revisionKey(revision, 0)));
   }
   const before = tableBytes();
-  backlogs = [false, true, true];
+  backlogs = ["none", "short", "long"];
   await reclaim(host(steps));
   expect(backlogs, "LevelDB's own compactions go first").toEqual([]);
   expect(tableBytes()).toBeLessThan(0.75 * before);
@@ -152,6 +153,23 @@ test("a part is left out when the compaction of another has given its space back
   expect(compacted.map(({ end }) => end)).toEqual(["00", "01"]);
 });
 
+test.each([
+  ["short", true],
+  ["long", false],
+] as const)(
+  "beside a %s backlog that never ends, parts are compacted: %s",
+  async (kind, isDone) => {
+    const steps = new Defragmentation(directory);
+    let restedMs = 0;
+    steps.rest = async (ms) => {
+      restedMs += ms;
+    };
+    const busy = { ...host(steps), unusedShare: async () => 1, backlog: async () => kind };
+    await reclaim(busy, () => restedMs < 600_000);
+    expect(compacted.some(({ start, end }) => start !== end)).toBe(isDone);
+  },
+);
+
 function tableBytes(): number {
   return [...liveFiles().tables.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
@@ -164,8 +182,8 @@ function host(steps: Defragmentation): DefragmentHost {
   const unused = async (range: StoredRange): Promise<number> => {
     return unusedShare(store, { directory, tables: liveFiles().tables.values() }, range);
   };
-  const hasBacklog = async (): Promise<boolean> => backlogs.pop() ?? false;
-  return { store, totalBytes, steps, spanCommits, cutTables, hasBacklog, unusedShare: unused };
+  const backlog = async (): Promise<Backlog> => backlogs.pop() ?? "none";
+  return { store, totalBytes, steps, spanCommits, cutTables, backlog, unusedShare: unused };
 }
 
 function liveFiles(): LiveFiles {

@@ -8,6 +8,7 @@ import {
   UNUSED_SHARE_MAX,
 } from "../limits.js";
 import type { DefragmentProgress } from "../port.js";
+import type { Backlog } from "./backlog.js";
 import { FIRST_KEY, LAST_KEY } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import type { StoredRange } from "./record-cursor.js";
@@ -21,8 +22,7 @@ export interface DefragmentHost {
   spanCommits(isOn: boolean): Promise<void>;
   /** The bounds of parts of about so many bytes, as `boundsOfParts` has them. */
   cutTables(partBytes: number): Promise<readonly Buffer[]>;
-  /** Whether LevelDB has compactions of its own to do, as `hasBacklog` says. */
-  hasBacklog(): Promise<boolean>;
+  backlog(): Promise<Backlog>;
   /** As the function of this name says. */
   unusedShare(part: Part): Promise<number>;
 }
@@ -59,8 +59,9 @@ export async function defragment(
  * LevelDB compacts a level that has grown, and deletions hardly let one grow, so by itself it keeps a
  * store that is updated at twice the size of its data. Commits wait for LevelDB when it is behind, and
  * it does what it is asked for first; so the parts are small, and its own work goes before each.
+ * @param isWanted false leaves out the parts that have not begun
  */
-export async function reclaim(host: DefragmentHost): Promise<void> {
+export async function reclaim(host: DefragmentHost, isWanted = (): boolean => true): Promise<void> {
   const isWorthwhile = async (part: Part): Promise<boolean> =>
     (await host.unusedShare(part)) >= UNUSED_SHARE_MAX;
   const worthwhile: Part[] = [];
@@ -72,18 +73,22 @@ export async function reclaim(host: DefragmentHost): Promise<void> {
   await spanned(host, {
     parts: async () => worthwhile,
     async isDue(part) {
+      await backlogDone(host, isWanted);
       // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
-      if (!(await isWorthwhile(part))) return false;
-      await backlogDone(host);
-      return true;
+      return isWanted() && isWorthwhile(part);
     },
   });
 }
 
-/** Or a while later, since a store under full load is never done. */
-async function backlogDone({ steps, hasBacklog }: DefragmentHost): Promise<void> {
-  for (let waitedMs = 0; waitedMs < LEVELDB_BACKLOG_WAIT_MS; waitedMs += LEVELDB_BACKLOG_POLL_MS) {
-    if (!(await hasBacklog())) return;
+/**
+ * A short one is waited for only a while, since a store under full load always has one. A long one
+ * would begin anew: LevelDB goes on behind the keys that it compacted last, whoever asked for it.
+ */
+async function backlogDone(host: DefragmentHost, isWanted: () => boolean): Promise<void> {
+  const { steps } = host;
+  for (let waitedMs = 0; isWanted(); waitedMs += LEVELDB_BACKLOG_POLL_MS) {
+    const backlog = await host.backlog();
+    if (backlog === "none" || (backlog === "short" && waitedMs >= LEVELDB_BACKLOG_WAIT_MS)) return;
     await steps.rest(LEVELDB_BACKLOG_POLL_MS);
     steps.check();
   }

@@ -27,9 +27,10 @@ export class Levels {
     return (this.#levels[level] ?? []).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
-  /** Of the tables in the next level that a compaction of all of this one writes anew; not level 0. */
+  /** Of the tables in the next level that are written anew when all above them has come down. */
   bytesUnder(level: number): number {
-    const above = this.#levels[level] ?? [];
+    const above = this.#levels.slice(0, level + 1).flat();
+    above.sort((a, b) => a.smallest.compare(b.smallest));
     let bytes = 0;
     let at = 0;
     for (const { smallest, largest, sizeBytes } of this.#levels[level + 1] ?? []) {

@@ -1,4 +1,5 @@
 import type { SentError } from "../common/scan-messages.js";
+import type { Backlog } from "./backlog.js";
 import type { LinkedTables } from "./table-links.js";
 
 /** What the thread is started with. */
@@ -39,6 +40,6 @@ export interface ThreadAnswer {
   readonly packed?: ArrayBuffer | undefined;
   readonly bounds?: readonly Uint8Array[] | undefined;
   readonly unusedShare?: number | undefined;
-  readonly hasBacklog?: boolean | undefined;
+  readonly backlog?: Backlog | undefined;
   readonly error?: SentError | undefined;
 }

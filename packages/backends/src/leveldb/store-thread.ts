@@ -4,6 +4,7 @@ import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { SpareMemory } from "../common/spare-memory.js";
 import { BackendError, type Op } from "../port.js";
+import type { Backlog } from "./backlog.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import type { StoredRange } from "./record-cursor.js";
 import type { LinkedTables } from "./table-links.js";
@@ -69,9 +70,8 @@ export class StoreThread {
     return bounds!.map(asBuffer);
   }
 
-  /** Whether LevelDB has compactions of its own to do. */
-  async hasBacklog(): Promise<boolean> {
-    return (await this.#ask({ kind: "backlog", id: this.#nextId++ })).hasBacklog!;
+  async backlog(): Promise<Backlog> {
+    return (await this.#ask({ kind: "backlog", id: this.#nextId++ })).backlog!;
   }
 
   /** About which share of the tables in a range is unused. */

@@ -7,7 +7,7 @@ import { sentError, serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
 import { LEVELDB_VERIFY_REST_RATIO } from "../limits.js";
 import type { Bucket } from "../port.js";
-import { CommitPace, hasBacklog } from "./backlog.js";
+import { type Backlog, backlogOf, CommitPace } from "./backlog.js";
 import { boundsOfParts } from "./defragment.js";
 import { holdFiles } from "./held-files.js";
 import { LAST_KEY, prefixInto } from "./key-codec.js";
@@ -85,18 +85,18 @@ async function answer(request: ThreadRequest): Promise<void> {
   const packed = request.kind === "commit" ? request.packed : undefined;
   let bounds: Buffer[] | undefined;
   let share: number | undefined;
-  let isBehind: boolean | undefined;
+  let backlog: Backlog | undefined;
   try {
     if (request.kind === "span") isSpanning = request.isOn;
     else if (request.kind === "cut") bounds = boundsOfParts(manifest!.read(), request.partBytes);
-    else if (request.kind === "backlog") isBehind = hasBacklog(manifest!.read());
+    else if (request.kind === "backlog") backlog = backlogOf(manifest!.read());
     else if (request.kind === "unused") share = unusedIn(request);
     else if (request.kind === "closeStore") await close();
     else if (failure === undefined) await write(Buffer.from(request.packed, 0, request.length));
   } catch (error) {
     failure ??= sentError(error, directory);
   }
-  const answered = { packed, bounds, unusedShare: share, hasBacklog: isBehind, error: failure };
+  const answered = { packed, bounds, unusedShare: share, backlog, error: failure };
   const message: ThreadAnswer = { kind: "done", id: request.id, ...answered };
   port!.postMessage(message, packed === undefined ? [] : [packed]);
 }
