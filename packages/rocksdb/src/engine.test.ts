@@ -1,6 +1,9 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { testEngine } from "@kvorum/backends/conformance";
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { loadLibrary } from "./library.js";
 
 const built = fileURLToPath(new URL("../dist/engine.js", import.meta.url));
@@ -21,3 +24,17 @@ if (missing === undefined) {
     test: (name, run) => test(name, run, 180_000),
   });
 } else test.skipIf(true)("conformance", () => {});
+
+test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  try {
+    const { engine } = await import(built);
+    await (await engine.open({ directory })).close();
+    const newest = readdirSync(directory)
+      .sort()
+      .findLast((name) => name.startsWith("OPTIONS-"))!;
+    expect(readFileSync(join(directory, newest), "utf8")).toContain("max_background_jobs=4");
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});

@@ -9,6 +9,12 @@ const library = loadLibrary();
 /** Buffers of writes in memory: one that is filled, and two that are being written into tables. */
 const WRITE_BUFFERS = 3;
 
+/**
+ * One writes tables, three compact. A compaction of a large store takes minutes, and others must go on
+ * beside it: else level 0 fills up, also that of `meta`, and RocksDB all but stops the writes.
+ * Source: GetBGJobLimits in RocksDB.
+ */
+const THREADS = 4;
 const THREADS_MAX = 64;
 
 /**
@@ -26,7 +32,7 @@ export const engine = defineEngine({
   compactsDuringWrites: true,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],
-    ...{ cache: "32MB", writeBuffer: "32MB", threads: 2 },
+    ...{ cache: "32MB", writeBuffer: "32MB", threads: THREADS },
   },
 
   async open({ directory, settings }) {
