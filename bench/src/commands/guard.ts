@@ -17,9 +17,10 @@ import {
 import { formatRatio } from "../report/format.js";
 import { renderFaults } from "../report/table.js";
 import { findWorkloads } from "../workloads/catalogue.js";
+import type { Workload } from "../workloads/workload.js";
 import { withProgress } from "./compare.js";
 import { loadOptions, targetsOf } from "./flag-values.js";
-import type { CommandLine } from "./flags.js";
+import type { CommandLine, Flags } from "./flags.js";
 
 const GUARD_FILE = fileURLToPath(new URL("../../guard.json", import.meta.url));
 const WORKLOADS = ["put", "range", "mixed", "txn-put"];
@@ -45,7 +46,7 @@ export async function runGuard(line: CommandLine): Promise<number> {
   console.log(`Held against ${reference?.name} ${reference?.version ?? ""}`.trimEnd());
   printFaults(comparison);
   if (flags.update) {
-    const updated = withMeasured(known, comparison);
+    const updated = withMeasured(known, comparison, workloadsOf(flags));
     writeFileSync(GUARD_FILE, `${JSON.stringify(updated, null, 2)}\n`);
     console.log(`Written: ${GUARD_FILE}`);
     return 0;
@@ -64,13 +65,19 @@ async function runAgainst(line: CommandLine, directory: string): Promise<number>
   console.log(`Held against ${directory}`);
   printFaults(comparison);
   const twins = new Map(pairs.map(([target, twin]) => [target.name, twin.name]));
-  return conclude(judgeTwins(comparison, twins));
+  const names = workloadsOf(line.flags).map(({ name }) => name);
+  return conclude(judgeTwins(comparison, names, twins));
+}
+
+/** Those that are judged; a report has the fill before them, too. */
+function workloadsOf({ workloads }: Flags): readonly Workload[] {
+  return findWorkloads(workloads?.split(",") ?? WORKLOADS);
 }
 
 function measure({ flags, text }: CommandLine, targets: readonly Target[]): Promise<Comparison> {
   return withProgress(runComparison, {
     ...{ kind: "compare", command: text, targets, rounds: ROUNDS, isSecure: false },
-    settings: settingsOf([1], findWorkloads(flags.workloads?.split(",") ?? WORKLOADS)),
+    settings: settingsOf([1], workloadsOf(flags)),
     load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
     scratchDir: flags["scratch-dir"],
   });
@@ -109,9 +116,13 @@ function restrict(ratios: GuardRatios, { targets, workloads }: Comparison): Guar
  * `known` with the ratios of this run in their places; what it did not measure stays.
  * @throws BenchError "CHECK" where no round ran cleanly
  */
-function withMeasured(known: GuardRatios, comparison: Comparison): GuardRatios {
+function withMeasured(
+  known: GuardRatios,
+  comparison: Comparison,
+  workloads: readonly Workload[],
+): GuardRatios {
   const others = comparison.targets.filter((target) => !target.isReference);
-  const measured = comparison.workloads.map(({ name }) => {
+  const measured = workloads.map(({ name }) => {
     const ratios = others.map((target) => {
       const ratio = median(ratiosByRound(comparison, name, target.name));
       if (Number.isFinite(ratio)) return [target.name, Number(ratio.toFixed(2))] as const;

@@ -28,11 +28,15 @@ export function judge(comparison: Comparison, ratios: GuardRatios): Verdict[] {
 }
 
 /**
- * Holds each round's rate of a target against that of its twin, in every workload.
+ * Holds each round's rate of a target against that of its twin.
  * @param twins their names, by those of the targets
  */
-export function judgeTwins(comparison: Comparison, twins: ReadonlyMap<string, string>): Verdict[] {
-  return comparison.workloads.flatMap(({ name: workload }) =>
+export function judgeTwins(
+  comparison: Comparison,
+  workloads: readonly string[],
+  twins: ReadonlyMap<string, string>,
+): Verdict[] {
+  return workloads.flatMap((workload) =>
     [...twins].map(([target, twin]) =>
       verdictOf(comparison, { workload, target, expected: 1 }, twin),
     ),

@@ -136,7 +136,7 @@ describe("the guard", () => {
     const others = [...runs("etcd", [10, 10, 10]), ...runs("twin", [1000, 2000, 4000])];
     const twins = new Map([["kvorum lmdb", "twin"]]);
     const verdict = (rates: readonly number[]) =>
-      judgeTwins(comparison([...others, ...runs("kvorum lmdb", rates)]), twins)[0];
+      judgeTwins(comparison([...others, ...runs("kvorum lmdb", rates)]), ["put"], twins)[0];
     expect(verdict([500, 2000, 3600])).toMatchObject({ ratios: [0.5, 1, 0.9], hasFailed: false });
     expect(verdict([500, 2000, 3200])).toMatchObject({ hasFailed: true });
   });
