@@ -13,11 +13,11 @@ import {
   tlsArgs,
   whyNoCertificates,
 } from "../support/cluster-certificates.js";
+import { lastingPort } from "../support/cluster-ports.js";
 import {
   findEtcd,
   findOnPath,
   findRestorer,
-  freePort,
   scratchDirectory,
   startEtcd,
   startKvorum,
@@ -146,7 +146,7 @@ testUnless(etcd === undefined || !hasCtl ? "no etcd and etcdctl on PATH" : undef
     await node.stop();
 
     const dataDirBack = join(directory, "etcd");
-    const peerBack = `http://127.0.0.1:${await freePort()}`;
+    const peerBack = `http://127.0.0.1:${await lastingPort()}`;
     await run(
       findRestorer(etcd!),
       [

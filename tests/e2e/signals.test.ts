@@ -1,6 +1,7 @@
 import { connect } from "node:http2";
 import { afterEach, describe, expect, test } from "vitest";
-import { freePort, launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
+import { lastingPort } from "../support/cluster-ports.js";
+import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";
 
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
@@ -97,11 +98,11 @@ test("a second signal ends a node at once that waits for its clients", async () 
 });
 
 test("a signal ends a node that still waits for the other members", async () => {
-  const peer = `http://127.0.0.1:${await freePort()}`;
+  const peer = `http://127.0.0.1:${await lastingPort()}`;
   const node = await launchKvorum("memory", {
     args: [
       ...["--log-level", "info", "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-      ...["--initial-cluster", `default=${peer},absent=http://127.0.0.1:${await freePort()}`],
+      ...["--initial-cluster", `default=${peer},absent=http://127.0.0.1:${await lastingPort()}`],
     ],
   });
   nodes.push(node);

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { freePort, scratchDirectory } from "../support/processes.js";
+import { lastingPort } from "../support/cluster-ports.js";
+import { scratchDirectory } from "../support/processes.js";
 import { enterPage, startServedPage } from "../support/served-page.js";
 
 /** The archive for machines without Node, in an environment that has none. */
@@ -39,7 +40,9 @@ describe.skipIf(!isForHere)("the archive", () => {
   }, RELEASE_MAX_MS);
 
   test("serves and is asked without a Node on the path, also through a link", async () => {
-    const [client, peer] = [await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+    const [client, peer] = [await lastingPort(), await lastingPort()].map(
+      (port) => `127.0.0.1:${port}`,
+    );
     const urls = [
       `--listen-client-urls=http://${client}`,
       `--advertise-client-urls=http://${client}`,

@@ -1,11 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
 import { afterAll } from "vitest";
+import { lastingPort } from "./cluster-ports.js";
 import { Rpc } from "./rpc.js";
 
 /** Servers as real processes on free loopback ports, ended by their own handle. */
@@ -21,15 +21,6 @@ export interface ServerProcess {
   /** Resolves to the exit code, or null when a signal ended it. */
   readonly exited: Promise<number | null>;
   stop(signal?: NodeJS.Signals): Promise<void>;
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  if (typeof address !== "object" || address === null) throw new Error("no port was bound");
-  return address.port;
 }
 
 const scratch: string[] = [];
@@ -109,8 +100,8 @@ export async function startEtcd(path: string, options: StartOptions = {}): Promi
 }
 
 async function launchServer(path: string, options: StartOptions): Promise<LaunchedServer> {
-  const port = options.port ?? (await freePort());
-  const peer = `http://127.0.0.1:${await freePort()}`;
+  const port = options.port ?? (await lastingPort());
+  const peer = `http://127.0.0.1:${await lastingPort()}`;
   const dataDir = options.dataDir ?? join(scratchDirectory("node"), "data");
   const url = `http://127.0.0.1:${port}`;
   const [program, ...first] = [...(options.through ?? []), path];
