@@ -26,7 +26,7 @@ import { KeyScratch, storedKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
-import { type LinkedTables, removeLinks } from "./table-links.js";
+import { type LinkedTables, oldLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 
 export const CAPABILITIES: Capabilities = { persistent: true, blindDeletes: true };
@@ -53,7 +53,6 @@ export class LeveldbBackend implements Backend {
   readonly #views = new Set<ThreadView>();
   /** What the store was opened with, until the thread has found all of it whole. */
   #unverified: UnverifiedTables | undefined;
-  readonly #links: string | undefined;
   readonly #leftoversGone: Promise<void>;
   #startedThread: StoreThread | undefined;
   #lastCommit: Promise<void> = Promise.resolve();
@@ -75,7 +74,6 @@ export class LeveldbBackend implements Backend {
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
     this.#leftoversGone = removeLeftovers(leftovers);
-    this.#links = unverified?.links;
     if (unverified === undefined) return;
     this.#unverified = new UnverifiedTables(directory, unverified);
     this.#thread(unverified);
@@ -146,8 +144,9 @@ export class LeveldbBackend implements Backend {
     for (const view of this.#views) await view.close();
     await this.#startedThread?.close();
     this.#unverified?.close();
-    if (this.#unverified !== undefined) await removeLinks(this.#links!);
     await this.#leftoversGone;
+    // Also those that the thread was removing. A store whose directory is gone must close, too.
+    await removeLeftovers(await oldLinks(this.#directory, undefined).catch(() => []));
     await this.#size.close();
     await this.#store.close();
   }

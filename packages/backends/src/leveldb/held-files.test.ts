@@ -1,4 +1,12 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -138,6 +146,15 @@ test("a start does not wait until the tables that a crash has left are freed", a
   expect(left()).not.toEqual([]);
   await store.close();
   expect(left()).toEqual([]);
+});
+
+test("closing a store frees the tables that were still linked", async () => {
+  const directory = join(parent, "linked");
+  const store = await engine.open({ directory });
+  mkdirSync(join(directory, "unverified-view"));
+  writeFileSync(join(directory, "unverified-view", "900000.ldb"), "replaced");
+  await store.close();
+  expect(tablesUnder(directory)).toEqual([]);
 });
 
 function tablesUnder(directory: string): string[] {
