@@ -24,6 +24,11 @@ export interface Hashes {
   readonly currentRevision: MainRevision;
 }
 
+/** Who waits for a hash. It reads the whole store and holds compactions up, so it ends with its caller. */
+export interface HashCaller {
+  readonly cancelled: boolean;
+}
+
 /**
  * HashKV, and the hashes that compactions made on their way. The latter are consulted first, so
  * that the newest compact revisions stay comparable between members however far each has compacted.
@@ -37,7 +42,7 @@ export class Hasher {
     this.#state = state;
   }
 
-  async hashKv(requested: MainRevision): Promise<Hashes> {
+  async hashKv(requested: MainRevision, caller?: HashCaller): Promise<Hashes> {
     const { currentRevision, compactRevision } = this.#state;
     const cached = this.#compactionHashes.find(({ revision }) => revision === requested);
     if (cached !== undefined) {
@@ -49,7 +54,7 @@ export class Hasher {
     const revision = requested === 0 ? currentRevision : requested;
     const { clock, timings } = this.#state;
     const startMs = clock.nowMs();
-    const hash = await this.#hashUpTo(revision, compactRevision);
+    const hash = await this.#hashUpTo(revision, compactRevision, caller);
     timings?.hashByRevision(clock.nowMs() - startMs);
     return { hash, compactRevision, hashRevision: revision, currentRevision };
   }
@@ -64,7 +69,9 @@ export class Hasher {
     return this.#compactionHashes;
   }
 
-  async hashAll(): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
+  async hashAll(
+    caller?: HashCaller,
+  ): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
     const { clock, currentRevision: revision, timings } = this.#state;
     const startMs = clock.nowMs();
     const view = await this.#state.records.view();
@@ -73,6 +80,7 @@ export class Hasher {
       for (const bucket of BUCKETS_IN_ORDER) {
         gather.add(utf8(bucket));
         for await (const batch of view.scan(bucket)) {
+          checkWaiting(caller);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
             cursor.moveTo(i);
@@ -90,7 +98,11 @@ export class Hasher {
     return { hash: gather.digest(), revision };
   }
 
-  async #hashUpTo(revision: number, compactRevision: number): Promise<number> {
+  async #hashUpTo(
+    revision: number,
+    compactRevision: number,
+    caller: HashCaller | undefined,
+  ): Promise<number> {
     const { index, records, pins, clock } = this.#state;
     const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
     const reader = new KeyValueReader();
@@ -106,6 +118,7 @@ export class Hasher {
         const keepsNothing = await this.#keepsNothing(revision);
         const hasher = new RevisionHasher({ compactRevision, revision, keepsNothing, keeps });
         for await (const batch of view.scan("key")) {
+          checkWaiting(caller);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
             cursor.moveTo(i);
@@ -133,6 +146,10 @@ export class Hasher {
       await turn(this.#state.clock);
     }
   }
+}
+
+function checkWaiting(caller: HashCaller | undefined): void {
+  if (caller?.cancelled === true) throw apiError("contextCanceled");
 }
 
 /** All buckets, in byte order of their names. */

@@ -8,7 +8,7 @@ export { ArrivingIndex } from "./checkpoint/arriving-index.js";
 export type { CheckpointOptions } from "./checkpoint/checkpointer.js";
 export type { Compaction } from "./compactor.js";
 export { MvccError, type MvccErrorCode } from "./error.js";
-export type { Hashes, RevisionHash } from "./hasher.js";
+export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
 export type { History } from "./history.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
 export { LeaseTime } from "./lease/lease-time.js";

@@ -11,7 +11,7 @@ import type { Clock, MainRevision } from "@kvorum/base";
 import { Checkpointer, type CheckpointOptions } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
 import type { FoundRevision } from "./found-revision.js";
-import { Hasher, type Hashes, type RevisionHash } from "./hasher.js";
+import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { type History, readHistory } from "./history.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
@@ -248,15 +248,16 @@ export class Store implements WatchSource {
   }
 
   /**
-   * HashKV of `revision`, 0 meaning the current one. @throws ApiError compacted | futureRevision
+   * HashKV of `revision`, 0 meaning the current one.
+   * @throws ApiError compacted | futureRevision | contextCanceled
    */
-  hashKv(revision: MainRevision): Promise<Hashes> {
-    return this.#hasher.hashKv(revision);
+  hashKv(revision: MainRevision, caller?: HashCaller): Promise<Hashes> {
+    return this.#hasher.hashKv(revision, caller);
   }
 
   /** The CRC-32C of all buckets but what differs between members; for tests. */
-  hash(): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
-    return this.#hasher.hashAll();
+  hash(caller?: HashCaller): Promise<{ readonly hash: number; readonly revision: MainRevision }> {
+    return this.#hasher.hashAll(caller);
   }
 
   /** The hashes of the newest compactions, oldest first. */

@@ -8,6 +8,7 @@ import {
   messageOf,
   rethrowInvariant,
 } from "@kvorum/base";
+import type { HashCaller } from "@kvorum/mvcc";
 import { refuse } from "../auth/auth-applier.js";
 import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
@@ -76,9 +77,9 @@ export class PeerAnswers implements PeerQueries {
     }
   }
 
-  async hashKv(revision: MainRevision): Promise<HashKvAnswer> {
+  async hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer> {
     try {
-      return { kind: "hash", ...(await this.#options.opened.store.hashKv(revision)) };
+      return { kind: "hash", ...(await this.#options.opened.store.hashKv(revision, caller)) };
     } catch (error) {
       switch (error instanceof ApiError ? error.message : "") {
         case apiErrorText("compacted"):

@@ -68,7 +68,7 @@ export class PeerLink implements Peers {
         onRemoved,
         members: () => answers().members(),
         promote: (other, token) => answers().promote(other, token),
-        hashKv: (revision) => answers().hashKv(revision),
+        hashKv: (revision, caller) => answers().hashKv(revision, caller),
         leaseKeepAlive: (lease) => answers().leaseKeepAlive(lease),
         leaseTimeToLive: (lease, withKeys) => answers().leaseTimeToLive(lease, withKeys),
         downgradeEnabled: () => answers().downgradeEnabled(),

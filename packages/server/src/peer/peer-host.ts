@@ -1,5 +1,6 @@
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
+import type { HashCaller } from "@kvorum/mvcc";
 import type { Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 
@@ -35,7 +36,7 @@ export interface PeerQueries {
   /** @param token of the user who asked for it; undefined without one */
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
-  hashKv(revision: MainRevision): Promise<HashKvAnswer>;
+  hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
   /** Waits up to a second for entries known to be committed, then renews. */
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;

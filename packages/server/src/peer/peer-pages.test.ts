@@ -1,5 +1,7 @@
+import { request } from "node:http";
 import { etcdserverpb, leasepb } from "@kvorum/api";
 import { hexId } from "@kvorum/base";
+import type { HashCaller } from "@kvorum/mvcc";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { messageToBytes } from "./message-codec.js";
@@ -249,6 +251,19 @@ describe("other pages", () => {
       status,
       body,
     });
+  });
+
+  it("tell a hash that its caller has left", async () => {
+    const asked = request(`${one.url}/members/hashkv`, { headers: { "Content-Length": 2 } });
+    const hungUp = new Promise((resolve) => asked.on("error", resolve));
+    const caller = await new Promise<HashCaller>((resolve) => {
+      one.host.hashKv = (_revision, caller) => new Promise(() => resolve(caller));
+      asked.end("{}");
+    });
+    expect(caller.cancelled).toBe(false);
+    asked.destroy();
+    await hungUp;
+    await expect.poll(() => caller.cancelled, { timeout: 10_000 }).toBe(true);
   });
 
   it("hash the store", async () => {

@@ -96,7 +96,7 @@ export class MaintenanceService {
   }
 
   #hash(call: UnaryCall): void {
-    this.#options.opened.store.hash().then(
+    this.#options.opened.store.hash(call).then(
       ({ hash, revision }) => {
         const body = HashResponse.encode({ header: undefined, hash }).finish();
         call.respond(this.#options.replier.withHeader(body, revision));
@@ -107,7 +107,7 @@ export class MaintenanceService {
 
   #hashKv(call: UnaryCall, message: Buffer): void {
     const { revision } = decodeMessage(HashKVRequest, message);
-    this.#options.opened.store.hashKv(revision).then(
+    this.#options.opened.store.hashKv(revision, call).then(
       (found) => {
         const body = HashKVResponse.encode({
           header: undefined,

@@ -113,7 +113,11 @@ async function serveHashKv(pages: PeerPages, exchange: Exchange): Promise<void> 
     respondError(response, 400, "error unmarshalling request");
     return;
   }
-  const answer = await host.hashKv(revision);
+  const answer = await host.hashKv(revision, {
+    get cancelled() {
+      return response.destroyed;
+    },
+  });
   if (answer.kind === "hash") {
     response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
     respond(response, "application/json", hashJson(answer));
