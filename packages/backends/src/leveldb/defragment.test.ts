@@ -73,6 +73,14 @@ test("the parts cover all keys, and are cut where tables begin", async () => {
   expect(progress).toEqual(parts.map((doneBytes) => ({ doneBytes, totalBytes })));
 });
 
+test("no part begins during a long backlog, and a short one holds none up", async () => {
+  const partsMeanwhile: number[] = [];
+  const backlog = async (): Promise<Backlog> =>
+    partsMeanwhile.push(compacted.length - 1) <= 2 ? "long" : "short";
+  await defragment({ ...host(new Defragmentation(directory)), backlog }, () => {});
+  expect(partsMeanwhile).toEqual([0, 0, 0, 1, 2]);
+});
+
 test("closing the store ends it after the part under way", async () => {
   const steps = new Defragmentation(directory);
   let ended: Promise<void> | undefined;

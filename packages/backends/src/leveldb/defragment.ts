@@ -47,6 +47,7 @@ export async function defragment(
   await spanned(host, {
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
     async isDue(_part, share) {
+      await backlogDone(host, { shortMs: 0, isWanted: () => true });
       onProgress({ doneBytes: Math.floor(totalBytes * share), totalBytes });
       return true;
     },
@@ -73,7 +74,7 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
   await spanned(host, {
     parts: async () => worthwhile,
     async isDue(part) {
-      await backlogDone(host, isWanted);
+      await backlogDone(host, { shortMs: LEVELDB_BACKLOG_WAIT_MS, isWanted });
       // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
       return isWanted() && isWorthwhile(part);
     },
@@ -81,14 +82,17 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
 }
 
 /**
- * A short one is waited for only a while, since a store under full load always has one. A long one
+ * A short one is waited for only `shortMs`, since a store under full load always has one. A long one
  * would begin anew: LevelDB goes on behind the keys that it compacted last, whoever asked for it.
  */
-async function backlogDone(host: DefragmentHost, isWanted: () => boolean): Promise<void> {
+async function backlogDone(
+  host: DefragmentHost,
+  { shortMs, isWanted }: { readonly shortMs: number; readonly isWanted: () => boolean },
+): Promise<void> {
   const { steps } = host;
   for (let waitedMs = 0; isWanted(); waitedMs += LEVELDB_BACKLOG_POLL_MS) {
     const backlog = await host.backlog();
-    if (backlog === "none" || (backlog === "short" && waitedMs >= LEVELDB_BACKLOG_WAIT_MS)) return;
+    if (backlog === "none" || (backlog === "short" && waitedMs >= shortMs)) return;
     await steps.rest(LEVELDB_BACKLOG_POLL_MS);
     steps.check();
   }
