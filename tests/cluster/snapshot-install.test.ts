@@ -77,31 +77,41 @@ test("a follower that was away gets what the leader has in its log alone", async
   }
 }, 120_000);
 
-test("a store goes to every other engine, as records to those that keep them", async () => {
-  const cluster = await TestCluster.start({
-    programs: [kvorumOn("lmdb")],
-    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", "--max-learners", "3"],
-  });
-  try {
-    const { rpc } = cluster.at(0);
-    for (let i = 0; i < PUTS; i++) {
-      const value = Buffer.alloc(i * 10_000, `${i}`);
-      await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
+/** An engine that forgets is built anew from the db file at each start. */
+const FORMS = {
+  lmdb: { leveldb: "records", sqlite: "records", memory: undefined },
+  leveldb: { leveldb: "files", lmdb: "records" },
+};
+
+test.each(Object.entries(FORMS))(
+  "a store of %s goes to others in the quickest form",
+  async (from, forms) => {
+    const cluster = await TestCluster.start({
+      programs: [kvorumOn(from)],
+      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", "--max-learners", "3"],
+    });
+    try {
+      const { rpc } = cluster.at(0);
+      for (let i = 0; i < PUTS; i++) {
+        const value = Buffer.alloc(i * 10_000, `${i}`);
+        await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
+      }
+      const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]), serializable: true };
+      const { kvs: expected } = await rpc.call(kv.range, range(everything));
+      for (const [engine, form] of Object.entries(forms)) {
+        const learner = await cluster.join(kvorumOn(engine), { isLearner: true });
+        const found = await eventually(`${engine} with the leader's content`, 60_000, async () => {
+          const { kvs } = await learner.rpc.call(kv.range, range(everything));
+          return kvs.length === PUTS ? kvs : undefined;
+        });
+        expect(found).toEqual(expected);
+        expect(learner.log).toContain("applied snapshot");
+        expect(/"form":"(\w+)"/.exec(learner.log)?.[1], engine).toBe(form);
+        expect(learner.log).not.toContain("failed to save");
+      }
+    } finally {
+      await cluster.stop();
     }
-    const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]), serializable: true };
-    const { kvs: expected } = await rpc.call(kv.range, range(everything));
-    for (const engine of ["leveldb", "sqlite", "memory"]) {
-      const learner = await cluster.join(kvorumOn(engine), { isLearner: true });
-      const found = await eventually(`${engine} with the leader's content`, 60_000, async () => {
-        const { kvs } = await learner.rpc.call(kv.range, range(everything));
-        return kvs.length === PUTS ? kvs : undefined;
-      });
-      expect(found).toEqual(expected);
-      expect(learner.log).toContain("applied snapshot");
-      // An engine that forgets is built anew from the db file at each start.
-      expect(learner.log.includes('"form":"records"'), engine).toBe(engine !== "memory");
-    }
-  } finally {
-    await cluster.stop();
-  }
-}, 300_000);
+  },
+  300_000,
+);

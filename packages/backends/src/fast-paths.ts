@@ -1,9 +1,18 @@
-import type { ScanBatch, View } from "./port.js";
+import type { Engine, ScanBatch, View } from "./port.js";
 
 /**
  * How the engines of this package are faster than the port alone lets them be. Nothing here belongs
  * to the port: an engine without it does the same, and whoever uses it does without it too.
  */
+
+/** An engine whose stores may travel as they lie on the disk. */
+export interface FastEngine extends Engine {
+  /**
+   * Names the form of its files, if its views have `files`. An engine with the same name and form opens
+   * them. Worth it where files are compressed: records would be unpacked and packed twice on their way.
+   */
+  readonly fileForm?: string;
+}
 
 /** A batch that may have its records in one piece of memory as well. */
 export interface FastBatch extends ScanBatch {
@@ -24,6 +33,12 @@ export interface FastView extends View {
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** The same of `writeBlocks` of the record stream. */
   blocks?(memory: PagesMemory): AsyncGenerator<Buffer, void, undefined>;
+  /**
+   * Files that hold exactly the view when they are opened as a store, as `writePieces` of the file
+   * stream makes them. They are checked on the way, so that damage stays where it is. Of engines with a
+   * `fileForm`.
+   */
+  files?(memory: PagesMemory): AsyncGenerator<Buffer, void, undefined>;
 }
 
 /** Consecutive records in one piece of memory, which is the receiver's. */

@@ -5,6 +5,7 @@ export {
 } from "./buffered-backend.js";
 export type { BufferedStore } from "./buffered-store.js";
 export { ArrivingIndex } from "./checkpoint/arriving-index.js";
+export { INDEX_ENDING, TOMBSTONES_ENDING } from "./checkpoint/checkpoint-place.js";
 export type { CheckpointOptions } from "./checkpoint/checkpointer.js";
 export type { Compaction } from "./compactor.js";
 export { MvccError, type MvccErrorCode } from "./error.js";

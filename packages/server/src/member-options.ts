@@ -81,7 +81,10 @@ export interface MemberOptions {
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;
   /** When the store's index is written down; absent: as the store has it. */
-  readonly indexCheckpoints?: Pick<CheckpointOptions, "sinceBytesMin" | "lookIntervalMs">;
+  readonly indexCheckpoints?: Pick<
+    CheckpointOptions,
+    "sinceBytesMin" | "stopSinceBytesMin" | "lookIntervalMs"
+  >;
   /** --auto-compaction-mode and -retention; absent: off. */
   readonly autoCompaction?: AutoCompaction;
   /** Comparisons of the members' data; absent: none. */

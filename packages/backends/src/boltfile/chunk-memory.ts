@@ -1,4 +1,5 @@
 import type { PagesMemory } from "../fast-paths.js";
+import { CHUNK_BYTES_DEFAULT } from "./limits.js";
 
 /**
  * The chunks of one stream, to be used again when their receiver gives them back. Fresh memory for
@@ -9,7 +10,7 @@ export class ChunkMemory implements PagesMemory {
   readonly #chunkBytes: number;
   readonly #spare: ArrayBuffer[] = [];
 
-  constructor(chunkBytes: number) {
+  constructor(chunkBytes = CHUNK_BYTES_DEFAULT) {
     this.#chunkBytes = chunkBytes;
   }
 

@@ -40,7 +40,7 @@ export async function snapshotStreamWithin(
  * @param databaseBytes size of the database; what stands behind it in the file is left out
  */
 export function snapshotFileStream(file: File, databaseBytes: number): BoltStream {
-  const memory = new ChunkMemory(CHUNK_BYTES_DEFAULT);
+  const memory = new ChunkMemory();
   const chunks = readChunks(file, databaseBytes, memory);
   return withHash({ totalBytes: databaseBytes, chunks, memory });
 }
@@ -56,7 +56,7 @@ function withHash({ totalBytes, chunks, memory }: BoltStream): BoltStream {
 export async function* readChunks(
   file: File,
   sizeBytes: number,
-  memory = new ChunkMemory(CHUNK_BYTES_DEFAULT),
+  memory = new ChunkMemory(),
 ): AsyncGenerator<Buffer, void, undefined> {
   const read = async (position: number): Promise<Buffer> => {
     const bytes = Math.min(CHUNK_BYTES_DEFAULT, sizeBytes - position);

@@ -24,8 +24,8 @@ export type ScanRequest =
       readonly pageSize: number;
       readonly rootPage: number | undefined;
     }
-  /** Begins to make blocks of a record stream, likewise. */
-  | { readonly kind: "blocks"; readonly scan: number; readonly view: number }
+  /** Begins to make blocks of a record stream, or pieces of a file stream, likewise. */
+  | { readonly kind: "blocks" | "files"; readonly scan: number; readonly view: number }
   | {
       readonly kind: "more";
       readonly scan: number;
@@ -51,7 +51,7 @@ export type ScanAnswer =
       readonly bytes: ArrayBuffer;
       readonly bounds: ArrayBuffer;
     }
-  /** The first `length` bytes are a chunk of pages or blocks. */
+  /** The first `length` bytes are a chunk of pages, blocks or pieces. */
   | {
       readonly kind: "chunk";
       readonly scan: number;

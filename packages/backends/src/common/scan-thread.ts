@@ -100,11 +100,15 @@ export class ScanThread {
     return running.layout!;
   }
 
-  /** Makes blocks of a record stream in the thread, likewise. */
-  async *blocks(view: number, memory: PagesMemory): AsyncGenerator<Buffer, void> {
+  /** Makes blocks of a record stream or pieces of a file stream in the thread, likewise. */
+  async *stream(
+    view: number,
+    kind: "blocks" | "files",
+    memory: PagesMemory,
+  ): AsyncGenerator<Buffer, void> {
     if (this.#gone !== undefined) throw this.#gone;
     const scan = this.#nextId++;
-    this.#send({ kind: "blocks", scan, view });
+    this.#send({ kind, scan, view });
     yield* this.#run(scan, new RunningScan<Buffer>(view, memory));
   }
 

@@ -1,8 +1,9 @@
 import type { MessagePort } from "node:worker_threads";
+import { assert } from "@kvorum/base";
 import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { CHUNK_BYTES_DEFAULT } from "../boltfile/limits.js";
 import type { PackedRecords, PagesLayout } from "../fast-paths.js";
+import { type SentFile, writePieces } from "../filestream/write-pieces.js";
 import type { Bucket, ScanBatch, ScanRange } from "../port.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
 import { toBackendError } from "./backend-errors.js";
@@ -17,6 +18,8 @@ export interface ServedView {
    * @param memory what readers have given back of it
    */
   scan(bucket: Bucket, range: ScanRange, memory: BatchMemory): Batches;
+  /** Of an engine with a `fileForm`; each is checked before it is handed out. */
+  files?(): Iterable<SentFile>;
   close(): void | Promise<void>;
 }
 
@@ -67,6 +70,7 @@ class ScanServer {
       case "scan":
       case "pages":
       case "blocks":
+      case "files":
         this.#begin(request);
         break;
       case "more":
@@ -97,7 +101,7 @@ class ScanServer {
     await view?.close();
   }
 
-  #begin(request: RequestOf<"scan" | "pages" | "blocks">): void {
+  #begin(request: RequestOf<"scan"> | ChunksRequest): void {
     const { scan, view } = request;
     const from = this.#views.get(view);
     if (from === undefined) {
@@ -148,6 +152,7 @@ class ScanServer {
 }
 
 type RequestOf<Kind> = Extract<ScanRequest, { readonly kind: Kind }>;
+type ChunksRequest = RequestOf<"pages" | "blocks" | "files">;
 
 function scanOf(from: ServedView, { view, bucket, start, end }: RequestOf<"scan">): ServedScan {
   const memory = new BatchMemory();
@@ -156,19 +161,29 @@ function scanOf(from: ServedView, { view, bucket, start, end }: RequestOf<"scan"
 }
 
 /** The batches stay in this thread, and so in the cache of its processor. */
-function chunksOf(from: ServedView, request: RequestOf<"pages" | "blocks">): ServedScan {
-  const memory = new ChunkMemory(CHUNK_BYTES_DEFAULT);
-  const source = { scan: (bucket: Bucket) => batchesOf(from, bucket) };
+function chunksOf(from: ServedView, request: ChunksRequest): ServedScan {
+  const memory = new ChunkMemory();
   return {
     view: request.view,
-    parts:
-      request.kind === "blocks"
-        ? writeBlocks(source, memory)
-        : buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage),
+    parts: partsOf(from, request, memory),
     giveBack(spare) {
       for (const chunk of spare) memory.give(Buffer.from(chunk));
     },
   };
+}
+
+function partsOf(
+  from: ServedView,
+  request: ChunksRequest,
+  memory: ChunkMemory,
+): ServedScan["parts"] {
+  const source = { scan: (bucket: Bucket) => batchesOf(from, bucket) };
+  if (request.kind === "pages") {
+    return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
+  }
+  if (request.kind === "blocks") return writeBlocks(source, memory);
+  assert(from.files !== undefined, "files are asked of engines that have a form for them");
+  return writePieces(from.files(), memory);
 }
 
 async function* batchesOf(from: ServedView, bucket: Bucket): AsyncGenerator<ScanBatch> {

@@ -51,8 +51,13 @@ export class ThreadView implements FastView {
 
   async *blocks(memory: PagesMemory): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.blocks(this.#number, memory);
+    yield* this.#thread.stream(this.#number, "blocks", memory);
     await this.#allVerified();
+  }
+
+  async *files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
+    this.#check();
+    yield* this.#thread.stream(this.#number, "files", memory);
   }
 
   async #allVerified(): Promise<void> {

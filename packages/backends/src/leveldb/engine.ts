@@ -1,7 +1,8 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { type KnownForm, openByForm } from "../common/open-by-form.js";
-import { type Backend, BackendError, type Engine } from "../port.js";
+import type { FastEngine } from "../fast-paths.js";
+import { type Backend, BackendError } from "../port.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
@@ -21,9 +22,9 @@ import { verifyTables } from "./verify-tables.js";
 import type { LiveFiles } from "./version-edit.js";
 
 /** LevelDB: a log-structured merge tree with Snappy. The smallest files. */
-export const engine: Engine = engineWith({});
+export const engine: FastEngine = engineWith({});
 
-function engineWith(given: Readonly<Record<string, string>>): Engine {
+function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
   const form: KnownForm = {
     open: (directory) => open(directory, settings),
@@ -36,6 +37,7 @@ function engineWith(given: Readonly<Record<string, string>>): Engine {
   return {
     name: "leveldb",
     capabilities: CAPABILITIES,
+    fileForm: "1",
     configure: engineWith,
     open: (options) => openByForm(options, form),
   };

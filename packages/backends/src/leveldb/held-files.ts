@@ -4,22 +4,18 @@ import { nodeClock } from "@kvorum/base/node";
 import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../limits.js";
 import { BackendError } from "../port.js";
 import { FIRST_KEY } from "./key-codec.js";
+import type { OpenLog } from "./log-format.js";
 import { fileNumber, type Manifest } from "./manifest.js";
 import type { LeveldbStore } from "./open-store.js";
 import { linkReplaced, removeLinks } from "./table-links.js";
 import type { LiveFiles, LiveTable } from "./version-edit.js";
 
-/** A log up to where it was. */
-export interface OpenLog {
-  readonly file: string;
-  readonly descriptor: number;
-  readonly length: number;
-}
-
 /** The files of a store at one moment; they can be read until they are let go. */
 export interface HeldFiles {
   readonly tables: readonly LiveTable[];
   readonly logs: readonly OpenLog[];
+  /** The manifest, as far as it tells of these. */
+  readonly manifest: OpenLog;
   release(): Promise<void>;
 }
 
@@ -102,7 +98,7 @@ function heldFiles(parts: {
     // Nobody waits for it: it fails when the store is closed, and the next start removes them then.
     void removeReplaced(store, links).catch(() => {});
   };
-  return { tables, logs, release };
+  return { tables, logs, manifest: manifest.records, release };
 }
 
 /** Keeps the present tables in the directory until it is closed. */

@@ -7,6 +7,13 @@ export const HEADER_BYTES = 7;
 /** The type of a fragment: a whole record, or its place in one. */
 export const FRAGMENT = { full: 1, first: 2, middle: 3, last: 4 } as const;
 
+/** A log up to where it was. */
+export interface OpenLog {
+  readonly file: string;
+  readonly descriptor: number;
+  readonly length: number;
+}
+
 /**
  * The records of a log, up to the first fragment that is not whole; returns the position behind the
  * last record.

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVELDB_MANIFEST_READ_BYTES } from "../limits.js";
-import { BLOCK_BYTES, logRecords } from "./log-format.js";
+import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.js";
 import { applyEdit, type LiveFiles, type LiveTable } from "./version-edit.js";
 
 /**
@@ -35,6 +35,11 @@ export class Manifest {
 
   get recordsEnd(): number {
     return this.#recordsEnd;
+  }
+
+  /** Its whole records as `read` has found them; they can be read until this is closed. */
+  get records(): OpenLog {
+    return { file: this.file, descriptor: this.#descriptor, length: this.#recordsEnd };
   }
 
   /**

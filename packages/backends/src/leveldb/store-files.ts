@@ -1,8 +1,11 @@
 import { readSync } from "node:fs";
+import { basename } from "node:path";
+import type { SentFile } from "../filestream/write-pieces.js";
 import type { CheckedBlocks } from "./checked-blocks.js";
-import type { HeldFiles, OpenLog } from "./held-files.js";
+import type { HeldFiles } from "./held-files.js";
 import { Levels } from "./levels.js";
 import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";
+import type { OpenLog } from "./log-format.js";
 import type { RecordCursor, StoredRange } from "./record-cursor.js";
 import { TableCursor } from "./table-cursor.js";
 import { TableFiles } from "./table-files.js";
@@ -58,10 +61,35 @@ export class StoreFiles {
     for (const _ of verifyTables(tables, ["small", "large"]));
   }
 
+  /**
+   * What another LevelDB needs to open the store as it is here. Each table is checked first; of the
+   * logs and the manifest that is done by whoever opens them.
+   * @throws (while iterating) BackendError "CORRUPT" naming the table
+   */
+  *toSend(): Generator<SentFile, void> {
+    const { tables, logs, manifest } = this.#held;
+    for (const { number, sizeBytes } of tables) {
+      const table = this.#files.table(number);
+      for (const _ of verifyTables([table], ["small", "large"]));
+      yield sentFile(table, sizeBytes);
+    }
+    for (const log of [...logs, manifest]) yield sentFile(log, log.length);
+    const current = Buffer.from(`${basename(manifest.file)}\n`);
+    const read = (into: Buffer): number => current.copy(into);
+    yield { owner: "engine", name: "CURRENT", sizeBytes: current.length, read };
+  }
+
   async close(): Promise<void> {
     this.#files.close();
     await this.#held.release();
   }
+}
+
+/** @param open is asked for its descriptor with each read: a table may be opened anew meanwhile */
+function sentFile(open: Pick<OpenLog, "file" | "descriptor">, sizeBytes: number): SentFile {
+  const read = (into: Buffer, position: number): number =>
+    readSync(open.descriptor, into, 0, into.length, position);
+  return { owner: "engine", name: basename(open.file), sizeBytes, read };
 }
 
 function readLog({ file, descriptor, length }: OpenLog): {

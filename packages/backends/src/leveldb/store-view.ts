@@ -3,6 +3,7 @@ import { CheckedBuilder } from "../common/checked-builder.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { ServedVerification } from "../common/serve-verification.js";
 import type { PackedRecords } from "../fast-paths.js";
+import type { SentFile } from "../filestream/write-pieces.js";
 import type { Bucket, ScanRange } from "../port.js";
 import { storedRange } from "./key-codec.js";
 import { RecordMerge } from "./record-cursor.js";
@@ -62,6 +63,10 @@ export class StoreView implements ServedView {
     } finally {
       this.#resume();
     }
+  }
+
+  files(): Iterable<SentFile> {
+    return this.#files.toSend();
   }
 
   #pause(): void {

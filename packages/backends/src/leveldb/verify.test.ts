@@ -159,7 +159,8 @@ test("a verification waits while it is paused", async () => {
 async function scanFiles(range: ScanRange, checked: CheckedBlocks): Promise<void> {
   const stored = storedRange("key", range);
   const tables = [...live.tables.values()];
-  const files = new StoreFiles(killed, { tables, logs: [], release: async () => {} });
+  const manifest = { file: "", descriptor: -1, length: 0 };
+  const files = new StoreFiles(killed, { tables, logs: [], manifest, release: async () => {} });
   try {
     const records = new RecordMerge(killed, files.runs(stored, checked), stored);
     while (records.next() !== undefined);

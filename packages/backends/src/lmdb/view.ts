@@ -22,7 +22,7 @@ export interface LmdbViewOptions {
  * older than the trees that the thread then finds, and pins those too, because LMDB uses a page
  * again only when no transaction is as old as the one that gave it up.
  */
-export class LmdbView implements Required<FastView> {
+export class LmdbView implements Required<Omit<FastView, "files">> {
   readonly environment: Environment;
   /** Resolves when the view is closed. */
   readonly closed: Promise<void>;

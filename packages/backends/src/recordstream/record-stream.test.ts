@@ -6,8 +6,9 @@ import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import { createMemoryEngine } from "../memory/engine.js";
 import type { Backend, Op, View } from "../port.js";
-import { type ByteSource, readBlocks } from "./read-blocks.js";
+import { readBlocks } from "./read-blocks.js";
 import { recordStream } from "./record-stream.js";
+import { bytesOf, sourceOf } from "./test-stream.js";
 
 const directories: string[] = [];
 const stores: Backend[] = [];
@@ -34,29 +35,7 @@ async function filled(engine: string): Promise<Backend> {
   return store;
 }
 
-async function bytesOf(view: View): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  const { chunks, memory } = recordStream(view);
-  for await (const chunk of chunks) {
-    pieces.push(Buffer.from(chunk));
-    memory.give(chunk);
-  }
-  return Buffer.concat(pieces);
-}
-
-function sourceOf(bytes: Buffer): ByteSource {
-  let at = 0;
-  return {
-    async read(count) {
-      if (at + count > bytes.length) throw new Error("unexpected EOF");
-      at += count;
-      return bytes.subarray(at - count, at);
-    },
-    async end() {
-      if (at < bytes.length) throw new Error("more than expected");
-    },
-  };
-}
+const streamOf = (view: View): Promise<Buffer> => bytesOf(recordStream(view));
 
 /** What comes out, as text; throws what reading throws. */
 async function recordsOf(bytes: Buffer): Promise<string[]> {
@@ -78,7 +57,7 @@ const EXPECTED = [...OPS]
 describe.each(["memory", "lmdb", "leveldb", "sqlite"])("the records of %s", (engine) => {
   test("arrive as they are, in fewer bytes, and the same from each engine", async () => {
     const view = await (await filled(engine)).view();
-    const bytes = await bytesOf(view);
+    const bytes = await streamOf(view);
     await view.close();
     expect(await recordsOf(bytes)).toEqual(EXPECTED);
     const stored = OPS.reduce((sum, { key, value }) => sum + key.length + value!.length, 0);
@@ -88,7 +67,7 @@ describe.each(["memory", "lmdb", "leveldb", "sqlite"])("the records of %s", (eng
 
 test("a stream that was changed, cut or put together anew is refused", async () => {
   const view = await (await filled("memory")).view();
-  const bytes = await bytesOf(view);
+  const bytes = await streamOf(view);
   await view.close();
   for (const at of [0, 5, 9, 12, 17, 25, bytes.length >> 1, bytes.length - 20, bytes.length - 1]) {
     const changed = Buffer.from(bytes);

@@ -1,5 +1,4 @@
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { CHUNK_BYTES_DEFAULT } from "../boltfile/limits.js";
 import type { FastView } from "../fast-paths.js";
 import { writeBlocks } from "./write-blocks.js";
 
@@ -12,6 +11,6 @@ export interface RecordStream {
 
 /** The blocks of a view, made in its scanning thread where it has one. */
 export function recordStream(view: FastView): RecordStream {
-  const memory = new ChunkMemory(CHUNK_BYTES_DEFAULT);
+  const memory = new ChunkMemory();
   return { chunks: view.blocks?.(memory) ?? writeBlocks(view, memory), memory };
 }

@@ -1,5 +1,6 @@
 import type { RequestListener } from "node:http";
 import { apiError } from "@kvorum/api";
+import type { FastEngine } from "@kvorum/backends";
 import { hexId, type LeaseId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
@@ -52,6 +53,7 @@ export class PeerLink implements Peers {
       timeouts: member.peerTimeouts,
       // An engine that forgets is built anew from the received db file at each start.
       takesRecords: member.engine.capabilities.persistent,
+      fileForm: fileFormOf(member.engine),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
         step: (message) => {
@@ -63,7 +65,7 @@ export class PeerLink implements Peers {
         reportUnreachable: (other) => consensus().node.reportUnreachable(other),
         reportSnapshot: (other, arrived) => this.#snapshots.report(other, arrived),
         receiveSnapshot: (message, db) => this.#snapshots.receiveDatabase(message, db),
-        receiveRecords: (message, records) => this.#snapshots.receiveRecords(message, records),
+        receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
         dropSnapshot: (message) => this.#snapshots.drop(message),
         onRemoved,
         members: () => answers().members(),
@@ -181,6 +183,10 @@ export class PeerLink implements Peers {
     }
     return undefined;
   }
+}
+
+function fileFormOf({ name, fileForm }: FastEngine): string | undefined {
+  return fileForm === undefined ? undefined : `${encodeURIComponent(name)}-${fileForm}`;
 }
 
 function isSnapshot(message: Message): boolean {

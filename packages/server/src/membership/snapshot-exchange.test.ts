@@ -21,8 +21,8 @@ interface Sent {
   readonly content: SnapshotContent;
 }
 
-/** A leader whose store stands at `INDEX`; member 2 takes records, member 3 doesn't. */
-async function leader() {
+/** A leader whose store stands at `INDEX`; member 2 takes records, 3 the db file alone, 4 files. */
+async function leader({ hasFiles = false } = {}) {
   const backend = await createMemoryEngine().open({ directory: "leader" });
   const ops: Op[] = [];
   writePosition((bucket, key, value) => ops.push({ bucket, key, value }), {
@@ -30,6 +30,8 @@ async function leader() {
     term: 3,
   });
   await backend.commit(ops);
+  const takeView = backend.view.bind(backend);
+  if (hasFiles) backend.view = async () => Object.assign(await takeView(), { async *files() {} });
   const clock = new SimulatedClock();
   const fs = new MemoryFileSystem();
   await fs.makeDirectory("/snap");
@@ -48,7 +50,7 @@ async function leader() {
       discard: async (index: number) => void discarded.push(index),
     } as unknown as ReceivedStores,
     transport: {
-      takesRecords: (id) => id === 2n,
+      snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
       sendSnapshot: (message, content) => void sent.push({ message, content }),
     },
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
@@ -67,6 +69,21 @@ test("a store is sent as records to who takes them, and else as a db file", asyn
   expect(sent.map(({ content }) => content.form)).toEqual(["records", "database"]);
   expect(sent.map(({ message }) => message.snapshot?.metadata.index)).toEqual([INDEX, INDEX]);
   for (const { content } of sent) content.close();
+});
+
+test("a store goes as files where both have them, and as records once that has failed", async () => {
+  const formsOf = async (hasFiles: boolean, outcomes: readonly boolean[]) => {
+    const { exchange, sent } = await leader({ hasFiles });
+    for (const [i, arrived] of outcomes.entries()) {
+      exchange.send(snapshotTo(4n));
+      await expect.poll(() => sent.length).toBe(i + 1);
+      sent[i]!.content.close();
+      exchange.report(4n, arrived);
+    }
+    return sent.map(({ content }) => content.form).join(" ");
+  };
+  expect(await formsOf(true, [true, false, true, true])).toBe("files files records files");
+  expect(await formsOf(false, [true])).toBe("records");
 });
 
 test("a leader holds its log until the receiver has made the snapshot its store", async () => {

@@ -1,23 +1,24 @@
-import type { ByteSource } from "@kvorum/backends/recordstream";
 import { hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import type { PeerTransport } from "../peer/peer-transport.js";
+import type { SnapshotForm } from "../peer/snapshot-form.js";
 import { type InstallPlace, saveReceivedDatabase } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { endWith } from "../storage/snapshot/end-with.js";
+import { type HeldStore, holdStore } from "../storage/snapshot/hold-store.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
-import { sendRecords } from "../storage/snapshot/send-records.js";
+import { type ArrivingStore, sendStore } from "../storage/snapshot/send-store.js";
 
 export interface SnapshotExchangeOptions {
   readonly member: MemberOptions;
   readonly opened: OpenedStore;
   readonly place: InstallPlace;
   readonly received: ReceivedStores;
-  readonly transport: Pick<PeerTransport, "sendSnapshot" | "takesRecords">;
+  readonly transport: Pick<PeerTransport, "sendSnapshot" | "snapshotForm">;
   /** Wired after this. */
   readonly consensus: () => Consensus;
 }
@@ -39,6 +40,7 @@ const SNAPSHOTS_SPOOLED_MAX = 1_000_000;
 
 interface Receiver {
   readonly index: LogIndex;
+  readonly form: SnapshotForm;
   untilMs: number;
 }
 
@@ -51,6 +53,8 @@ export class SnapshotExchange {
   #logHeldUntilMs = 0;
   /** What members were sent last, until they stand there. */
   readonly #receivers = new Map<MemberId, Receiver>();
+  /** Members whose last snapshot failed as files. Records ask less of both ends, and are tried next. */
+  readonly #failedWithFiles = new Set<MemberId>();
 
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options;
@@ -81,6 +85,8 @@ export class SnapshotExchange {
     const { consensus, member } = this.#options;
     this.#inFlight--;
     const receiver = this.#receivers.get(to);
+    if (!arrived && receiver?.form === "files") this.#failedWithFiles.add(to);
+    else this.#failedWithFiles.delete(to);
     if (!arrived) this.#receivers.delete(to);
     else if (receiver) receiver.untilMs = member.clock.nowMs() + INSTALL_MS_MAX;
     consensus().node.reportSnapshot(to, arrived);
@@ -102,11 +108,11 @@ export class SnapshotExchange {
     snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
-  /** A leader's records; resolves when they are durable in a store of their own. */
-  async receiveRecords(message: Message, records: ByteSource): Promise<void> {
+  /** A leader's records or files; resolves when they are durable in a store of their own. */
+  async receiveStore(message: Message, store: ArrivingStore): Promise<void> {
     const { received, member } = this.#options;
     const startMs = member.clock.nowMs();
-    await received.receive(indexOf(message), records);
+    await received.receive(indexOf(message), store);
     member.metrics.histograms.snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
@@ -132,36 +138,51 @@ export class SnapshotExchange {
   async #send(message: Message): Promise<void> {
     const { opened, place, member, transport } = this.#options;
     const startMs = member.clock.nowMs();
-    // Entries that wrote nothing moved the position on, and only a commit stores it: a view of what is
-    // buffered would make none and stand for less than the core asked for. What comes meanwhile is
-    // left to the log: an etcd that joins waits for the entry with its name, and never serves when it
-    // finds that in a snapshot above index 5,000 and no other entry behind.
-    await opened.buffered.flush();
-    const view = await opened.backend.view();
+    const { held, form } = await this.#hold(message.to);
     this.#sent = (this.#sent + 1) % SNAPSHOTS_SPOOLED_MAX;
     const path = `${place.dataDir.snapDirectory}/tmp-send-${this.#sent}`;
     const spool = { fs: place.fs, path };
-    const complete = await completeSnapshot(message, view).catch(async (error: unknown) => {
-      await view.close();
+    const complete = await completeSnapshot(message, held.view).catch(async (error: unknown) => {
+      await held.close();
       throw error;
     });
-    this.#receivers.set(message.to, { index: complete.index, untilMs: Number.POSITIVE_INFINITY });
-    const isRecords = transport.takesRecords(message.to);
+    const { index } = complete;
+    this.#receivers.set(message.to, { index, form, untilMs: Number.POSITIVE_INFINITY });
     const { sizeInUseBytes: sizeBytes } = opened.backend.stat();
-    const content = isRecords
-      ? sendRecords(view, { spool, clock: member.clock, sizeBytes })
-      : await saveDatabase(view, spool);
+    const content =
+      form === "database"
+        ? await saveDatabase(held.view, spool)
+        : sendStore(held, { form, spool, clock: member.clock, sizeBytes });
     const { backendSnapshot } = member.metrics.histograms;
     const chunks = endWith(content.chunks, async () => {
       backendSnapshot.observe(this.#secondsSince(startMs));
     });
     transport.sendSnapshot(complete.message, {
-      form: isRecords ? "records" : "database",
+      form,
       totalBytes: content.totalBytes,
       chunks,
       recycle: (chunk) => content.memory.give(chunk),
       close: () => void chunks.return(undefined),
     });
+  }
+
+  /** The store as it is now, and the form in which it goes. A checkpoint is held for files alone. */
+  async #hold(to: MemberId): Promise<{ readonly held: HeldStore; readonly form: SnapshotForm }> {
+    const { opened, place, transport } = this.#options;
+    const { buffered, backend, engineDirectory } = opened;
+    const wantsFiles = transport.snapshotForm(to) === "files" && !this.#failedWithFiles.has(to);
+    const held = await holdStore({
+      fs: place.fs,
+      engineDirectory: wantsFiles ? engineDirectory : undefined,
+      // Entries that wrote nothing moved the position on, and only a commit stores it: a view of what is
+      // buffered would make none and stand for less than the core asked for. What comes meanwhile is
+      // left to the log: an etcd that joins waits for the entry with its name, and never serves when it
+      // finds that in a snapshot above index 5,000 and no other entry behind.
+      takeView: () => buffered.flush().then(() => backend.view()),
+    });
+    // A store that the library alone reads has no files to give.
+    if (wantsFiles) return { held, form: held.view.files === undefined ? "records" : "files" };
+    return { held, form: transport.snapshotForm(to) === "database" ? "database" : "records" };
   }
 
   /** Those that stand where their snapshot does go on from the log, for which they get some time. */

@@ -5,7 +5,7 @@ import { serveMessage } from "./pages/message-page.js";
 import { serveQuery } from "./pages/query-pages.js";
 import { serveSnapshot } from "./pages/snapshot-page.js";
 import { serveStream } from "./pages/stream-page.js";
-import { RECORDS_PATH } from "./send-snapshot.js";
+import { SNAPSHOT_PATHS } from "./snapshot-form.js";
 
 /** Everything that the peer port answers. Source: etcd's newPeerHandler and rafthttp's Handler. */
 export function createPeerHandler(pages: PeerPages): RequestListener {
@@ -23,10 +23,12 @@ function route(pages: PeerPages, path: string, exchange: Exchange): void {
     void serveMessage(pages, exchange);
   } else if (path.startsWith("/raft/stream/")) {
     serveStream(pages, path, exchange);
-  } else if (path === "/raft/snapshot") {
+  } else if (path === SNAPSHOT_PATHS.database) {
     void serveSnapshot(pages, exchange, "database");
-  } else if (path === RECORDS_PATH) {
+  } else if (path === SNAPSHOT_PATHS.records) {
     void serveSnapshot(pages, exchange, "records");
+  } else if (path === SNAPSHOT_PATHS.files) {
+    void serveSnapshot(pages, exchange, "files");
   } else if (!serveQuery(pages, path, exchange)) {
     respondNotFound(exchange.response);
   }

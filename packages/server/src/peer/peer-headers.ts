@@ -1,23 +1,18 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
 import { type ClusterId, hexId, type MemberId } from "@kvorum/base";
 import { etcdVersion } from "../config/version.js";
+import { formHeaders, type TakenForms } from "./snapshot-form.js";
 
 /** Oldest cluster version this member can work in. Source: etcd version.MinClusterVersion */
 const minClusterVersion = "3.0.0";
 
 /** Who is asking or answering, as every request between members says it. */
-export interface LocalIdentity {
+export interface LocalIdentity extends TakenForms {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
   /** Own advertised peer URLs. */
   readonly ownPeerUrls: readonly string[];
-  /** This member takes snapshots as records, not only as etcd's db file. */
-  readonly takesRecords: boolean;
 }
-
-/** Says on requests to other members that their sender takes snapshots in this form; etcd passes it over. */
-const SNAPSHOT_FORM = "X-Kvorum-Snapshot-Form";
 
 /** Headers of every request to a peer. @param to only for streams */
 export function requestHeaders(local: LocalIdentity, to?: MemberId): Record<string, string> {
@@ -26,16 +21,11 @@ export function requestHeaders(local: LocalIdentity, to?: MemberId): Record<stri
     "X-Server-Version": etcdVersion,
     "X-Min-Cluster-Version": minClusterVersion,
     "X-Etcd-Cluster-ID": hexId(local.clusterId),
+    ...formHeaders(local),
   };
   if (local.ownPeerUrls.length > 0) headers["X-PeerURLs"] = local.ownPeerUrls.join(",");
-  if (local.takesRecords) headers[SNAPSHOT_FORM] = RECORD_STREAM_FORM;
   if (to !== undefined) headers["X-Raft-To"] = hexId(to);
   return headers;
-}
-
-/** Whether the sender of a request takes snapshots as records. */
-export function isTakingRecords(headers: IncomingHttpHeaders): boolean {
-  return headerOf(headers, SNAPSHOT_FORM.toLowerCase()) === RECORD_STREAM_FORM;
 }
 
 /** A header's value; "" when there is none. */

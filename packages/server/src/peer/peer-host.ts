@@ -1,8 +1,8 @@
-import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
 import type { Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
+import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 
 /**
  * What a member does for the others, as its transport sees it. Methods that return a promise answer
@@ -21,8 +21,8 @@ export interface PeerHost extends PeerQueries {
    * @param db the file's bytes as they arrive; ends early with an error when the sender goes away
    */
   receiveSnapshot(message: Message, db: AsyncIterable<Buffer>): Promise<void>;
-  /** The same of a leader's store as a record stream. */
-  receiveRecords(message: Message, records: ByteSource): Promise<void>;
+  /** The same of a leader's store as records or files. */
+  receiveStore(message: Message, store: ArrivingStore): Promise<void>;
   /** What was received with `message` is not stepped: its sender was removed meanwhile, say. */
   dropSnapshot(message: Message): void;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */

@@ -12,6 +12,7 @@ import type { LocalIdentity } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
 import { cellsOf, createUnreadMetrics, type PeerMetrics } from "./peer-metrics.js";
 import type { SnapshotContent } from "./send-snapshot.js";
+import type { SnapshotForm } from "./snapshot-form.js";
 import { defaultStreamTimeouts, linkHeartbeatMs, type StreamTimeouts } from "./stream-timeouts.js";
 
 export interface PeerTransportOptions {
@@ -31,6 +32,8 @@ export interface PeerTransportOptions {
   readonly host: PeerHost;
   /** The others may send their snapshots as records. Default false. */
   readonly takesRecords?: boolean;
+  /** Those with the same may send the files of their engine, and are sent this member's. */
+  readonly fileForm?: string | undefined;
 }
 
 export interface PeerStat {
@@ -59,6 +62,7 @@ export interface PeerTransportStat {
  *   A --POST /raft/snapshot---------> B      a snapshot with its db file
  *   A --POST /raft/snapshot/records-> B      a snapshot with its records, if B's requests say that it
  *                                            takes them; members of Kvorum do
+ *   A --POST /raft/snapshot/files---> B      a snapshot with its engine's files, likewise
  *
  * The source is etcd's rafthttp.
  */
@@ -81,8 +85,8 @@ export class PeerTransport {
   constructor(options: PeerTransportOptions) {
     const { memberId, clusterId, ownPeerUrls, clock, logger, host, electionTimeoutMs } = options;
     const { timeouts = defaultStreamTimeouts } = options;
-    const { takesRecords = false } = options;
-    const local: LocalIdentity = { memberId, clusterId, ownPeerUrls, takesRecords };
+    const { takesRecords = false, fileForm } = options;
+    const local: LocalIdentity = { memberId, clusterId, ownPeerUrls, takesRecords, fileForm };
     const dialTimeoutMs = peerLimits.dialTimeoutBaseMs + electionTimeoutMs;
     const dialer = new Dialer({ tls: options.dialTls, clock, dialTimeoutMs });
     const entries = new EntriesEncoder();
@@ -104,9 +108,9 @@ export class PeerTransport {
       hasPeers: () => this.#peers.size > 0,
       attach: (id, kind, response) => this.#peers.get(id)?.attach(kind, response),
       addRemote: (id, urls) => this.addRemote(id, urls),
-      noteRecords: (id, takes) => {
+      noteForm: (id, form) => {
         const peer = this.#peers.get(id) ?? this.#remotes.get(id);
-        if (peer !== undefined) peer.takesRecords = takes;
+        if (peer !== undefined) peer.snapshotForm = form;
       },
     });
     this.#checkedMs = clock.nowMs();
@@ -200,9 +204,9 @@ export class PeerTransport {
     touched.length = 0;
   }
 
-  /** Whether `id` takes snapshots as records, by what it said last. */
-  takesRecords(id: MemberId): boolean {
-    return this.#peers.get(id)?.takesRecords ?? false;
+  /** The quickest form in which `id` takes snapshots of this member, by what it said last. */
+  snapshotForm(id: MemberId): SnapshotForm {
+    return this.#peers.get(id)?.snapshotForm ?? "database";
   }
 
   /**

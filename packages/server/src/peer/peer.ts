@@ -13,6 +13,7 @@ import { PeerStatus } from "./peer-status.js";
 import { Pipeline } from "./pipeline.js";
 import { Prober } from "./prober.js";
 import { type SnapshotContent, sendSnapshot } from "./send-snapshot.js";
+import type { SnapshotForm } from "./snapshot-form.js";
 import type { StreamKind } from "./stream-codec.js";
 import { StreamReader } from "./stream-reader.js";
 import type { StreamTimeouts } from "./stream-timeouts.js";
@@ -48,7 +49,7 @@ export class Peer {
   readonly id: MemberId;
   readonly status: PeerStatus;
   /** What its last request said of the snapshots that it takes. */
-  takesRecords = false;
+  snapshotForm: SnapshotForm = "database";
   readonly #options: PeerOptions;
   readonly #picker: UrlPicker;
   readonly #abort = new AbortController();

@@ -9,13 +9,7 @@ import { requestHeaders } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
 import type { PeerRoute } from "./peer-route.js";
 import { logRefusal, refusalOf } from "./pipeline.js";
-
-/** etcd's db file, which every member takes, or a record stream for those that say so. */
-export type SnapshotForm = "database" | "records";
-
-const DATABASE_PATH = "/raft/snapshot";
-/** A member that doesn't know it answers 404, and takes no records for a db file. */
-export const RECORDS_PATH = "/raft/snapshot/records";
+import { SNAPSHOT_PATHS, type SnapshotForm } from "./snapshot-form.js";
 
 /** A store to send. */
 export interface SnapshotContent {
@@ -98,7 +92,7 @@ async function attempt(
 ): Promise<PeerError | undefined> {
   const { local, peerId, dialer, logger, signal } = options;
   if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
-  const path = content.form === "records" ? RECORDS_PATH : DATABASE_PATH;
+  const path = SNAPSHOT_PATHS[content.form];
   const headers = { ...requestHeaders(local), "Content-Type": "application/octet-stream" };
   const target = { url, path, method: "POST", headers, signal } as const;
   try {

@@ -162,20 +162,20 @@ describe("a snapshot as records", () => {
   it("is for members whose requests say that they take it, as long as they say so", async () => {
     const three = await cluster.start({ id: 3n, takesRecords: true });
     cluster.introduce([one, two, three]);
-    await expect.poll(() => one.transport.takesRecords(3n)).toBe(true);
+    await expect.poll(() => one.transport.snapshotForm(3n)).toBe("records");
     await expect.poll(() => one.transport.stat().peers[0]?.hasAllStreams).toBe(true);
-    expect(one.transport.takesRecords(2n)).toBe(false);
-    expect(three.transport.takesRecords(1n)).toBe(false);
+    expect(one.transport.snapshotForm(2n)).toBe("database");
+    expect(three.transport.snapshotForm(1n)).toBe("database");
     // Another release takes its place.
     await three.transport.stop();
     const older = await cluster.start({ id: 3n });
     one.transport.updatePeer(3n, [older.url]);
     older.transport.addPeer(1n, [one.url]);
-    await expect.poll(() => one.transport.takesRecords(3n)).toBe(false);
+    await expect.poll(() => one.transport.snapshotForm(3n)).toBe("database");
   });
 
   it("is dropped when its sender was removed while it arrived", async () => {
-    two.host.onRecords = async (_, records) => {
+    two.host.onStore = async (_, { source: records }) => {
       await records.read(CHUNK_BYTES);
       await records.end();
       two.host.removed.add(1n);
@@ -188,7 +188,7 @@ describe("a snapshot as records", () => {
 
   it("is read to the end that its maker gives it", async () => {
     const ends: unknown[] = [];
-    two.host.onRecords = async (_, records) => {
+    two.host.onStore = async (_, { source: records }) => {
       expect(await records.read(CHUNK_BYTES)).toHaveLength(CHUNK_BYTES);
       await records.end().catch((error: unknown) => {
         ends.push(error);
@@ -206,6 +206,23 @@ describe("a snapshot as records", () => {
     expect(ends.at(-1)).toBe("in order");
     expect(two.host.stepped).toEqual([message]);
   });
+});
+
+it("a snapshot as files is for members with the same form of them", async () => {
+  const forms = ["leveldb-1", "leveldb-1", "leveldb-2"];
+  const [leader, same, other] = await Promise.all(
+    forms.map((fileForm, i) => cluster.start({ id: BigInt(3 + i), takesRecords: true, fileForm })),
+  );
+  cluster.introduce([leader!, same!, other!]);
+  const taken = () => [4n, 5n].map((id) => leader!.transport.snapshotForm(id));
+  await expect.poll(taken).toEqual(["files", "records"]);
+  same!.host.onStore = async (_, { form, source }) => {
+    expect(form).toBe("files");
+    await source.read(CHUNK_BYTES);
+  };
+  const content = { ...dbOf(CHUNK_BYTES).db, form: "files" } as const;
+  leader!.transport.sendSnapshot({ ...message, from: 3n, to: 4n }, content);
+  await expect.poll(() => leader!.host.snapshots).toEqual([{ id: 4n, arrived: true }]);
 });
 
 it("sizes read like etcd's", () => {

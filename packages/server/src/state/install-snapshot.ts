@@ -9,11 +9,11 @@ import { readPosition } from "./position.js";
 import { removeStore } from "./remove-store.js";
 
 /**
- * A leader's snapshot becomes the engine's content. It arrives as records, from a member of Kvorum to
- * one whose engine is persistent, and else as etcd's database:
+ * A leader's snapshot becomes the engine's content. It arrives as records or files, from a member of
+ * Kvorum to one whose engine is persistent, and else as etcd's database:
  *
  * ```
- *  records --------------------------> db-<index>/, marked as whole --+
+ *  records, files -------------------> db-<index>/, marked as whole --+
  *  snap/<index>.snap.db --import--> db-<index>/ ----------------------+--engine.json names it--> in use
  * ```
  * The mark, or the received file, is removed last, so a crash at any point before begins again from
@@ -107,32 +107,43 @@ export async function buildFromReceived(place: InstallPlace, index: LogIndex): P
   }
   const path = receivedDatabasePath(dataDir, index);
   if ((await fs.stat(path)) === undefined) throw missingDatabase(path);
-  return buildStore(place, directoryFor(dataDir, index), async (backend) => {
-    const file = await fs.open(path, "read");
-    try {
-      await importBolt({ file, backend });
-    } finally {
-      await file.close();
-    }
-    checkPosition(backend, index);
+  return buildStore(place, directoryFor(dataDir, index), {
+    async fill(backend) {
+      const file = await fs.open(path, "read");
+      try {
+        await importBolt({ file, backend });
+      } finally {
+        await file.close();
+      }
+      checkPosition(backend, index);
+    },
   });
 }
 
-/** An engine in a new directory of that name, with what `fill` puts into it; nothing if it fails. */
+/** How a store gets its content. */
+export interface StoreContent {
+  /** Makes the files with which the engine is opened. */
+  readonly prepare?: (directory: string) => Promise<void>;
+  readonly fill: (backend: Backend, directory: string) => Promise<void>;
+}
+
+/** An engine in a new directory of that name, with that content; nothing is left if it fails. */
 export async function buildStore(
   { fs, engine, dataDir }: InstallPlace,
   name: string,
-  fill: (backend: Backend) => Promise<void>,
+  { prepare, fill }: StoreContent,
 ): Promise<BuiltStore> {
   const directory = join(dataDir.memberDirectory, name);
   await removeStore({ fs, directory });
-  const backend = await engine.open({ directory });
+  let backend: Backend | undefined;
   try {
-    await fill(backend);
+    await prepare?.(directory);
+    backend = await engine.open({ directory });
+    await fill(backend, directory);
     return { backend, directory };
   } catch (error) {
     // Of several errors the first says what is wrong. A half that stayed would fill the disk.
-    await backend.close().catch(() => {});
+    await backend?.close().catch(() => {});
     await removeStore({ fs, directory }).catch(() => {});
     throw error;
   }

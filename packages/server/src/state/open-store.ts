@@ -29,6 +29,8 @@ const CLUSTER_VERSION_KEY = utf8("clusterVersion");
  */
 export interface OpenedStore {
   backend: Backend;
+  /** Where its files stand; undefined for one that forgets. */
+  engineDirectory: string | undefined;
   buffered: BufferedBackend;
   store: Store;
   lessor: Lessor;
@@ -39,7 +41,7 @@ export interface OpenedStore {
 }
 
 /** The part of an opened store that a snapshot replaces. */
-type Content = Pick<OpenedStore, "backend" | "buffered" | "store" | "lessor">;
+type Content = Pick<OpenedStore, "backend" | "engineDirectory" | "buffered" | "store" | "lessor">;
 
 export interface OpenStoreOptions {
   readonly options: MemberOptions;
@@ -215,7 +217,7 @@ async function openContent(
       log: (message, fields) => logger.info(message, fields),
     });
   });
-  return { backend, buffered, store, lessor };
+  return { backend, engineDirectory, buffered, store, lessor };
 }
 
 /** Beside the engine's files and under their name, as another content has another directory. */

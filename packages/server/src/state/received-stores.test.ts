@@ -131,7 +131,7 @@ describe("a leader's records", () => {
   test("are given up when the member stops", async () => {
     const stores = new ReceivedStores(place);
     const silent: ByteSource = { read: () => new Promise(() => {}), end: async () => {} };
-    const arriving = stores.receive(INDEX, silent);
+    const arriving = stores.receive(INDEX, { form: "records", source: silent });
     const refused = expect(arriving).rejects.toThrow("the member stops");
     await stores.close();
     await refused;

@@ -1,25 +1,28 @@
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import type { LogIndex } from "@kvorum/base";
+import type { FileSystem, LogIndex } from "@kvorum/base";
 import { ArrivingIndex } from "@kvorum/mvcc";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
+import { saveFiles } from "../storage/snapshot/save-files.js";
+import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 import { StorageError } from "../storage/storage-error.js";
 import {
   type BuiltStore,
   buildStore,
   checkPosition,
   type InstallPlace,
+  type StoreContent,
 } from "./install-snapshot.js";
 import { removeStore } from "./remove-store.js";
 
 /**
- * Leaders' snapshots that arrive as records: each becomes an engine's directory of its own at once,
- * and stays open until it is taken into use.
+ * Leaders' snapshots that arrive as records or files: each becomes an engine's directory of its own at
+ * once, and stays open until it is taken into use.
  *
  * ```
- *  receive: records -> directory -> mark, durable --+--> take, adopt
+ *  receive: content -> directory -> mark, durable --+--> take, adopt
  *                  \-- broken off: removed          +--> discard
  * ```
  */
@@ -42,9 +45,10 @@ export class ReceivedStores {
    * tries of one, may send the same index: the first that is whole counts.
    * @throws errors of the source and the engine; nothing is left then
    */
-  async receive(index: LogIndex, source: ByteSource): Promise<void> {
+  async receive(index: LogIndex, { form, source }: ArrivingStore): Promise<void> {
     const stoppable = new StoppableSource(source);
-    const arrival = this.#receive(index, stoppable);
+    const contentOf = form === "files" ? contentOfFiles : contentOfRecords;
+    const arrival = this.#receive(index, contentOf(stoppable, { fs: this.#place.fs, index }));
     this.#arriving.set(arrival, stoppable);
     try {
       await arrival;
@@ -89,16 +93,9 @@ export class ReceivedStores {
     for (const { backend } of stores) await backend.close();
   }
 
-  async #receive(index: LogIndex, source: ByteSource): Promise<void> {
+  async #receive(index: LogIndex, content: StoreContent): Promise<void> {
     const name = this.#nameFor(index);
-    const { fs, dataDir } = this.#place;
-    const store = await buildStore(this.#place, name, async (backend) => {
-      // So that the store need not be read again when it is opened.
-      const keys = new ArrivingIndex();
-      await importRecords(source, backend, (block) => keys.add(block.bucket, block));
-      checkPosition(backend, index);
-      await keys.write({ fs, path: checkpointPath(join(dataDir.memberDirectory, name)) });
-    });
+    const store = await buildStore(this.#place, name, content);
     try {
       await markReceived(this.#place, name);
     } catch (error) {
@@ -131,6 +128,32 @@ export class ReceivedStores {
     await backend.close();
     await removeStore({ fs: this.#place.fs, directory });
   }
+}
+
+interface Arrival {
+  readonly fs: FileSystem;
+  /** That the content must stand for. */
+  readonly index: LogIndex;
+}
+
+function contentOfRecords(source: ByteSource, { fs, index }: Arrival): StoreContent {
+  return {
+    async fill(backend, directory) {
+      // So that the store need not be read again when it is opened.
+      const keys = new ArrivingIndex();
+      await importRecords(source, backend, (block) => keys.add(block.bucket, block));
+      checkPosition(backend, index);
+      await keys.write({ fs, path: checkpointPath(directory) });
+    },
+  };
+}
+
+/** They bring the leader's checkpoint along. */
+function contentOfFiles(source: ByteSource, { fs, index }: Arrival): StoreContent {
+  return {
+    prepare: (directory) => saveFiles(source, { fs, directory }),
+    fill: async (backend) => checkPosition(backend, index),
+  };
 }
 
 /** Bytes that arrive until the member stops: who waits for more then is told so at once. */

@@ -3,7 +3,7 @@ import { type FileSystem, hex16, type LogIndex } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.js";
 
 /**
- * A leader's snapshot that arrived as records is an engine's directory beside the one in use. An
+ * A leader's snapshot that arrived as records or files is an engine's directory beside the one in use. An
  * empty file in snap/ says that it is whole and durable; without it the directory is a half.
  *
  *     member/db-<index><arrival>/   snap/db-<index><arrival>.received

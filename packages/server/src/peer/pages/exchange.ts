@@ -4,6 +4,7 @@ import type { Logger } from "../../observe/logger.js";
 import type { LocalIdentity } from "../peer-headers.js";
 import type { PeerHost } from "../peer-host.js";
 import type { PeerMetrics } from "../peer-metrics.js";
+import type { SnapshotForm } from "../snapshot-form.js";
 import type { StreamKind } from "../stream-codec.js";
 
 /** A request and what it is answered with. */
@@ -28,6 +29,6 @@ export interface PeerPages {
   /** Hands a stream to its peer, whose headers have been sent. */
   readonly attach: (id: MemberId, kind: StreamKind, response: ServerResponse) => void;
   /** What a member's request says of the snapshots that it takes. */
-  readonly noteRecords: (id: MemberId, takesRecords: boolean) => void;
+  readonly noteForm: (id: MemberId, form: SnapshotForm) => void;
   readonly addRemote: (id: MemberId, urls: readonly string[]) => void;
 }

@@ -4,7 +4,8 @@ import { respondError } from "../../http/respond.js";
 import { peerLimits } from "../limits.js";
 import { decodeMessage, sizeMessage } from "../message-codec.js";
 import { PeerError } from "../peer-error.js";
-import { readableSize, type SnapshotForm } from "../send-snapshot.js";
+import { readableSize } from "../send-snapshot.js";
+import type { SnapshotForm } from "../snapshot-form.js";
 import type { Exchange, PeerPages } from "./exchange.js";
 import { findMessageRefusal, refuseMethod, refuseStranger, rememberSender } from "./raft-checks.js";
 import { SnapshotBody } from "./snapshot-body.js";
@@ -13,7 +14,7 @@ const UNKNOWN_SENDER = "UNKNOWN_SNAPSHOT_SENDER";
 
 /**
  * POST /raft/snapshot: the message behind its length, then the db file up to the end of the body; or
- * the leader's records in its place.
+ * the leader's records or files in its place.
  */
 export async function serveSnapshot(
   pages: PeerPages,
@@ -136,8 +137,8 @@ async function save(pages: PeerPages, { message, body, form }: Arrival): Promise
   }
   snapshots.receiving++;
   try {
-    if (form === "records") await host.receiveRecords(message, body);
-    else await host.receiveSnapshot(message, body.db());
+    if (form === "database") await host.receiveSnapshot(message, body.db());
+    else await host.receiveStore(message, { form, source: body });
   } finally {
     snapshots.receiving--;
   }

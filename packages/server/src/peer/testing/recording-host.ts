@@ -1,7 +1,7 @@
-import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import type { ClusterMember } from "../../cluster/cluster-member.js";
+import type { ArrivingStore } from "../../storage/snapshot/send-store.js";
 import type { PeerHost } from "../peer-host.js";
 
 /** A host that writes down what happens to it, and answers questions from its fields. */
@@ -17,7 +17,7 @@ export class RecordingHost implements PeerHost {
     for await (const chunk of db) this.dbBytes += chunk.length;
   };
   dbBytes = 0;
-  onRecords: PeerHost["receiveRecords"] = () => Promise.reject(new Error("no records expected"));
+  onStore: PeerHost["receiveStore"] = () => Promise.reject(new Error("no store expected"));
   memberList: readonly ClusterMember[] = [];
   promote: PeerHost["promote"] = async () => ({ kind: "promoted", members: this.memberList });
   hashKv: PeerHost["hashKv"] = async () => ({ kind: "compacted" });
@@ -47,8 +47,8 @@ export class RecordingHost implements PeerHost {
     return this.onDb(message, db);
   }
 
-  async receiveRecords(message: Message, records: ByteSource): Promise<void> {
-    await this.onRecords(message, records);
+  async receiveStore(message: Message, store: ArrivingStore): Promise<void> {
+    await this.onStore(message, store);
   }
 
   dropSnapshot(message: Message): void {

@@ -1,10 +1,18 @@
 import { mvccpb } from "@kvorum/api";
 import type { View } from "@kvorum/backends";
 import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
+import type { ArrivingStore } from "../../storage/snapshot/send-store.js";
 
 /** A view's record stream as it arrives. @param bytesMax it breaks off behind so many */
-export function recordsOf(view: View, bytesMax = Number.POSITIVE_INFINITY): ByteSource {
-  const { chunks } = recordStream(view);
+export function recordsOf(view: View, bytesMax?: number): ArrivingStore {
+  return { form: "records", source: arriving(recordStream(view).chunks, bytesMax) };
+}
+
+/** The same of any chunks. */
+export function arriving(
+  chunks: AsyncIterator<Buffer, void>,
+  bytesMax = Number.POSITIVE_INFINITY,
+): ByteSource {
   let waiting = Buffer.alloc(0);
   let taken = 0;
   return {

@@ -14,7 +14,7 @@ export const SNAPSHOT_AHEAD_BYTES = 8 * 1024 * 1024;
  */
 export const SNAPSHOT_PATIENCE_MS = 5_000;
 /** The same for another member, which has to open an engine and write what it takes into it. */
-export const RECORDS_PATIENCE_MS = 60_000;
+export const MEMBER_PATIENCE_MS = 60_000;
 /**
  * Each so many bytes that the receiver takes earn it a further millisecond. So one that takes 10 MB a
  * second never needs the file, which of a large store could fill the member's disk. Source: a network

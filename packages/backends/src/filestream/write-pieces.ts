@@ -1,0 +1,59 @@
+import type { ChunkMemory } from "../boltfile/chunk-memory.js";
+import { ChunkOutput } from "../boltfile/page-writer.js";
+import { BackendError } from "../port.js";
+import { type FileOwner, PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES, sealPiece } from "./format.js";
+
+/** A file whose first `sizeBytes` are sent; they don't change meanwhile. */
+export interface SentFile {
+  readonly owner: FileOwner;
+  /** What the receiver calls it: letters, digits, dots and dashes. */
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** Fills `into` from `position` on, and answers with the count; less only at the file's end. */
+  read(into: Buffer, position: number): number | Promise<number>;
+}
+
+/**
+ * The pieces of files, without an end mark, in chunks that `memory` can take back. The next file is
+ * asked for when the one before is read. Memory: a chunk or two.
+ * @throws (while iterating) errors of the files; BackendError "IO" when one is shorter than it says
+ */
+export async function* writePieces(
+  files: Iterable<SentFile>,
+  memory: ChunkMemory,
+): AsyncGenerator<Buffer, void, undefined> {
+  const output = new ChunkOutput(memory);
+  for (const file of files) {
+    // An empty file has a piece, too.
+    let position = 0;
+    do {
+      position += await addPiece(output, file, position);
+      yield* output.takeReady();
+    } while (position < file.sizeBytes);
+  }
+  output.flush();
+  yield* output.takeReady();
+}
+
+/** What follows the last piece. */
+export function endMark(): Buffer {
+  const mark = Buffer.alloc(PIECE_HEADER_BYTES);
+  sealPiece(mark, { payloadBytes: 0, position: 0, fileBytes: 0, owner: undefined, nameBytes: 0 });
+  return mark;
+}
+
+/** @returns the bytes of its payload */
+async function addPiece(output: ChunkOutput, file: SentFile, position: number): Promise<number> {
+  const { owner, name, sizeBytes: fileBytes } = file;
+  const payloadBytes = Math.min(PAYLOAD_BYTES_MAX, fileBytes - position);
+  const payloadAt = PIECE_HEADER_BYTES + name.length;
+  const at = output.reserve(payloadAt + payloadBytes);
+  const piece = output.chunk.subarray(at, at + payloadAt + payloadBytes);
+  const count = payloadBytes === 0 ? 0 : await file.read(piece.subarray(payloadAt), position);
+  if (count < payloadBytes) {
+    throw new BackendError("IO", `${name} ends at byte ${position + count}, not at ${fileBytes}`);
+  }
+  piece.write(name, PIECE_HEADER_BYTES, "latin1");
+  sealPiece(piece, { payloadBytes, position, fileBytes, owner, nameBytes: name.length });
+  return payloadBytes;
+}

@@ -1,0 +1,41 @@
+import type { IncomingHttpHeaders } from "node:http";
+import { RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
+
+/**
+ * How a store travels: as etcd's db file, which every member takes; as records, to members of Kvorum;
+ * or as the engine's files, to those among them with the same engine.
+ */
+export type SnapshotForm = "database" | "records" | "files";
+
+/** A member that doesn't know a path answers 404, and so never takes one form for another. */
+export const SNAPSHOT_PATHS: Readonly<Record<SnapshotForm, string>> = {
+  database: "/raft/snapshot",
+  records: "/raft/snapshot/records",
+  files: "/raft/snapshot/files",
+};
+
+/** What a member takes beside the db file. */
+export interface TakenForms {
+  readonly takesRecords: boolean;
+  /** The engine and the form of its files, which it sends and takes; undefined when it does neither. */
+  readonly fileForm: string | undefined;
+}
+
+/** etcd passes both over. */
+const RECORDS_HEADER = "X-Kvorum-Snapshot-Form";
+const FILES_HEADER = "X-Kvorum-Snapshot-Files";
+
+/** What a member's requests to the others say of it. */
+export function formHeaders({ takesRecords, fileForm }: TakenForms): Record<string, string> {
+  return {
+    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM } : {}),
+    ...(fileForm === undefined ? {} : { [FILES_HEADER]: fileForm }),
+  };
+}
+
+/** The quickest form from this member to the sender of a request, who takes the slower ones, too. */
+export function formFor(headers: IncomingHttpHeaders, { fileForm }: TakenForms): SnapshotForm {
+  if (headers[RECORDS_HEADER.toLowerCase()] !== RECORD_STREAM_FORM) return "database";
+  const isSame = fileForm !== undefined && headers[FILES_HEADER.toLowerCase()] === fileForm;
+  return isSame ? "files" : "records";
+}

@@ -1,0 +1,53 @@
+import type { FastView } from "@kvorum/backends";
+import type { File, FileSystem } from "@kvorum/base";
+import { INDEX_ENDING, TOMBSTONES_ENDING } from "@kvorum/mvcc";
+import { checkpointPath } from "../data-dir-paths.js";
+
+export interface HoldStoreOptions {
+  readonly fs: FileSystem;
+  /** Undefined where the checkpoint of the index is not wanted. */
+  readonly engineDirectory: string | undefined;
+  readonly takeView: () => Promise<FastView>;
+}
+
+/** A view, and the checkpoint with which a start would open it. */
+export interface HeldStore {
+  readonly view: FastView;
+  /** By what follows the dot in their names; none of a small store. */
+  readonly checkpoint: ReadonlyMap<string, File>;
+  close(): Promise<void>;
+}
+
+/**
+ * Holds a store as it is now, for another member.
+ *
+ * The index is opened before the view is taken, so it is never the newer of the two. The notes are
+ * opened after it, since the view's last compaction may have begun them. Where they don't fit, the
+ * receiver reads all records, as any start does then.
+ */
+export async function holdStore(options: HoldStoreOptions): Promise<HeldStore> {
+  const { fs, engineDirectory, takeView } = options;
+  const checkpoint = new Map<string, File>();
+  let view: FastView | undefined;
+  const open = async (ending: string): Promise<void> => {
+    if (engineDirectory === undefined) return;
+    try {
+      const file = await fs.open(checkpointPath(engineDirectory) + ending, "read");
+      checkpoint.set(ending.slice(1), file);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    }
+  };
+  const close = async (): Promise<void> => {
+    await Promise.all([view?.close(), ...[...checkpoint.values()].map((file) => file.close())]);
+  };
+  try {
+    await open(INDEX_ENDING);
+    view = await takeView();
+    await open(TOMBSTONES_ENDING);
+    return { view, checkpoint, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}

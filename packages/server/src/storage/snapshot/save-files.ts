@@ -1,0 +1,67 @@
+import { join } from "node:path";
+import { type FilePiece, readPieces } from "@kvorum/backends/filestream";
+import type { ByteSource } from "@kvorum/backends/recordstream";
+import type { File, FileSystem } from "@kvorum/base";
+import { checkpointPath } from "../data-dir-paths.js";
+import { asStorageError } from "./as-storage-error.js";
+
+export interface SaveFilesPlace {
+  readonly fs: FileSystem;
+  /** For the engine's files; it is made. The checkpoint of their index stands beside it. */
+  readonly directory: string;
+}
+
+/**
+ * Writes the files of another member's store as they arrive. Resolves when their content is durable,
+ * and the names in the directory. When it rejects, a part of them is there and should be removed.
+ *
+ * A piece is written while the next one arrives, and a file is synced while the next one is written:
+ * that takes half of the thread pool, the rest of which is the log's.
+ * @throws BackendError "FORMAT" when the stream is damaged; StorageError "NO_SPACE" | "IO"; errors
+ *   of the source
+ */
+export async function saveFiles(source: ByteSource, place: SaveFilesPlace): Promise<void> {
+  const { fs, directory } = place;
+  let file: File | undefined;
+  let syncing = Promise.resolve();
+  let writing = settledLater(fs.makeDirectory(directory));
+
+  async function write(piece: FilePiece): Promise<void> {
+    file ??= await fs.open(pathOf(piece, directory), "create");
+    await file.write(piece.payload, piece.position);
+    if (!piece.isLast) return;
+    await syncing;
+    const whole = file;
+    file = undefined;
+    syncing = settledLater(whole.sync().finally(() => whole.close()));
+  }
+
+  /** Tells of a full disk as such; any other error of the source stays its own. */
+  function settledLater(work: Promise<void>): Promise<void> {
+    const told = work.catch((error: unknown) => {
+      throw asStorageError(error, "save a leader's store in", directory);
+    });
+    // It is awaited with the next piece; until then a failure must not end the process.
+    told.catch(() => {});
+    return told;
+  }
+
+  try {
+    for await (const piece of readPieces(source)) {
+      await writing;
+      writing = settledLater(write(piece));
+    }
+    await writing;
+    await syncing;
+    await settledLater(fs.syncDirectory(directory));
+  } catch (error) {
+    // Of several errors the first says what is wrong.
+    await Promise.allSettled([writing]);
+    await Promise.allSettled([syncing, file?.close()]);
+    throw error;
+  }
+}
+
+function pathOf({ owner, name }: FilePiece, directory: string): string {
+  return owner === "engine" ? join(directory, name) : `${checkpointPath(directory)}.${name}`;
+}

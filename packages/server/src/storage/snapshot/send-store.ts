@@ -1,0 +1,52 @@
+import { type BoltStream, ChunkMemory, readFully } from "@kvorum/backends/boltfile";
+import { endMark, type SentFile, writePieces } from "@kvorum/backends/filestream";
+import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
+import type { Clock } from "@kvorum/base";
+import type { HeldStore } from "./hold-store.js";
+import { MEMBER_PATIENCE_MS } from "./limits.js";
+import { runAhead } from "./run-ahead.js";
+import type { SpoolPlace } from "./spool-place.js";
+
+/** What `sendStore` has sent, at the other end. */
+export interface ArrivingStore {
+  readonly form: "records" | "files";
+  readonly source: ByteSource;
+}
+
+export interface SendStoreOptions {
+  /** "files" only of a view that has them. */
+  readonly form: ArrivingStore["form"];
+  readonly spool: SpoolPlace;
+  readonly clock: Clock;
+  /** Of the store, for the log. */
+  readonly sizeBytes: number;
+}
+
+/**
+ * A store for another member of Kvorum. Begins at once, and reads the view a single time; what a slow
+ * receiver has not taken waits in the spool when the patience is spent.
+ *
+ * The store belongs to the stream, which must be read to its end or given up with `return()`.
+ */
+export function sendStore(held: HeldStore, options: SendStoreOptions): BoltStream {
+  const { form, spool, clock, sizeBytes: totalBytes } = options;
+  const source = form === "files" ? fileStream(held) : recordStream(held.view);
+  const ahead = { spool, clock, patienceMs: MEMBER_PATIENCE_MS, ended: () => held.close() };
+  return runAhead({ ...source, totalBytes }, ahead);
+}
+
+/** The checkpoint comes last: by then a compaction that had just been asked for has its notes. */
+function fileStream({ view, checkpoint }: HeldStore): Omit<BoltStream, "totalBytes"> {
+  const memory = new ChunkMemory();
+  async function* chunks(): AsyncGenerator<Buffer, void, undefined> {
+    yield* view.files!(memory);
+    const files: SentFile[] = [];
+    for (const [name, file] of checkpoint) {
+      const read = (into: Buffer, position: number) => readFully(file, into, position);
+      files.push({ owner: "checkpoint", name, sizeBytes: await file.sizeBytes(), read });
+    }
+    yield* writePieces(files, memory);
+    yield endMark();
+  }
+  return { chunks: chunks(), memory };
+}
