@@ -1,12 +1,18 @@
 import { nodeClock } from "@kvorum/base/node";
-import { connectAll } from "../load/connect-all.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import { joined } from "../workloads/disturbed-put.js";
-import { RpcClient } from "../workloads/rpc-client.js";
 import { type ObjectLoad, runObjectLoad } from "./object-load.js";
 
 /** The load beside a long call ends after so many seconds; the call itself is waited for. */
 const SECONDS_MAX = 120;
+
+/**
+ * Changes a second of a steady load: few enough for every server, so that the latencies tell what a
+ * long call does to it, and not how far it is beyond its limit.
+ */
+export const STEADY_RATE_PER_SECOND = 300;
+/** For so long it runs alone before. */
+export const STEADY_ALONE_SECONDS = 8;
 
 export interface Disturbed<T> {
   /** Of the load, as long as the call lasted. */
@@ -28,24 +34,26 @@ export function joinedWithBefore(
   };
 }
 
-/** Makes one long call, on a connection of its own, and runs a load as long as it lasts. */
+/**
+ * Runs a load as long as one long call lasts.
+ * @param call makes it on a connection of its own, and tells `onBegin` when that stands
+ */
 export async function beside<T>(
   { load, choose }: Omit<ObjectLoad, "goesOn">,
-  call: (client: RpcClient) => Promise<T>,
+  call: (onBegin: () => void) => Promise<T>,
 ): Promise<Disturbed<T>> {
-  const [connection] = await connectAll(load, 1);
+  let onBegin = (): void => {};
+  const begun = new Promise<void>((resolve) => {
+    onBegin = resolve;
+  });
+  let endMs: number | undefined;
+  const called = call(onBegin).finally(() => {
+    endMs = nodeClock.nowMs();
+  });
+  await Promise.race([begun, called]);
   const startMs = nodeClock.nowMs();
-  let isOver = false;
-  const timed = async (): Promise<{ answer: T; tookMs: number }> => {
-    try {
-      const answer = await call(new RpcClient(connection!));
-      return { answer, tookMs: nodeClock.nowMs() - startMs };
-    } finally {
-      isOver = true;
-      connection!.close();
-    }
-  };
-  const goesOn = (): boolean => !isOver && nodeClock.nowMs() < startMs + SECONDS_MAX * 1000;
-  const [called, result] = await Promise.all([timed(), runObjectLoad({ load, choose, goesOn })]);
-  return { result, ...called };
+  const goesOn = (): boolean =>
+    endMs === undefined && nodeClock.nowMs() < startMs + SECONDS_MAX * 1000;
+  const [answer, result] = await Promise.all([called, runObjectLoad({ load, choose, goesOn })]);
+  return { result, answer, tookMs: endMs! - startMs };
 }

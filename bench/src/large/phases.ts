@@ -1,5 +1,5 @@
 import { BenchError } from "../bench-error.js";
-import { COMPACTION } from "./compaction.js";
+import { COMPACTION, STEADY_COMPACTION } from "./compaction.js";
 import { FILL } from "./fill.js";
 import { FOLLOWER } from "./follower.js";
 import { LIST } from "./list.js";
@@ -10,9 +10,10 @@ import { SNAPSHOT } from "./snapshot.js";
 import { timeLapseOf } from "./time-lapse.js";
 import { updatesFor } from "./updates.js";
 
-/** In the order in which they run: the store is as the filling left it until changes begin. */
+/** In the order in which they run: the store is as the filling left it until changes begin.
+ * The compaction at a steady rate leaves the next one hardly anything of its own to remove. */
 export const PHASES: readonly Phase[] = [
-  ...[FILL, RESTART, RANGE, LIST, COMPACTION, SNAPSHOT, CRASH, FOLLOWER],
+  ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION, SNAPSHOT, CRASH, FOLLOWER],
 ];
 
 /**
@@ -35,7 +36,7 @@ export function findPhases(
   const phaseOf = isTimeLapse ? timeLapseOf : updatesFor;
   const updates = updateMinutes > 0 ? [phaseOf(updateMinutes)] : [];
   return PHASES.flatMap((phase) => [
-    ...(phase === COMPACTION ? updates : []),
+    ...(phase === STEADY_COMPACTION ? updates : []),
     ...(phase === FILL || names.includes(phase.name) ? [phase] : []),
   ]);
 }

@@ -112,6 +112,23 @@ const CHANGES: readonly Figure[] = [
   diskOf("compaction", "disk after it, of the data"),
 ];
 
+const STEADY = "compaction-steady";
+
+const STEADY_COMPACTION: readonly Figure[] = [
+  {
+    ...{ label: "that compaction at a steady rate", workload: STEADY, format: milliseconds },
+    of: figureOf("compactionMs"),
+  },
+  {
+    ...{ label: "changes before it, p99", workload: STEADY, format: formatLatency },
+    of: figureOf("undisturbedP99Us"),
+  },
+  {
+    ...{ label: "changes beside it, p99", workload: STEADY, format: formatLatency },
+    of: latencyOf(({ p99Us }) => p99Us),
+  },
+];
+
 const SNAPSHOT: readonly Figure[] = [
   {
     ...{ label: "snapshot save", workload: "snapshot", format: milliseconds },
@@ -163,5 +180,6 @@ const UPDATES: readonly Figure[] = [
 
 /** The table of a store with a cluster's objects. */
 export const STORE_FIGURES: readonly Figure[] = [
-  ...[...FILL, ...RESTART, ...READS, ...CHANGES, ...SNAPSHOT, ...FOLLOWER, ...UPDATES],
+  ...[...FILL, ...RESTART, ...READS, ...CHANGES, ...STEADY_COMPACTION],
+  ...[...SNAPSHOT, ...FOLLOWER, ...UPDATES],
 ];

@@ -47,8 +47,9 @@ export const SNAPSHOT_SAVE: Workload = {
   run: runSnapshot,
 };
 
-async function runSnapshot({ load }: WorkloadContext): Promise<LoadResult> {
+async function runSnapshot({ load, onConnected }: WorkloadContext): Promise<LoadResult> {
   const [connection] = await connectAll(load, 1);
+  onConnected?.();
   const tally = new Tally(SLICE_MS);
   tally.measure(0, Number.POSITIVE_INFINITY);
   const startMs = nodeClock.nowMs();
@@ -115,7 +116,7 @@ const CHECKSUM_BYTES = 32;
  * Resolves to the length of the file. Its last 32 bytes are the SHA-256 of what precedes them, so
  * the hash runs behind by as many. `SnapshotResponse { remaining_bytes = 2, blob = 3 }`
  */
-export function receiveSnapshot(
+function receiveSnapshot(
   connection: ClientConnection,
   onBytes: (bytes: Buffer) => void = () => undefined,
 ): Promise<number> {

@@ -14,8 +14,8 @@ const STORE_NOTE =
   "kB, some of nearly 1 MB. Its changes are those of a running cluster, each an optimistic " +
   "transaction; half of them renew leases. Memory is that of the process without pages of files, " +
   "looked at every 50 ms. Disk is the data directory without the log, against the keys and values " +
-  "that are there at that time. Latencies beside a snapshot, and those of a compaction a minute, are " +
-  "those of calls at a steady rate, each counted from its intended start.";
+  "that are there at that time. Latencies beside a snapshot, those of a compaction a minute, and all " +
+  "others at a steady rate are counted from each call's intended start.";
 
 const CLIENT_NOTE =
   "Latencies are those that etcd's own Go client sees, with its work. A processor time is that of the " +
