@@ -239,8 +239,7 @@ describe("beside other work", () => {
     await openWorking(working, { compactionHashBytes: 0 });
     put(5 * 256);
     await opened.store.compact(5 * 256).done;
-    // The first belongs to the index.
-    expect(working.delaysMs.slice(1)).toEqual([1, 1, 1, 1, 1]);
+    expect(working.delaysMs).toEqual([1, 1, 1, 1, 1]);
   });
 
   test("pauses several times as long as it worked, deletions counted", async () => {
@@ -249,7 +248,9 @@ describe("beside other work", () => {
     working.duringPause = () => put(limits.compactionIdleOperations + 1);
     put(5 * 256);
     await opened.store.compact(5 * 256).done;
-    const slices = working.delaysMs.slice(-5);
+    // Others begin with the first pause.
+    const slices = working.delaysMs.slice(1);
+    expect(slices).toHaveLength(4);
     // Per slice 0.1 ms of work and 1,022 deletions or more.
     for (const delayMs of slices) {
       const workMs = delayMs / limits.compactionPauseFactor;

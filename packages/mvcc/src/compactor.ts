@@ -1,6 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 import type { Checkpointer } from "./checkpoint/checkpointer.js";
 import { hashCompaction } from "./compaction-hash.js";
+import { CompactionPace } from "./compaction-pace.js";
 import { DeadRevisions } from "./dead-revisions.js";
 import { MvccError } from "./error.js";
 import type { RevisionHash } from "./hasher.js";
@@ -8,7 +9,6 @@ import { limits } from "./limits.js";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "./restore.js";
 import { decodeMetaRevision, encodeRevisionKey } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
-import { pause, turn } from "./turn.js";
 
 export interface Compaction {
   /** Rejects when the store is closed before, or when the engine fails. */
@@ -63,9 +63,6 @@ export class Compactor {
   #waiting: WaitingJob | undefined;
   #unfinished = 0;
   #isStopped = false;
-  #operationsSeen = 0;
-  /** By how much longer than it should the last pause was, or several of them. */
-  #lateMs = 0;
 
   constructor(state: StoreState, options: CompactorOptions) {
     this.#state = state;
@@ -137,9 +134,10 @@ export class Compactor {
     await this.#options.checkpoints?.compactionBegins(job.revision);
     await records.flush();
     await pins.released(job.revision);
-    const hash = await this.#hash(job);
-    const dead = await this.#compactIndex(job.revision);
-    await this.#deleteRecords(job.revision, dead);
+    const pace = new CompactionPace(this.#state, job.revision);
+    const hash = await this.#hash(job, pace);
+    const dead = await this.#compactIndex(job.revision, pace);
+    await this.#deleteRecords(dead, pace);
     records.put("meta", FINISHED_COMPACT_KEY, encodeRevisionKey(job.revision, 0));
     await records.flush();
     if (hash !== undefined) this.#options.onHash(hash);
@@ -155,32 +153,30 @@ export class Compactor {
   }
 
   /** Comparable with that of other members only if the compaction before had finished here. */
-  async #hash(job: Job): Promise<RevisionHash | undefined> {
+  async #hash(job: Job, pace: CompactionPace): Promise<RevisionHash | undefined> {
     if (!job.isPreviousDone || !this.#options.isHashWanted()) return undefined;
     const { revision, previousRevision } = job;
     const pause = (workMs: number): Promise<void> => {
       this.#checkRunning();
-      const allMs = workMs * limits.compactionScanFactor;
-      return this.#pause(allMs, { shortestMs: 0, revision });
+      return pace.pause(workMs * limits.compactionScanFactor);
     };
     const hash = await hashCompaction(this.#state, { revision, previousRevision, pause });
     return { hash, revision, compactRevision: previousRevision };
   }
 
-  async #compactIndex(revision: number): Promise<DeadRevisions> {
-    const { clock, index, timings } = this.#state;
+  async #compactIndex(revision: number, pace: CompactionPace): Promise<DeadRevisions> {
+    const { index, timings } = this.#state;
     const dead = new DeadRevisions();
-    const unitsMax = limits.indexCompactionUnits;
-    const steps = index.compact({ at: revision, unitsMax, dead });
-    for (let isDone = false; !isDone; ) {
-      this.#checkRunning();
-      const startMs = clock.nowMs();
-      isDone = steps.next().done === true;
-      if (isDone) this.#takeStrays(revision, dead);
-      const tookMs = clock.nowMs() - startMs;
-      timings?.indexCompactionPiece(tookMs);
-      await this.#pause(tookMs, { shortestMs: 0, revision });
-    }
+    const steps = index.compact({ at: revision, unitsMax: limits.indexCompactionUnits, dead });
+    this.#checkRunning();
+    await pace.repeat(
+      () => steps.next().done === true,
+      (tookMs) => {
+        timings?.indexCompactionPiece(tookMs);
+        this.#checkRunning();
+      },
+    );
+    this.#takeStrays(revision, dead);
     return dead;
   }
 
@@ -193,22 +189,21 @@ export class Compactor {
     }
   }
 
-  async #deleteRecords(revision: number, dead: DeadRevisions): Promise<void> {
+  async #deleteRecords(dead: DeadRevisions, pace: CompactionPace): Promise<void> {
     const { clock, timings, counters, records } = this.#state;
     const forget = (main: number, sub: number, isTombstone: boolean): void =>
       records.deleteRecord(main, sub, isTombstone);
-    for (let isSorted = false; !isSorted; ) {
-      const startMs = clock.nowMs();
-      isSorted = dead.sortSome(limits.compactionSortStep);
-      if (!isSorted) await this.#pause(clock.nowMs() - startMs, { shortestMs: 0, revision });
-    }
+    await pace.repeat(
+      () => dead.sortSome(limits.compactionSortStep),
+      () => this.#checkRunning(),
+    );
     const { batchLimit, sleepMs: shortestMs } = this.#options;
     for (let from = 0; from < dead.count; ) {
       const end = Math.min(dead.count, from + batchLimit);
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
         // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
-        if (this.#calm(revision) > 0) await records.roomForDeletions();
+        if (!pace.isHurried) await records.roomForDeletions();
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);
@@ -218,46 +213,10 @@ export class Compactor {
         timings?.compactionSlice(sliceMs);
         workMs += sliceMs;
         from = to;
-        if (from < end) await turn(clock);
+        if (from < end) await pace.turn();
       }
-      await this.#pause(workMs, { shortestMs, revision });
+      await pace.pause(workMs, { shortestMs });
     }
-  }
-
-  /**
-   * After `workMs` of work at the compaction of `revision`. The shortest pause will do when nobody
-   * uses the store meanwhile. A compaction hurries when many revisions have come since it was asked
-   * for, and in the end pauses no more: else a busy store, whose next compaction finds what has come
-   * during this one, would grow without end.
-   *
-   * In a busy event loop a timer is late by as much as the pause is long. So the next one is shorter:
-   * others have had that time already.
-   */
-  async #pause(
-    workMs: number,
-    { shortestMs, revision }: { readonly shortestMs: number; readonly revision: number },
-  ): Promise<void> {
-    const { clock, counters } = this.#state;
-    const operations = counters.puts + counters.deletes + counters.ranges + counters.txns;
-    const isBusy = operations - this.#operationsSeen > limits.compactionIdleOperations;
-    this.#operationsSeen = operations;
-    const calm = this.#calm(revision);
-    const isPatient = isBusy && calm > 0;
-    const pauseMs = isPatient ? workMs * limits.compactionPauseFactor * calm : 0;
-    const wantedMs = calm > 0 ? Math.max(shortestMs, pauseMs) : 0;
-    const delayMs = Math.max(0, wantedMs - this.#lateMs);
-    const startMs = clock.nowMs();
-    if (delayMs === 0) await turn(clock);
-    else await pause(clock, delayMs);
-    const lateMs = this.#lateMs + clock.nowMs() - startMs - wantedMs;
-    this.#lateMs = Math.max(0, Math.min(limits.compactionLateMsMax, lateMs));
-  }
-
-  /** 1 while the compaction of `revision` has time; 0 or less when it may wait for nobody. */
-  #calm(revision: number): number {
-    const { currentRevision, index } = this.#state;
-    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
-    return Math.min(1, 2 - (currentRevision - revision) / patience);
   }
 
   #checkRunning(): void {

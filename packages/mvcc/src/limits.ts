@@ -57,10 +57,16 @@ export const limits = {
   historyBytesMax: 8 * 1024 ** 2,
   /** Keys that one synchronous stretch of a search through the index looks at. */
   indexSearchKeys: 2_000,
-  /** Keys and dead revisions that one synchronous stretch of an index compaction looks at. */
-  indexCompactionUnits: 4_000,
-  /** Dead revisions that one synchronous stretch of sorting them moves. */
-  compactionSortStep: 20_000,
+  /** Keys and dead revisions that one step of an index compaction looks at. */
+  indexCompactionUnits: 125,
+  /** Dead revisions that one step of sorting them moves. */
+  compactionSortStep: 1_000,
+  /**
+   * A compaction makes such steps for so long in one go, and so many at most. Source: with slices of
+   * 6 ms a write beside them took 20.
+   */
+  compactionSliceMs: 0.5,
+  compactionSliceSteps: 32,
   /**
    * Bytes of stored records up to which a compaction makes its hash, as etcd does; all of them are
    * read for it. Where members compare these hashes there is no such bound.
@@ -97,8 +103,9 @@ export const limits = {
    * few times its keys.
    */
   compactionPatienceMin: 100_000,
-  /** Operations between two batches up to which a compaction counts the store as unused. */
+  /** Operations in so long a time up to which a compaction counts the store as unused. */
   compactionIdleOperations: 20,
+  compactionIdleMs: 10,
   /** Compaction hashes kept for HashKV. Source: etcd's hashStorageMaxSize. */
   compactionHashesMax: 10,
   /** Records hashed in one synchronous stretch. */

@@ -1,0 +1,65 @@
+import type { Clock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { CompactionPace } from "./compaction-pace.js";
+import { limits } from "./limits.js";
+import type { StoreState } from "./store-state.js";
+
+const STEP_MS = 0.125;
+const STEPS = 4_000;
+
+interface Load {
+  /** What others take of each turn of the event loop. */
+  readonly turnMs: number;
+  /** Requests in a millisecond of that. */
+  readonly requestsOfMs: number;
+  /** Revisions that have come since the compaction's own. */
+  readonly revisions?: number;
+}
+
+/** Work of 500 ms beside a load, on a clock that only the two of them move. */
+async function workBeside({ turnMs, requestsOfMs, revisions = 0 }: Load) {
+  let nowMs = 0;
+  const counters = { puts: 0, deletes: 0, ranges: 0, txns: 0 };
+  const after = (delayMs: number, callback: () => void) => {
+    const othersMs = Math.max(1, Math.ceil(delayMs / turnMs)) * turnMs;
+    nowMs += othersMs;
+    counters.puts += othersMs * requestsOfMs;
+    queueMicrotask(callback);
+  };
+  const clock = { nowMs: () => nowMs, after, soon: (callback: () => void) => after(0, callback) };
+  const state = {
+    clock: clock as Clock,
+    counters,
+    currentRevision: revisions,
+    index: { liveKeys: 1 },
+  };
+  const slices: number[] = [];
+  let steps = 0;
+  const step = (): boolean => {
+    nowMs += STEP_MS;
+    return ++steps === STEPS;
+  };
+  await new CompactionPace(state as StoreState, 0).repeat(step, (ms) => slices.push(ms));
+  return { longestMs: Math.max(...slices), share: (STEPS * STEP_MS) / nowMs };
+}
+
+test("beside few requests a compaction works all the time, in short slices", async () => {
+  const { longestMs, share } = await workBeside({ turnMs: 0.05, requestsOfMs: 1 });
+  expect(longestMs).toBeCloseTo(limits.compactionSliceMs);
+  expect(share).toBeGreaterThan(0.9);
+});
+
+test.each([1, 5, 20])(
+  "it takes a seventh of a busy event loop whose turns last %d ms",
+  async (turnMs) => {
+    const { share } = await workBeside({ turnMs, requestsOfMs: 100 });
+    expect(share).toBeCloseTo(1 / (1 + limits.compactionPauseFactor), 2);
+  },
+);
+
+test("far behind the writes it takes whole slices, and pauses no more", async () => {
+  const revisions = 2 * limits.compactionPatienceMin;
+  const { longestMs, share } = await workBeside({ turnMs: 1, requestsOfMs: 100, revisions });
+  expect(longestMs).toBe(limits.compactionSliceSteps * STEP_MS);
+  expect(share).toBe(longestMs / (longestMs + 1));
+});

@@ -1,0 +1,107 @@
+import { limits } from "./limits.js";
+import type { StoreState } from "./store-state.js";
+import { pause, turn } from "./turn.js";
+
+/**
+ * How the compaction of one revision shares the event loop with requests.
+ *
+ * It works in short slices, since a request takes several turns and waits for a slice in each. In a
+ * busy store a pause follows that is several times as long. A timer is late there by as much as the
+ * pause is long: others have had that time already, so the next slice is longer, its pause shorter.
+ *
+ * It hurries when many revisions have come since its own, and in the end pauses no more: else a busy
+ * store, whose next compaction finds what has come during this one, would grow without end.
+ */
+export class CompactionPace {
+  readonly #state: StoreState;
+  readonly #revision: number;
+  #isBusy = false;
+  #operationsSeen: number;
+  #seenMs: number;
+  /** By how much longer than it should the last pause was, or several of them. */
+  #lateMs = 0;
+
+  constructor(state: StoreState, revision: number) {
+    this.#state = state;
+    this.#revision = revision;
+    this.#operationsSeen = this.#operations();
+    this.#seenMs = state.clock.nowMs();
+  }
+
+  /** The compaction may wait for nobody any more. */
+  get isHurried(): boolean {
+    return this.#calm() <= 0;
+  }
+
+  /**
+   * Repeats `step` until it answers true, in slices with pauses behind them.
+   * @param afterSlice is told the milliseconds of each; what it throws ends the work
+   */
+  async repeat(step: () => boolean, afterSlice: (tookMs: number) => void): Promise<void> {
+    const { clock } = this.#state;
+    for (let isDone = false; !isDone; ) {
+      const startMs = clock.nowMs();
+      const endMs = startMs + this.#sliceMs();
+      let steps = 0;
+      do isDone = step();
+      while (!isDone && ++steps < limits.compactionSliceSteps && clock.nowMs() < endMs);
+      const tookMs = clock.nowMs() - startMs;
+      afterSlice(tookMs);
+      await this.pause(tookMs);
+    }
+  }
+
+  /** After `workMs` of work in all threads. `shortestMs` will do when nobody uses the store meanwhile. */
+  async pause(workMs: number, { shortestMs = 0 } = {}): Promise<void> {
+    this.#look();
+    const calm = this.#calm();
+    const pauseMs = this.#isBusy ? workMs * limits.compactionPauseFactor * calm : 0;
+    await this.#wait(calm > 0 ? Math.max(shortestMs, pauseMs) : 0);
+  }
+
+  /** Lets others work once; that counts towards the next pause. */
+  turn(): Promise<void> {
+    return this.#wait(0);
+  }
+
+  async #wait(wantedMs: number): Promise<void> {
+    const { clock } = this.#state;
+    const delayMs = Math.max(0, wantedMs - this.#lateMs);
+    const startMs = clock.nowMs();
+    if (delayMs === 0) await turn(clock);
+    else await pause(clock, delayMs);
+    const lateMs = this.#lateMs + clock.nowMs() - startMs - wantedMs;
+    this.#lateMs = Math.max(0, Math.min(limits.compactionLateMsMax, lateMs));
+  }
+
+  /** One slice is too short to tell whether the store is busy. */
+  #look(): void {
+    const operations = this.#operations();
+    const nowMs = this.#state.clock.nowMs();
+    const isBusy = operations - this.#operationsSeen > limits.compactionIdleOperations;
+    if (isBusy || nowMs - this.#seenMs >= limits.compactionIdleMs) {
+      this.#isBusy = isBusy;
+      this.#operationsSeen = operations;
+      this.#seenMs = nowMs;
+    }
+    if (!this.#isBusy) this.#lateMs = 0;
+  }
+
+  #sliceMs(): number {
+    const calm = this.#calm();
+    if (calm <= 0) return Number.POSITIVE_INFINITY;
+    return Math.max(limits.compactionSliceMs, this.#lateMs / (limits.compactionPauseFactor * calm));
+  }
+
+  #operations(): number {
+    const { puts, deletes, ranges, txns } = this.#state.counters;
+    return puts + deletes + ranges + txns;
+  }
+
+  /** 1 while the compaction has time; 0 or less when it has none. */
+  #calm(): number {
+    const { currentRevision, index } = this.#state;
+    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
+    return Math.min(1, 2 - (currentRevision - this.#revision) / patience);
+  }
+}
