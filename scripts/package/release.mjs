@@ -75,7 +75,8 @@ function writeLicences(packages) {
 
 function removeUnused(packages) {
   for (const folder of packages) {
-    if (folder.endsWith("/kvorum")) continue;
+    // koffi runs from its folder src.
+    if (folder.endsWith("/kvorum") || folder.endsWith("/koffi")) continue;
     for (const entry of readdirSync(folder)) {
       if (UNUSED.test(entry)) rmSync(join(folder, entry), { recursive: true });
     }

@@ -38,6 +38,16 @@ export const LMDB_FREE_LIST_ENTRIES_MAX = 16_000;
 export const LMDB_DELETED_BYTES_MAX = 6 << 20;
 
 /**
+ * Keys of one commit for which pages are read ahead. Fewer wait for the disk some milliseconds in all;
+ * the pages of more, two or three each, might leave the system's cache before they are used.
+ */
+export const READ_AHEAD_KEYS_MIN = 32;
+export const READ_AHEAD_KEYS_MAX = 10_000;
+
+/** Pages on the way to one key, which damage may make a circle. Source: SQLite's limit of a depth. */
+export const READ_AHEAD_LEVELS_MAX = 20;
+
+/**
  * Views of one store that are open at a time; the next waits until one is closed. Each takes a place
  * of LMDB's readers, or a connection of SQLite's, and some file descriptors. Source: views are read at
  * the engine's pace, however slow a client is, so more of them means that the disk is behind.

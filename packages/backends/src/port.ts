@@ -138,7 +138,7 @@ export interface OpenOptions {
    */
   readonly directory: string;
   /** Takes a line for the log: what the owner of the store should know, though it works. */
-  readonly warn?: (message: string) => void;
+  readonly warn?: ((message: string) => void) | undefined;
 }
 
 /**

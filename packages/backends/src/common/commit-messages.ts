@@ -17,3 +17,8 @@ export type CommitAnswer<Result> =
   | { readonly id: number; readonly result: Result; readonly packed?: ArrayBuffer }
   | { readonly id: number; readonly error: SentError }
   | { readonly id: number; readonly closed: true };
+
+/** What the thread says unasked: a line for the log. */
+export interface CommitWarning {
+  readonly warning: string;
+}

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { BackendError, type Op } from "../port.js";
-import type { CommitAnswer, CommitRequest } from "./commit-messages.js";
+import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
 import { packOps } from "./packed-ops.js";
 import { SpareMemory } from "./spare-memory.js";
 
@@ -10,6 +10,8 @@ export interface CommitThreadOptions {
   readonly workerData: unknown;
   /** What to name in errors. */
   readonly file: string;
+  /** Takes the script's lines for the log. */
+  readonly warn?: ((message: string) => void) | undefined;
 }
 
 interface Waiter<Result> {
@@ -32,10 +34,13 @@ export class CommitThread<Work, Result> {
   #nextId = 1;
   #gone: BackendError | undefined;
 
-  constructor({ script, workerData, file }: CommitThreadOptions) {
+  constructor({ script, workerData, file, warn }: CommitThreadOptions) {
     this.#file = file;
     this.#worker = new Worker(script, { workerData });
-    this.#worker.on("message", (answer: CommitAnswer<Result>) => this.#settle(answer));
+    this.#worker.on("message", (message: CommitAnswer<Result> | CommitWarning) => {
+      if ("warning" in message) warn?.(message.warning);
+      else this.#settle(message);
+    });
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.

@@ -2,7 +2,7 @@ import { type Backend, BackendError, type Engine, type OpenOptions } from "../po
 
 export interface KnownForm {
   /** @throws BackendError "ENGINE" when the files are not in the form that is known */
-  open(directory: string): Promise<Backend>;
+  open(options: OpenOptions): Promise<Backend>;
   /** The same stores, through the calls of the library alone; loaded when it is needed. */
   byLibrary(): Promise<{ readonly engine: Engine }>;
   /** What to call the library. */
@@ -18,7 +18,7 @@ export interface KnownForm {
 export async function openByForm(options: OpenOptions, form: KnownForm): Promise<Backend> {
   const { directory, warn } = options;
   try {
-    return await form.open(directory);
+    return await form.open(options);
   } catch (error) {
     if (!(error instanceof BackendError && error.code === "ENGINE")) throw error;
     const { engine } = await form.byLibrary();

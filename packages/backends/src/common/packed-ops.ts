@@ -38,6 +38,18 @@ export function packOps(
   return { memory: packed, length };
 }
 
+/** The keys that are deleted in one bucket, as parts of the packed memory. */
+export function deletedKeys(packed: Buffer, bucketId: number): Buffer[] {
+  const keys: Buffer[] = [];
+  for (let at = 0; at < packed.length; ) {
+    const isPut = packed[at + 1] === 1;
+    const keyEnd = at + HEADER_BYTES + packed.readUInt32LE(at + 2);
+    if (!isPut && packed[at] === bucketId) keys.push(packed.subarray(at + HEADER_BYTES, keyEnd));
+    at = isPut ? keyEnd + packed.readUInt32LE(at + 6) + CHECKSUM_BYTES : keyEnd;
+  }
+  return keys;
+}
+
 /** Receives operations; the buffers are parts of the packed memory. */
 export interface OpVisitor {
   /** @param sealed the value with its checksum */

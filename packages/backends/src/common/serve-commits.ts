@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { BackendError } from "../port.js";
 import { toBackendError } from "./backend-errors.js";
-import type { CommitAnswer, CommitRequest } from "./commit-messages.js";
+import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
 
 /** A store inside the committing thread; all calls are synchronous. */
 export interface ServedStore<Work, Result> {
@@ -9,6 +9,11 @@ export interface ServedStore<Work, Result> {
   commit(packed: Buffer): Result;
   work(work: Work): Result;
   close(): void;
+}
+
+/** Sends lines for the log from the committing thread. */
+export function warnThrough(port: MessagePort): (message: string) => void {
+  return (warning) => port.postMessage({ warning } satisfies CommitWarning);
 }
 
 /**

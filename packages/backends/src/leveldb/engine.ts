@@ -27,7 +27,7 @@ export const engine: FastEngine = engineWith({});
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
   const form: KnownForm = {
-    open: (directory) => open(directory, settings),
+    open: ({ directory }) => open(directory, settings),
     async byLibrary() {
       const { engine } = await import("./by-library.js");
       return { engine: engine.configure!(given) };

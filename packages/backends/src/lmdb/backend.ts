@@ -18,6 +18,7 @@ import {
   type Capabilities,
   type DefragmentProgress,
   type Op,
+  type OpenOptions,
   type View,
 } from "../port.js";
 import { removeDataInSteps } from "./data-file.js";
@@ -43,6 +44,7 @@ export const CAPABILITIES: Capabilities = {
 export class LmdbBackend implements Backend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
+  readonly #warn: OpenOptions["warn"];
   readonly #health: Health;
   readonly #views = new Set<LmdbView>();
   readonly #viewPlaces = new Places(VIEWS_MAX);
@@ -64,9 +66,14 @@ export class LmdbBackend implements Backend {
   #retired: Promise<unknown> = Promise.resolve();
 
   /** @param structure the trees of the file that are to be checked; none in a new store */
-  constructor(directory: string, environment: Environment, structure: Structure | undefined) {
+  constructor(
+    { directory, warn }: OpenOptions,
+    environment: Environment,
+    structure: Structure | undefined,
+  ) {
     const { file } = environment;
     this.#directory = directory;
+    this.#warn = warn;
     this.#environment = environment;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
@@ -217,12 +224,13 @@ export class LmdbBackend implements Backend {
   #commits(): Commits {
     this.#idleCheck.used();
     const { file } = this.#environment;
-    const workerData: CommitThreadData = { file };
+    const workerData: CommitThreadData = { file, isKnownForm: true };
     this.#startedCommits ??= new CommitThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/lmdb/commit-worker.js", import.meta.url),
       workerData,
       file,
+      warn: this.#warn,
     });
     return this.#startedCommits;
   }

@@ -17,7 +17,7 @@ import {
 } from "./environment.js";
 import { storedRange } from "./file-view.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
-import type { Commits } from "./messages.js";
+import type { Commits, CommitThreadData } from "./messages.js";
 import { versionOfFile } from "./page-format.js";
 import { explainWrite } from "./write-error.js";
 
@@ -31,7 +31,7 @@ export const engine = defineEngine({
     const commits: Commits = new CommitThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/lmdb/commit-worker.js", import.meta.url),
-      workerData: { file },
+      workerData: { file, isKnownForm: false } satisfies CommitThreadData,
       file,
     });
     return {

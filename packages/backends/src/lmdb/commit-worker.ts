@@ -1,13 +1,17 @@
-import { writeSync } from "node:fs";
+import { closeSync, openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { type ServedStore, serveCommits } from "../common/serve-commits.js";
+import { BUCKET_IDS } from "../common/bucket-id.js";
+import { deletedKeys } from "../common/packed-ops.js";
+import { ReadAhead } from "../common/read-ahead.js";
+import { type ServedStore, serveCommits, warnThrough } from "../common/serve-commits.js";
 import { sentError } from "../common/serve-scans.js";
 import { BackendError } from "../port.js";
 import { copyFile } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
+import { pagedTable } from "./paged-table.js";
 import { StoreCopy } from "./store-copy.js";
 import { writeOps } from "./write-ops.js";
 
@@ -23,16 +27,19 @@ const STANDARD_ERROR = 2;
  * over each operation to lmdb-js's own thread does.
  */
 class CommittingStore implements ServedStore<Work, Result> {
+  readonly #readAhead: ReadAhead | undefined;
   #file: string;
   #opened: Environment | undefined;
   #copy: StoreCopy | undefined;
 
-  constructor(file: string) {
+  constructor(file: string, readAhead: ReadAhead | undefined) {
     this.#file = file;
+    this.#readAhead = readAhead;
   }
 
   commit(packed: Buffer): Result {
     try {
+      this.#readAheadFor(deletedKeys(packed, BUCKET_IDS.key));
       writeOps(this.#environment(), packed, this.#copy);
     } catch (error) {
       endPrintedLine(error);
@@ -60,6 +67,18 @@ class CommittingStore implements ServedStore<Work, Result> {
   close(): void {
     this.#copy?.close();
     void this.#opened?.root.close();
+  }
+
+  /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
+  #readAheadFor(keys: readonly Buffer[]): void {
+    if (!this.#readAhead?.pays(keys.length)) return;
+    const file = { path: this.#file, descriptor: openSync(this.#file, "r") };
+    try {
+      const table = pagedTable(file, "key");
+      if (table !== undefined) this.#readAhead.walk(table, keys);
+    } finally {
+      closeSync(file.descriptor);
+    }
   }
 
   #copyWork(work: Exclude<Work, { kind: "move" }>): Result["copied"] {
@@ -117,5 +136,6 @@ function endPrintedLine(error: unknown): void {
 
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { file } = workerData as CommitThreadData;
-serveCommits(port, file, new CommittingStore(file));
+const { file, isKnownForm } = workerData as CommitThreadData;
+const readAhead = isKnownForm ? new ReadAhead({ warn: warnThrough(port) }) : undefined;
+serveCommits(port, file, new CommittingStore(file, readAhead));

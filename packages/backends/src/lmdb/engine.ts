@@ -1,7 +1,7 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
-import type { Backend, Engine } from "../port.js";
+import type { Backend, Engine, OpenOptions } from "../port.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
 import { currentDataFile } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
@@ -17,7 +17,7 @@ export const engine: Engine = {
 };
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
-async function open(directory: string): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions): Promise<Backend> {
   let file = directory;
   try {
     await prepareDirectory(directory);
@@ -26,7 +26,7 @@ async function open(directory: string): Promise<Backend> {
     await settleFile(file);
     const environment = openEnvironment(file);
     await syncDirectory(directory);
-    return new LmdbBackend(directory, environment, structure);
+    return new LmdbBackend({ directory, warn }, environment, structure);
   } catch (error) {
     throw toBackendError(error, file);
   }

@@ -28,4 +28,6 @@ export type Commits = CommitThread<Work, Result>;
 /** What the thread is started with. */
 export interface CommitThreadData {
   readonly file: string;
+  /** The pages are in the form that Kvorum reads by itself. */
+  readonly isKnownForm: boolean;
 }

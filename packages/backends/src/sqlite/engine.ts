@@ -5,7 +5,7 @@ import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
 import { ScanThread } from "../common/scan-thread.js";
-import type { Backend, Engine } from "../port.js";
+import type { Backend, Engine, OpenOptions } from "../port.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openConnection } from "./connection.js";
@@ -25,7 +25,7 @@ export const engine: Engine = {
 const FILE = "data.sqlite";
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
-async function open(directory: string): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
   let scans: ScanThread | undefined;
@@ -40,6 +40,7 @@ async function open(directory: string): Promise<Backend> {
       script: new URL("../../dist/sqlite/worker.js", import.meta.url),
       workerData: { file },
       file,
+      warn,
     });
     // A store is scanned as soon as it is open; the thread gets ready meanwhile.
     const startScans = () => startScanThread(file);

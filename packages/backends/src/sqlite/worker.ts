@@ -1,10 +1,11 @@
-import { statSync } from "node:fs";
+import { openSync, statSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BUCKET_IDS } from "../common/bucket-id.js";
-import { unpackOps } from "../common/packed-ops.js";
-import { serveCommits } from "../common/serve-commits.js";
+import { deletedKeys, unpackOps } from "../common/packed-ops.js";
+import { ReadAhead } from "../common/read-ahead.js";
+import { serveCommits, warnThrough } from "../common/serve-commits.js";
 import {
   SQLITE_JOURNAL_BYTES,
   SQLITE_JOURNAL_PAGES,
@@ -15,8 +16,9 @@ import { type BackendStat, BUCKETS } from "../port.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
 import { keepJournal } from "./keep-journal.js";
 import type { Work } from "./messages.js";
+import { PagedTables } from "./paged-tables.js";
 import { openTableWriter, type TableWriter } from "./table-writer.js";
-import { prepareTables } from "./tables.js";
+import { prepareTables, SPLIT_BUCKET } from "./tables.js";
 
 /** The thread that writes: it has the only connection that does. */
 const port = parentPort;
@@ -39,6 +41,8 @@ let writer: Writer | undefined;
 let rest: Timer | undefined;
 /** Of a checkpoint. */
 let failure: { readonly error: unknown } | undefined;
+const readAhead = new ReadAhead({ warn: warnThrough(port) });
+let pagedTables: PagedTables | undefined;
 
 serveCommits<Work, BackendStat>(port, file, {
   commit(packed) {
@@ -102,6 +106,7 @@ function maintain({ connection }: Writer, work: Work): void {
 function applyPacked({ connection, begin, commit, tables }: Writer, packed: Buffer): void {
   begin.run();
   try {
+    readAheadFor(connection, deletedKeys(packed, BUCKET_IDS[SPLIT_BUCKET]));
     unpackOps(packed, {
       put(bucketId, key, sealed) {
         tables[bucketId]!.put(key, sealed);
@@ -116,6 +121,14 @@ function applyPacked({ connection, begin, commit, tables }: Writer, packed: Buff
     if (connection.inTransaction) connection.exec("ROLLBACK");
     throw error;
   }
+}
+
+/** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
+function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
+  if (!readAhead.pays(keys.length)) return;
+  // The descriptor goes with the thread: closing it would take SQLite's locks from the process.
+  pagedTables ??= new PagedTables(connection, openSync(file, "r"));
+  pagedTables.readAhead(readAhead, keys);
 }
 
 function openWriter(): Writer {
