@@ -1,4 +1,4 @@
-import type { Engine, ScanBatch, View } from "./port.js";
+import type { Backend, Engine, ScanBatch, View } from "./port.js";
 
 /**
  * How the engines of this package are faster than the port alone lets them be. Nothing here belongs
@@ -12,6 +12,18 @@ export interface FastEngine extends Engine {
    * them. Worth it where files are compressed: records would be unpacked and packed twice on their way.
    */
   readonly fileForm?: string;
+}
+
+/** A store that may fetch many records from the disk at once, where `get` waits for one after the other. */
+export interface FastBackend extends Backend {
+  /** What was read lately came from the disk. Cheap. */
+  readonly isCold?: boolean;
+  /**
+   * While it `isCold`: returns when these records of the bucket "key" are in the system's cache, or most
+   * of them. Keys that it doesn't have do no harm.
+   * @throws BackendError as `get`
+   */
+  readAhead?(keys: readonly Buffer[]): void;
 }
 
 /** A batch that may have its records in one piece of memory as well. */

@@ -44,6 +44,18 @@ export const LMDB_DELETED_BYTES_MAX = 6 << 20;
 export const READ_AHEAD_KEYS_MIN = 32;
 export const READ_AHEAD_KEYS_MAX = 10_000;
 
+/** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
+export const READ_AHEAD_PAGES_MAX = 8_192;
+
+/** Reads of a store, of which one is watched for whether it goes to the disk: that takes 3 us. */
+export const COLD_READS_SAMPLE_PERIOD = 64;
+
+/**
+ * Blocks of 512 bytes that come from the disk for each key while reading ahead pays: a page for eight
+ * keys. Source: it takes some 10 us a key, and saves up to 100 for each page.
+ */
+export const COLD_READS_BLOCKS_MIN = 1;
+
 /** Pages on the way to one key, which damage may make a circle. Source: SQLite's limit of a depth. */
 export const READ_AHEAD_LEVELS_MAX = 20;
 

@@ -1,4 +1,4 @@
-import type { Backend, Bucket, View } from "@kvorum/backends";
+import type { Backend, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { CommitOps } from "./commit-ops.js";
@@ -16,6 +16,7 @@ import {
   revisionKeySub,
   TOMBSTONE_KEY_BYTES,
 } from "./revision-key.js";
+import type { Revision } from "./types.js";
 import { WriteGeneration } from "./write-generation.js";
 
 /** Adds a record to the commit that is being sealed; takes ownership of both byte arrays. */
@@ -69,7 +70,7 @@ interface Sealed {
  */
 export class BufferedBackend implements RecordStore {
   readonly #options: BufferedBackendOptions;
-  readonly #backend: Backend;
+  readonly #backend: FastBackend;
   readonly #clock: Clock;
   readonly #commitIntervalMs: number;
   readonly #commitOpsMax: number;
@@ -181,6 +182,15 @@ export class BufferedBackend implements RecordStore {
 
   engineRecord(main: number, sub: number): Uint8Array | undefined {
     return this.#engineGet("key", encodeRevisionKey(main, sub));
+  }
+
+  get isCold(): boolean {
+    return this.#backend.isCold === true;
+  }
+
+  readAhead(revisions: readonly Revision[]): void {
+    if (revisions.length === 0) return;
+    this.#backend.readAhead?.(revisions.map(({ main, sub }) => encodeRevisionKey(main, sub)));
   }
 
   engineView(): Promise<View> {

@@ -9,6 +9,7 @@ export { INDEX_ENDING, TOMBSTONES_ENDING } from "./checkpoint/checkpoint-place.j
 export type { CheckpointOptions } from "./checkpoint/checkpointer.js";
 export type { Compaction } from "./compactor.js";
 export { MvccError, type MvccErrorCode } from "./error.js";
+export type { GatheredRead } from "./gathered-reads.js";
 export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
 export type { History } from "./history.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";

@@ -47,6 +47,8 @@ export const limits = {
   rangeStallMs: 50,
   /** Records between two looks at the clock for that. */
   rangeStallRecords: 50,
+  /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
+  readAheadRecords: 256,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
   listedRestsMax: 256,
   /** Records of one range behind which the others don't displace what the value cache holds. */

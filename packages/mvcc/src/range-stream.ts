@@ -1,5 +1,6 @@
 import { apiError, etcdserverpb, type RawKeyValue } from "@kvorum/api";
 import type { FoundRevision } from "./found-revision.js";
+import { readAheadRange } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { rangeNow } from "./range.js";
@@ -106,6 +107,7 @@ function readChunk(
   let { keysMax } = options;
   const stallsAtMs = state.clock.nowMs() + limits.rangeStallMs;
   const isScan = keysMax > limits.rangeScanKeys;
+  if (!request.keysOnly) readAheadRange(state, range, { at, keysMax });
   const kvs: RawKeyValue[] = [];
   let bytes = 0;
   let lastKey = "";

@@ -1,6 +1,7 @@
 import { etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
+import { readAheadRange } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
@@ -182,6 +183,7 @@ export class RangeRead {
     if (!this.#hasFetched()) {
       const range = { start: this.#next!, end: this.#range.end };
       this.#next = undefined;
+      if (this.#readsDirectly) this.#readAhead(range, units);
       this.#state.index.visit(range, this.#when.at, this.#found, (key) => {
         this.#count++;
         left -= this.#note(key) ? limits.rangeFetchUnits : 1;
@@ -196,6 +198,11 @@ export class RangeRead {
     const { count, next } = this.#state.index.count(rest, this.#when.at, left);
     this.#count += count;
     this.#next = next;
+  }
+
+  #readAhead(range: KeyRange, units: number): void {
+    const keysMax = Math.min(units / limits.rangeFetchUnits, this.#fetchMax - this.#kvs.length);
+    readAheadRange(this.#state, range, { at: this.#when.at, keysMax });
   }
 
   /** Whether the walk is over, since a page before this one has told how many keys there are. */

@@ -3,6 +3,7 @@ import { MvccError } from "./error.js";
 import { LatestRecords } from "./latest-records.js";
 import { limits } from "./limits.js";
 import type { RecordStore } from "./record-store.js";
+import type { Revision } from "./types.js";
 import { ValueCache } from "./value-cache.js";
 
 /**
@@ -44,6 +45,13 @@ export class RecordReader {
   readLatest(main: number, sub: number): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub);
     return held ?? this.#stored(main, sub);
+  }
+
+  /** Whether `read` would find the record without the engine. */
+  holds({ main, sub }: Revision): boolean {
+    return (
+      (this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, true)) !== undefined
+    );
   }
 
   /** Forgets what is only held to be quick. */

@@ -2,6 +2,7 @@ import type { View } from "@kvorum/backends";
 import type { BufferedStore } from "./buffered-store.js";
 import type { RecordPlace } from "./record-arena.js";
 import type { RecordSizes } from "./record-sizes.js";
+import type { Revision } from "./types.js";
 import type { WriteGeneration } from "./write-generation.js";
 
 /**
@@ -24,6 +25,10 @@ export interface RecordStore extends BufferedStore {
   bufferedRecord(main: number, sub: number): Uint8Array | undefined;
   /** A put's record from the engine; the bytes are the caller's. Sees settled commits only. */
   engineRecord(main: number, sub: number): Uint8Array | undefined;
+  /** The engine's records came from the disk lately, and it can fetch many at once. Cheap. */
+  readonly isCold: boolean;
+  /** Has it fetch these records of puts, which are about to be read. */
+  readAhead(revisions: readonly Revision[]): void;
   /** A frozen view of settled commits; unlike `view` it makes none. */
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */

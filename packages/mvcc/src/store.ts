@@ -11,6 +11,7 @@ import type { Clock, MainRevision } from "@kvorum/base";
 import { Checkpointer, type CheckpointOptions } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
 import type { FoundRevision } from "./found-revision.js";
+import { type GatheredRead, GatheredReads } from "./gathered-reads.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { type History, readHistory } from "./history.js";
 import { limits } from "./limits.js";
@@ -70,6 +71,7 @@ export class Store implements WatchSource {
   readonly #state: StoreState;
   readonly #compactor: Compactor;
   readonly #hasher: Hasher;
+  readonly #gathered: GatheredReads;
   readonly #checkpointer: Checkpointer | undefined;
 
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
@@ -115,6 +117,7 @@ export class Store implements WatchSource {
             log: options.log,
           });
     this.#hasher = new Hasher(state);
+    this.#gathered = new GatheredReads(state);
     const hashBytesMax = options.compactionHashBytes ?? limits.compactionHashBytes;
     this.#compactor = new Compactor(state, {
       batchLimit: options.compactionBatchLimit ?? limits.compactionBatchLimit,
@@ -161,6 +164,14 @@ export class Store implements WatchSource {
   ): boolean {
     this.#state.counters.ranges++;
     return readLatest(this.#state, key, into);
+  }
+
+  /**
+   * Before `readLatest`: takes a read that would wait for the disk, and tells it at the end of the turn
+   * that its record is fetched. @returns false when it should be made at once
+   */
+  gather(read: GatheredRead): boolean {
+    return this.#state.records.isCold && this.#gathered.add(read);
   }
 
   /**

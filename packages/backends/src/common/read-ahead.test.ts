@@ -3,14 +3,17 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
-import { pagedTable } from "../lmdb/paged-table.js";
+import type { FastBackend } from "../fast-paths.js";
+import { COLD_READS_SAMPLE_PERIOD } from "../limits.js";
+import { readRecordsAhead } from "../lmdb/read-records-ahead.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
 import { openConnection } from "../sqlite/connection.js";
 import { PagedTables } from "../sqlite/paged-tables.js";
-import { type PagedTree, ReadAhead } from "./read-ahead.js";
+import { ColdReads } from "./cold-reads.js";
+import { type PagedTree, type Purpose, ReadAhead } from "./read-ahead.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const parent = mkdtempSync(join(tmpdir(), "kvorum-ahead-"));
@@ -22,77 +25,78 @@ const PAGE_BYTES = 4_096;
 const CHOSEN = Array.from({ length: 40 }, (_, i) => 1 + 149 * i);
 const keyOf = (i: number) => revisionKey(i, 0);
 const markOf = (i: number) => `<value ${i}>`;
+const valueAt = (i: number) =>
+  Buffer.concat([Buffer.from(markOf(i)), noise(i % 2 === 0 ? 300 : 9_000, i)]);
 
 /** A closed store with small and large values, each of which begins with its mark. */
 async function filled(engine: string): Promise<{ directory: string; path: string }> {
   const directory = mkdtempSync(join(parent, engine));
   const store = await (await loadEngine(engine)).open({ directory });
   await store.commit(
-    Array.from({ length: RECORDS }, (_, i): Op => {
-      const value = Buffer.concat([Buffer.from(markOf(i)), noise(i % 2 === 0 ? 300 : 9_000, i)]);
-      return { bucket: "key", key: keyOf(i), value };
-    }),
+    Array.from(
+      { length: RECORDS },
+      (_, i): Op => ({ bucket: "key", key: keyOf(i), value: valueAt(i) }),
+    ),
   );
   await store.close();
   const name = readdirSync(directory).find((one) => /\.(mdb|sqlite)$/.test(one));
   return { directory, path: join(directory, name!) };
 }
 
-/** What each engine's committing thread does before it deletes. */
-const READ_AHEAD: Record<string, (path: string, descriptor: number, by: ReadAhead) => void> = {
-  lmdb(path, descriptor, by) {
-    by.walk(pagedTable({ path, descriptor }, "key")!, CHOSEN.map(keyOf));
-  },
-  sqlite(path, descriptor, by) {
+/** What each engine does before it deletes or reads the chosen records. */
+const READ_AHEAD: Record<string, (path: string, purpose: Purpose, by: ReadAhead) => void> = {
+  lmdb: (path, purpose, by) => readRecordsAhead(by, { path, purpose }, CHOSEN.map(keyOf)),
+  sqlite(path, purpose, by) {
     const connection = openConnection(path);
-    new PagedTables(connection, descriptor).readAhead(by, CHOSEN.map(keyOf));
+    const descriptor = openSync(path, "r");
+    new PagedTables(connection, descriptor, purpose).readAhead(by, CHOSEN.map(keyOf));
     connection.close();
+    closeSync(descriptor);
   },
 };
+const ENGINES = Object.keys(READ_AHEAD);
 
-test.each(Object.keys(READ_AHEAD))(
-  "%s: the records' pages are asked for, and few others",
-  async (engine) => {
-    const { path } = await filled(engine);
-    const file = readFileSync(path);
-    const pages: Buffer[] = [];
-    const advise = (_: number, position: number, bytes: number) => {
-      pages.push(file.subarray(position, position + bytes));
-    };
-    const descriptor = openSync(path, "r");
-    READ_AHEAD[engine]!(path, descriptor, new ReadAhead({ warn: expect.fail, advise }));
-    closeSync(descriptor);
-    expect(CHOSEN.filter((i) => !pages.some((page) => page.includes(markOf(i))))).toEqual([]);
-    expect(pages.length).toBeLessThan(4 * CHOSEN.length);
-  },
-);
+test.each(ENGINES)("%s: the records' pages are asked for, and few others", async (engine) => {
+  const { path } = await filled(engine);
+  const file = readFileSync(path);
+  const advisedFor = (purpose: Purpose): Buffer => {
+    const parts: Buffer[] = [];
+    const advise = (_: number, at: number, bytes: number) =>
+      parts.push(file.subarray(at, at + bytes));
+    READ_AHEAD[engine]!(path, purpose, new ReadAhead({ warn: expect.fail, advise }));
+    return Buffer.concat(parts);
+  };
+  const [deleting, reading] = [advisedFor("delete"), advisedFor("read")];
+  expect(CHOSEN.filter((i) => !deleting.includes(markOf(i)))).toEqual([]);
+  expect(CHOSEN.filter((i) => !reading.includes(markOf(i)))).toEqual([]);
+  expect(CHOSEN.filter((i) => !reading.includes(valueAt(i).subarray(-16)))).toEqual([]);
+  const pages = Math.max(deleting.length, reading.length) / PAGE_BYTES;
+  expect(pages).toBeLessThan(4 * CHOSEN.length);
+});
 
-test.each(Object.keys(READ_AHEAD))(
-  `%s: no damaged page is an error (seed ${seed})`,
-  async (engine) => {
-    const { path } = await filled(engine);
-    const random = createPrng(seed);
-    let damaged = 0;
-    class Damaging extends ReadAhead {
-      override walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
-        const next = (page: Buffer, key: Key): readonly number[] => {
-          const copy = Buffer.from(page);
-          const reach = [32, 256, PAGE_BYTES][random.below(3)]!;
-          for (let i = random.below(reach / 4); i > 0; i--)
-            copy[random.below(reach)] = random.below(256);
-          damaged++;
-          return tree.next(copy, key);
-        };
-        super.walk({ ...tree, next }, keys);
-      }
+test.each(ENGINES)(`%s: no damaged page is an error (seed ${seed})`, async (engine) => {
+  const { path } = await filled(engine);
+  const random = createPrng(seed);
+  let damaged = 0;
+  class Damaging extends ReadAhead {
+    override walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
+      const next = (page: Buffer, key: Key): readonly number[] => {
+        const copy = Buffer.from(page);
+        const reach = [32, 256, PAGE_BYTES][random.below(3)]!;
+        for (let i = random.below(reach / 4); i > 0; i--)
+          copy[random.below(reach)] = random.below(256);
+        damaged++;
+        return tree.next(copy, key);
+      };
+      super.walk({ ...tree, next }, keys);
     }
-    const descriptor = openSync(path, "r");
-    const by = new Damaging({ warn: expect.fail, advise() {} });
-    for (let round = 0; round < 100; round++) READ_AHEAD[engine]!(path, descriptor, by);
-    closeSync(descriptor);
-    expect(damaged).toBeGreaterThan(100 * CHOSEN.length);
-  },
-);
+  }
+  const by = new Damaging({ warn: expect.fail, advise() {} });
+  for (let round = 0; round < 100; round++) {
+    READ_AHEAD[engine]!(path, round % 2 === 0 ? "delete" : "read", by);
+  }
+  expect(damaged).toBeGreaterThan(100 * CHOSEN.length);
+});
 
 test("a way that goes round in a circle ends", () => {
   const descriptor = openSync(process.execPath, "r");
@@ -111,28 +115,68 @@ test("it pays for many keys, as long as the process reads from a disk", () => {
   expect([3, 1_000, 1_000].map((keys) => readAhead.pays(keys))).toEqual([false, true, false]);
 });
 
-test("lmdb deletes what is not in memory without waiting for page after page", async ({ skip }) => {
-  if (process.platform !== "linux") skip("only Linux is asked to read ahead");
-  const { directory, path } = await filled("lmdb");
+test("reads are cold from when a watched one goes to the disk until hardly any does", () => {
+  let blocks = 0;
+  const reads = new ColdReads(
+    new ReadAhead({ warn: expect.fail, advise() {}, diskReads: () => blocks }),
+  );
+  const read = (blocksOfEach: number): boolean => {
+    for (let i = 0; i < COLD_READS_SAMPLE_PERIOD; i++) {
+      const before = reads.before();
+      blocks += blocksOfEach;
+      reads.after(before);
+      // Somebody else's.
+      blocks += 8;
+    }
+    return reads.isCold;
+  };
+  const readAhead = (pages: number): boolean => {
+    reads.readAhead(100, () => {
+      blocks += 8 * pages;
+    });
+    return reads.isCold;
+  };
+  expect([read(0), readAhead(100), read(8)]).toEqual([false, false, true]);
+  expect([readAhead(100), readAhead(20), readAhead(3)]).toEqual([true, true, false]);
+});
+
+describe("lmdb waits for no page after page of what is not in memory", () => {
+  const keys = Array.from({ length: RECORDS / 12 }, (_, i) => keyOf(1 + 12 * i));
   const warnings: string[] = [];
-  const store = await (await loadEngine("lmdb")).open({
-    directory,
-    warn: (line) => warnings.push(line),
-  });
-  const deletions = Array.from({ length: RECORDS / 12 }, (_, i): Op => {
-    return { bucket: "key", key: keyOf(1 + 12 * i), value: undefined };
-  });
-  try {
+  let store: FastBackend;
+
+  beforeEach(async ({ skip }) => {
+    if (process.platform !== "linux") skip("only Linux is asked to read ahead");
+    const { directory, path } = await filled("lmdb");
+    store = await (await loadEngine("lmdb")).open({
+      directory,
+      warn: (line) => warnings.push(line),
+    });
     // Starts the thread, and waits for the check of the pages.
-    await store.commit(deletions.splice(0, 1));
+    await store.commit([{ bucket: "key", key: keyOf(0), value: undefined }]);
     execFileSync("dd", [`if=${path}`, "iflag=nocache", "count=0", "status=none"]);
+  });
+  afterEach(() => store?.close());
+
+  async function expectFewFaults(skip: (why: string) => void, work: () => unknown): Promise<void> {
     const before = process.resourceUsage();
-    await store.commit(deletions);
+    await work();
     const { fsRead, majorPageFault } = process.resourceUsage();
     if (fsRead === before.fsRead) skip(`files in ${tmpdir()} are always in memory`);
     expect(warnings).toEqual([]);
-    expect(majorPageFault - before.majorPageFault).toBeLessThan(deletions.length / 4);
-  } finally {
-    await store.close();
+    expect(majorPageFault - before.majorPageFault).toBeLessThan(keys.length / 4);
   }
+
+  test("when it deletes", async ({ skip }) => {
+    const deletions = keys.map((key): Op => ({ bucket: "key", key, value: undefined }));
+    await expectFewFaults(skip, () => store.commit(deletions));
+  });
+
+  test("when it reads, once it has noticed", async ({ skip }) => {
+    for (let i = 0; i < COLD_READS_SAMPLE_PERIOD; i++) store.get("key", keyOf(7 + 12 * i));
+    await expectFewFaults(skip, () => {
+      store.readAhead!(keys);
+      for (const key of keys) store.get("key", key);
+    });
+  });
 });

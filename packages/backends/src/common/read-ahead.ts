@@ -1,7 +1,12 @@
 import { readSync } from "node:fs";
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
-import { READ_AHEAD_KEYS_MAX, READ_AHEAD_KEYS_MIN, READ_AHEAD_LEVELS_MAX } from "../limits.js";
+import {
+  READ_AHEAD_KEYS_MAX,
+  READ_AHEAD_KEYS_MIN,
+  READ_AHEAD_LEVELS_MAX,
+  READ_AHEAD_PAGES_MAX,
+} from "../limits.js";
 
 /** A B-tree in a file, as far as the way to a key goes. Pages are counted from 0. */
 export interface PagedTree<Key> {
@@ -18,9 +23,11 @@ export interface PagedTree<Key> {
 /** Has the system begin to read a part of a file into its cache, and returns at once. */
 export type Advise = (descriptor: number, position: number, bytes: number) => void;
 
+type Warn = ((message: string) => void) | undefined;
+
 export interface ReadAheadOptions {
   /** Told once where the system could do it, and the library for it is missing. */
-  readonly warn: (message: string) => void;
+  readonly warn: Warn;
   /** For tests: in place of the system's. */
   readonly advise?: Advise;
   /** For tests: in place of the count of blocks that the process has read from disks. */
@@ -51,22 +58,31 @@ export class ReadAhead {
   pays(keys: number): boolean {
     if (keys < READ_AHEAD_KEYS_MIN) return false;
     const before = this.#diskReads;
-    this.#diskReads = this.#options.diskReads?.() ?? process.resourceUsage().fsRead;
-    if (this.#diskReads === before) return false;
+    this.#diskReads = this.diskReads();
+    return this.#diskReads !== before && this.isPossible();
+  }
+
+  /** Blocks of 512 bytes that all threads of the process have read from disks so far. */
+  diskReads(): number {
+    return this.#options.diskReads?.() ?? process.resourceUsage().fsRead;
+  }
+
+  /** Whether the system takes hints. The first call loads a library, which takes some 10 ms. */
+  isPossible(): boolean {
     this.#advise ??= loadAdvise(this.#options.warn);
     return this.#advise !== "missing";
   }
 
-  /** Returns when the pages are in the cache. Call it when it `pays`; it takes the first keys of many. */
+  /** Returns when the pages are in the cache. Call it if it `isPossible`; of many keys it takes the first. */
   walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
     const { descriptor, pageBytes } = tree;
-    const advise = this.#advise as Advise;
     const page = Buffer.allocUnsafe(pageBytes);
     let ways = new Map([[tree.root, keys.slice(0, READ_AHEAD_KEYS_MAX)]]);
     for (let level = 0; level < READ_AHEAD_LEVELS_MAX && ways.size > 0; level++) {
       const below = new Map<number, Key[]>();
       const advised = new Set<number>();
       for (const [number, passing] of ways) {
+        if (advised.size >= READ_AHEAD_PAGES_MAX) break;
         if (readSync(descriptor, page, 0, pageBytes, number * pageBytes) < pageBytes) continue;
         for (const key of passing) {
           const pages = tree.next(page, key).filter((next) => isPosition(next * pageBytes));
@@ -77,10 +93,27 @@ export class ReadAhead {
           for (const next of pages) advised.add(next);
         }
       }
-      for (const number of advised) advise(descriptor, number * pageBytes, pageBytes);
+      this.#advisePages(tree, Float64Array.from(advised).sort());
       ways = below;
     }
   }
+
+  /** Neighbours with one hint, which makes one request of the disk. */
+  #advisePages({ descriptor, pageBytes }: PagedTree<unknown>, ascending: Float64Array): void {
+    const advise = this.#advise as Advise;
+    for (let from = 0, to = 1; from < ascending.length; from = to++) {
+      while (ascending[to] === ascending[to - 1]! + 1) to++;
+      advise(descriptor, ascending[from]! * pageBytes, (to - from) * pageBytes);
+    }
+  }
+}
+
+/** What a record is about to undergo: a deletion needs few pages of a large value, a read all. */
+export type Purpose = "delete" | "read";
+
+/** So many pages from `first` on, as far as `ReadAhead` would take them. */
+export function pagesFrom(first: number, count: number): number[] {
+  return Array.from({ length: Math.min(count, READ_AHEAD_PAGES_MAX) }, (_, i) => first + i);
 }
 
 function isPosition(position: number): boolean {
@@ -91,7 +124,7 @@ function isPosition(position: number): boolean {
 const POSIX_FADV_WILLNEED = 3;
 
 /** Node has no posix_fadvise, nor has macOS. With 32 bits its arguments are others. */
-function loadAdvise(warn: (message: string) => void): Advise | "missing" {
+function loadAdvise(warn: Warn): Advise | "missing" {
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return "missing";
   try {
     const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
@@ -100,7 +133,7 @@ function loadAdvise(warn: (message: string) => void): Advise | "missing" {
     return (descriptor, position, bytes) =>
       fadvise(descriptor, position, bytes, POSIX_FADV_WILLNEED);
   } catch (error) {
-    warn(
+    warn?.(
       `can't load the library koffi (${messageOf(error).split("\n", 1)[0]}), so what is not in ` +
         'memory is read page by page, which takes longer: run "npm install --include=optional"',
     );

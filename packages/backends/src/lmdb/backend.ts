@@ -1,17 +1,19 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
+import { ColdReads } from "../common/cold-reads.js";
 import { CommitThread } from "../common/commit-thread.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
 import { IdleCheck } from "../common/idle-check.js";
 import { Places } from "../common/places.js";
+import { ReadAhead } from "../common/read-ahead.js";
 import { unsealCopy } from "../common/record-checksum.js";
 import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
+import type { FastBackend } from "../fast-paths.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
-  type Backend,
   BackendError,
   type BackendStat,
   type Bucket,
@@ -23,9 +25,10 @@ import {
 } from "../port.js";
 import { removeDataInSteps } from "./data-file.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
-import { type Environment, statOf } from "./environment.js";
+import { type Environment, pinNow, statOf } from "./environment.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
 import type { Commits, CommitThreadData, Result } from "./messages.js";
+import { readRecordsAhead } from "./read-records-ahead.js";
 import { RecordFinder } from "./record-finder.js";
 import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
@@ -41,11 +44,12 @@ export const CAPABILITIES: Capabilities = {
  * A store in LMDB: commits in one worker, scans in another, reads here. All threads of the process
  * share LMDB's map of the file.
  */
-export class LmdbBackend implements Backend {
+export class LmdbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #warn: OpenOptions["warn"];
   readonly #health: Health;
+  readonly #coldReads: ColdReads;
   readonly #views = new Set<LmdbView>();
   readonly #viewPlaces = new Places(VIEWS_MAX);
   readonly #threadData: ScanThreadData;
@@ -74,6 +78,7 @@ export class LmdbBackend implements Backend {
     const { file } = environment;
     this.#directory = directory;
     this.#warn = warn;
+    this.#coldReads = new ColdReads(new ReadAhead({ warn }));
     this.#environment = environment;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
@@ -93,6 +98,7 @@ export class LmdbBackend implements Backend {
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
     const { tables, file } = this.#environment;
+    const watched = this.#coldReads.before();
     let stored: Uint8Array | undefined;
     try {
       if (!this.#verification.done) stored = this.#findUnverified(bucket, key);
@@ -103,7 +109,26 @@ export class LmdbBackend implements Backend {
     }
     if (stored === undefined) return undefined;
     const value = unsealCopy({ bucket, key, stored, file });
+    this.#coldReads.after(watched);
     return isLongKey(key) ? splitLong(value)?.value : value;
+  }
+
+  get isCold(): boolean {
+    return this.#coldReads.isCold;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    const { file: path } = this.#environment;
+    const pin = pinNow(this.#environment);
+    try {
+      const place = { path, purpose: "read" } as const;
+      this.#coldReads.readAhead(keys.length, (by) => readRecordsAhead(by, place, keys));
+    } catch (error) {
+      throw toBackendError(error, path);
+    } finally {
+      pin.done();
+    }
   }
 
   commit(ops: readonly Op[]): Promise<void> {

@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
@@ -11,7 +11,7 @@ import { BackendError } from "../port.js";
 import { copyFile } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
-import { pagedTable } from "./paged-table.js";
+import { readRecordsAhead } from "./read-records-ahead.js";
 import { StoreCopy } from "./store-copy.js";
 import { writeOps } from "./write-ops.js";
 
@@ -72,13 +72,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
   #readAheadFor(keys: readonly Buffer[]): void {
     if (!this.#readAhead?.pays(keys.length)) return;
-    const file = { path: this.#file, descriptor: openSync(this.#file, "r") };
-    try {
-      const table = pagedTable(file, "key");
-      if (table !== undefined) this.#readAhead.walk(table, keys);
-    } finally {
-      closeSync(file.descriptor);
-    }
+    readRecordsAhead(this.#readAhead, { path: this.#file, purpose: "delete" }, keys);
   }
 
   #copyWork(work: Exclude<Work, { kind: "move" }>): Result["copied"] {

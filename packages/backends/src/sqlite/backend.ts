@@ -2,26 +2,30 @@ import { closeSync } from "node:fs";
 import { asBuffer } from "@kvorum/base";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
+import { ColdReads } from "../common/cold-reads.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
 import { IdleCheck } from "../common/idle-check.js";
 import { Places } from "../common/places.js";
+import { ReadAhead } from "../common/read-ahead.js";
 import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
-import { SQLITE_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
+import type { FastBackend } from "../fast-paths.js";
+import { SQLITE_DELETED_BYTES_MAX, SQLITE_MMAP_BYTES, VIEWS_MAX } from "../limits.js";
 import {
-  type Backend,
   type BackendStat,
   BUCKETS,
   type Bucket,
   type Capabilities,
   type DefragmentProgress,
   type Op,
+  type OpenOptions,
   type View,
 } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
 import type { Committer, ViewParameters } from "./messages.js";
+import { PagedTables } from "./paged-tables.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
@@ -44,6 +48,7 @@ export interface SqliteBackendOptions {
   /** For reads on this thread. */
   readonly connection: Connection;
   readonly stat: BackendStat;
+  readonly warn: OpenOptions["warn"];
 }
 
 /**
@@ -53,7 +58,7 @@ export interface SqliteBackendOptions {
  * `get` (2.3 against 5.2 us), because SQLite then takes no locks for each. While a commit is under
  * way it holds none, so that the worker can begin the journal anew.
  */
-export class SqliteBackend implements Backend {
+export class SqliteBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #file: string;
   readonly #descriptor: number;
@@ -65,6 +70,8 @@ export class SqliteBackend implements Backend {
   readonly #begin: Statement;
   readonly #end: Statement;
   readonly #health: Health;
+  readonly #coldReads: ColdReads;
+  #pagedTables: PagedTables | undefined;
   readonly #views = new Set<ThreadView>();
   readonly #viewPlaces = new Places(VIEWS_MAX);
   #stat: BackendStat;
@@ -82,6 +89,7 @@ export class SqliteBackend implements Backend {
     this.#startedScans = options.scans;
     this.#connection = options.connection;
     this.#stat = options.stat;
+    this.#coldReads = new ColdReads(new ReadAhead({ warn: options.warn }));
     this.#health = new Health(options.file);
     this.#defragmentation = new Defragmentation(options.file);
     const { connection } = options;
@@ -96,6 +104,7 @@ export class SqliteBackend implements Backend {
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
+    const watched = this.#coldReads.before();
     let stored: unknown;
     try {
       if (!this.#reading && this.#writesUnderWay === 0) {
@@ -106,10 +115,29 @@ export class SqliteBackend implements Backend {
     } catch (error) {
       throw toBackendError(error, this.#file);
     }
+    this.#coldReads.after(watched);
     if (stored === undefined) return undefined;
     // Damage to a row's header turns a blob into a number, a text or null.
     if (!Buffer.isBuffer(stored)) throw damagedRecord(this.#file, bucket, key);
     return unseal({ bucket, key, stored, file: this.#file });
+  }
+
+  /**
+   * What is mapped comes from the disk in large pieces, which soon have all of a small store in memory.
+   * Source: of 1 GB 14,000 records a second were read that way, and 10,000 with reading ahead.
+   */
+  get isCold(): boolean {
+    return this.#coldReads.isCold && this.#stat.sizeBytes > SQLITE_MMAP_BYTES;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    try {
+      this.#pagedTables ??= new PagedTables(this.#connection, this.#descriptor, "read");
+      this.#coldReads.readAhead(keys.length, (by) => this.#pagedTables!.readAhead(by, keys));
+    } catch (error) {
+      throw toBackendError(error, this.#file);
+    }
   }
 
   commit(ops: readonly Op[]): Promise<void> {

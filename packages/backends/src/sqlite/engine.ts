@@ -50,7 +50,8 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     await syncDirectory(directory);
     descriptor = openSync(file, "r");
     connection = openConnection(file);
-    return new SqliteBackend({ file, descriptor, committer, scans, startScans, stat, connection });
+    const threads = { committer, scans, startScans };
+    return new SqliteBackend({ file, descriptor, ...threads, stat, connection, warn });
   } catch (error) {
     await scans?.close();
     connection?.close();

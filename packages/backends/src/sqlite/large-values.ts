@@ -7,6 +7,7 @@ import {
   CELL_COUNT_AT,
   CHILD_BYTES,
   LAST_CHILD_AT,
+  LEAF_CELL_BYTES,
   LEAF_HEADER_BYTES,
   LocalSizes,
   OVERFLOW_HEADER_BYTES,
@@ -149,8 +150,6 @@ function headerOf(bytes: Buffer, at: number, payloadBytes: number): number {
   return isBlob && headerBytes + (kind - BLOB_KIND) / 2 === payloadBytes ? headerBytes : Number.NaN;
 }
 
-/** What a page with a value that just fits into it has beside it. Source: the format. */
-const LEAF_CELL_BYTES = 35;
 /** Source: SQLite's own limit. */
 const DEPTH_MAX = 20;
 /** Memory of larger records is not kept. */

@@ -30,6 +30,9 @@ export const BRANCH_HEADER_BYTES = 12;
 export const CHILD_BYTES = 4;
 export const OVERFLOW_HEADER_BYTES = 4;
 
+/** What a page with a value that just fits into it has beside it. Source: the format. */
+export const LEAF_CELL_BYTES = 35;
+
 /** The least size of a free block, whose first four bytes are its next one and its size. */
 export const FREE_BLOCK_BYTES_MIN = 4;
 

@@ -1,4 +1,4 @@
-import type { PagedTree, ReadAhead } from "../common/read-ahead.js";
+import { type PagedTree, type Purpose, pagesFrom, type ReadAhead } from "../common/read-ahead.js";
 import type { Connection } from "./connection.js";
 import {
   BLOB_KIND,
@@ -7,9 +7,13 @@ import {
   CELL_COUNT_AT,
   CHILD_BYTES,
   LAST_CHILD_AT,
+  LEAF_CELL_BYTES,
+  LEAF_HEADER_BYTES,
+  LocalSizes,
   readUint16,
   readUint32,
   VALUES_BRANCH,
+  VALUES_LEAF,
 } from "./page-format.js";
 import { LARGE_VALUES, RECORDS } from "./tables.js";
 import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
@@ -24,21 +28,24 @@ export class PagedTables {
   readonly #idOf: (key: Buffer) => unknown;
 
   /** @param descriptor of the store's file; it stays the caller's */
-  constructor(connection: Connection, descriptor: number) {
+  constructor(connection: Connection, descriptor: number, purpose: Purpose) {
     const pageBytes = connection.pragma("page_size", { simple: true }) as number;
     const root = connection
       .prepare("SELECT rootpage - 1 FROM sqlite_schema WHERE name = ?")
       .pluck();
     const treeOf = (table: string) => ({ descriptor, pageBytes, root: root.get(table) as number });
     this.#keys = { ...treeOf(RECORDS), next: nextOfKey };
-    this.#values = { ...treeOf(LARGE_VALUES), next: nextOfId };
+    this.#values = {
+      ...treeOf(LARGE_VALUES),
+      next: purpose === "read" ? nextToRead : nextToDelete,
+    };
     const id = connection
       .prepare(`SELECT value FROM "${RECORDS}" WHERE key = ? AND typeof(value) = 'integer'`)
       .pluck();
     this.#idOf = (key) => id.get(key);
   }
 
-  /** Reads what deleting these records takes. */
+  /** Reads what these records take for the purpose. */
   readAhead(readAhead: ReadAhead, keys: readonly Buffer[]): void {
     readAhead.walk(this.#keys, keys);
     const ids = keys.map(this.#idOf).filter((id) => typeof id === "number");
@@ -59,10 +66,30 @@ function nextOfKey(page: Buffer, key: Buffer): readonly number[] {
 }
 
 /** A leaf of large values has few, so SQLite evens it out with both neighbours when one goes. */
-function nextOfId(page: Buffer, id: number): readonly number[] {
-  if (page[0] !== VALUES_BRANCH) return [];
+function nextToDelete(page: Buffer, id: number): readonly number[] {
+  return page[0] === VALUES_BRANCH ? childrenOf(page, placeOfId(page, id), [0, -1, 1]) : [];
+}
+
+/** Overflow pages are a chain. Unless the store has many holes they stand in a row, which is guessed. */
+function nextToRead(page: Buffer, id: number): readonly number[] {
+  if (page[0] === VALUES_BRANCH) return childrenOf(page, placeOfId(page, id), [0]);
+  if (page[0] !== VALUES_LEAF) return [];
+  const sizes = new LocalSizes(page.length, page.length - LEAF_CELL_BYTES);
+  for (let i = Math.min(page.length, readUint16(page, CELL_COUNT_AT)) - 1; i >= 0; i--) {
+    const cell = readUint16(page, LEAF_HEADER_BYTES + 2 * i);
+    const payloadBytes = readVarint(page, cell);
+    const idAt = cell + varintBytes(payloadBytes);
+    if (readVarint(page, idAt, ID_DIGITS_MAX) !== id) continue;
+    const localBytes = sizes.of(payloadBytes);
+    const first = readUint32(page, idAt + varintBytes(id) + localBytes) - 1;
+    return pagesFrom(first, Math.ceil((payloadBytes - localBytes) / sizes.overflowBytes));
+  }
+  return [];
+}
+
+function placeOfId(page: Buffer, id: number): number {
   const isBelow = (cell: number) => readVarint(page, cell + CHILD_BYTES, ID_DIGITS_MAX) < id;
-  return childrenOf(page, firstNotBelow(page, isBelow), [0, -1, 1]);
+  return firstNotBelow(page, isBelow);
 }
 
 /** Among the cells of a branch; their count when all are below. */

@@ -127,7 +127,7 @@ function applyPacked({ connection, begin, commit, tables }: Writer, packed: Buff
 function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
   if (!readAhead.pays(keys.length)) return;
   // The descriptor goes with the thread: closing it would take SQLite's locks from the process.
-  pagedTables ??= new PagedTables(connection, openSync(file, "r"));
+  pagedTables ??= new PagedTables(connection, openSync(file, "r"), "delete");
   pagedTables.readAhead(readAhead, keys);
 }
 

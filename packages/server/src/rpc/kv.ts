@@ -18,7 +18,7 @@ import {
 } from "@kvorum/api";
 import { assert } from "@kvorum/base";
 import type { Method, UnaryCall } from "@kvorum/grpc";
-import type { LatestRecord } from "@kvorum/mvcc";
+import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
 import type { AppliedResponse } from "../apply/applied-response.js";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
 import { refuse } from "../auth/auth-applier.js";
@@ -213,7 +213,7 @@ class CompactionOwner implements ProposalOwner {
 }
 
 /** A plain range of one key, the hot path: the request is never decoded. */
-class KeyRead implements ReadOwner {
+class KeyRead implements ReadOwner, GatheredRead {
   readonly #call: UnaryCall;
   readonly #options: KvServiceOptions;
   readonly bytes: Buffer;
@@ -232,6 +232,10 @@ class KeyRead implements ReadOwner {
   }
 
   ready(): void {
+    if (!this.#options.opened.store.gather(this)) this.fetched();
+  }
+
+  fetched(): void {
     if (this.#call.cancelled) return;
     const { identities } = this.#options;
     try {

@@ -1,22 +1,32 @@
-import type { PagedTree } from "../common/read-ahead.js";
+import { closeSync, openSync } from "node:fs";
+import { type Purpose, pagesFrom, type ReadAhead } from "../common/read-ahead.js";
 import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-format.js";
 import { readTables } from "./verify.js";
 
 /**
- * A table as the file has it now, for `ReadAhead`; undefined when it is empty. The way to a large value
- * ends with the first of its pages, where a deletion reads how many they are.
+ * Reads ahead for records of the bucket of revisions, as the file has them now. The caller is the one
+ * who commits, or holds a read transaction.
  * @throws BackendError "CORRUPT" when the roots are damaged
  */
-export function pagedTable(
-  { path, descriptor }: { readonly path: string; readonly descriptor: number },
-  name: string,
-): PagedTree<Buffer> | undefined {
-  const { meta, tables } = readTables(path, descriptor);
-  const root = tables.find((table) => table.name === name)?.tree.root;
-  return root === undefined ? undefined : { descriptor, pageBytes: meta.pageBytes, root, next };
+export function readRecordsAhead(
+  by: ReadAhead,
+  { path, purpose }: { readonly path: string; readonly purpose: Purpose },
+  keys: readonly Buffer[],
+): void {
+  const descriptor = openSync(path, "r");
+  try {
+    const { meta, tables } = readTables(path, descriptor);
+    const root = tables.find(({ name }) => name === "key")?.tree.root;
+    if (root === undefined) return;
+    const next = (page: Buffer, key: Buffer) => nextPages(page, key, purpose);
+    by.walk({ descriptor, pageBytes: meta.pageBytes, root, next }, keys);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
-function next(page: Buffer, key: Buffer): readonly number[] {
+/** A deletion reads the first page of a large value, for how many there are. */
+function nextPages(page: Buffer, key: Buffer, purpose: Purpose): readonly number[] {
   const kind = page.readUInt16LE(18) & KIND;
   if (kind !== BRANCH && kind !== LEAF) return [];
   const node = lastNodeUpTo(page, key);
@@ -24,7 +34,9 @@ function next(page: Buffer, key: Buffer): readonly number[] {
   if (kind === BRANCH) return [page.readUIntLE(node, 6)];
   const keyEnd = node + NODE_BYTES + page.readUInt16LE(node + 6);
   const isLarge = page.readUInt16LE(node + 4) === BIG_DATA && keyEnd + 8 <= page.length;
-  return isLarge ? [page.readUIntLE(keyEnd, 6)] : [];
+  if (!isLarge) return [];
+  const count = Math.ceil((HEADER_BYTES + page.readUInt32LE(node)) / page.length);
+  return pagesFrom(page.readUIntLE(keyEnd, 6), purpose === "read" ? count : 1);
 }
 
 /** Where it stands in the page. The first node is taken for any key: in a branch it has none. */

@@ -1,0 +1,95 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+import type { GatheredRead } from "./gathered-reads.js";
+import { limits } from "./limits.js";
+import { revisionKeyMain } from "./revision-key.js";
+import { type OpenedStore, openStore } from "./testing/open-store.js";
+import { putOf, rangeOf } from "./testing/requests.js";
+
+const KEYS = 600;
+const keyOf = (i: number) => `k${String(i).padStart(3, "0")}`;
+
+let opened: OpenedStore;
+let engine: { isCold: boolean };
+/** What the engine was asked for, by the numbers of the keys. */
+let fetched: number[][];
+let readUnfetched: number[];
+
+beforeEach(async () => {
+  const filling = await openStore();
+  for (let i = 0; i < KEYS; i++) filling.store.put(putOf(keyOf(i), "value"));
+  await filling.close();
+  opened = await openStore({ disk: filling.disk });
+  const { backend } = opened;
+  const numberOf = (key: Uint8Array) => revisionKeyMain(key) - 2;
+  const get = backend.get.bind(backend);
+  [fetched, readUnfetched] = [[], []];
+  engine = Object.assign(backend, {
+    isCold: true,
+    readAhead: (keys: readonly Buffer[]) => void fetched.push(keys.map(numberOf)),
+    get(...[bucket, key]: Parameters<typeof get>) {
+      const isUnfetched = bucket === "key" && !fetched.flat().includes(numberOf(key));
+      if (isUnfetched) readUnfetched.push(numberOf(key));
+      return get(bucket, key);
+    },
+  });
+});
+afterEach(() => opened.close());
+
+/** Reads a key as the server does; resolves with whether the read was put off. */
+function read(key: string): Promise<boolean> {
+  const bytes = Buffer.from(key);
+  return new Promise((resolve) => {
+    const answer = (wasPutOff: boolean): void => {
+      opened.store.readLatest(gathered, { bytes, start: 0, end: 0 });
+      resolve(wasPutOff);
+    };
+    const gathered: GatheredRead = {
+      bytes,
+      start: 0,
+      end: bytes.length,
+      fetched: () => answer(true),
+    };
+    if (!opened.store.gather(gathered)) answer(false);
+  });
+}
+
+test("the reads of one turn wait for the disk together, and no others wait", async () => {
+  opened.store.put(putOf(keyOf(1), "in the write buffer"));
+  const keys = [keyOf(7), keyOf(1), "absent", keyOf(3)];
+  expect(await Promise.all(keys.map(read))).toEqual([true, false, false, true]);
+  expect(await Promise.all([keyOf(7), keyOf(8)].map(read))).toEqual([false, true]);
+  expect(fetched).toEqual([[7, 3], [8]]);
+  expect(readUnfetched).toEqual([]);
+});
+
+test("so many at most", async () => {
+  const putOff = await Promise.all(Array.from({ length: KEYS }, (_, i) => read(keyOf(i))));
+  expect(putOff.filter(Boolean)).toHaveLength(limits.readAheadRecords);
+});
+
+test("a store is closed behind them", async () => {
+  const order: string[] = [];
+  const reading = read(keyOf(5)).then(() => order.push("read"));
+  await opened.store.close().then(() => order.push("closed"));
+  await reading;
+  expect(order).toEqual(["read", "closed"]);
+});
+
+test("a range and its stream fetch the records that they read, and no others", async () => {
+  await opened.store.range(rangeOf({ key: keyOf(0), rangeEnd: "l" }, { limit: 120 }));
+  expect(fetched.flat()).toEqual(Array.from({ length: 120 }, (_, i) => i));
+  const rest = rangeOf({ key: keyOf(100), rangeEnd: "l" }, { limit: 200 });
+  for (const _ of opened.store.rangeChunks(rest, 2 ** 20));
+  await opened.store.range({ ...rest, limit: 0, keysOnly: true });
+  await opened.store.range({ ...rest, limit: 0, countOnly: true });
+  expect(fetched.flat()).toEqual(Array.from({ length: 300 }, (_, i) => i));
+  expect(readUnfetched).toEqual([]);
+});
+
+test("nothing is fetched of a store that is in memory", async () => {
+  engine.isCold = false;
+  expect(await read(keyOf(500))).toBe(false);
+  await opened.store.range(rangeOf({ key: keyOf(0), rangeEnd: "l" }, { limit: 2 }));
+  expect(fetched).toEqual([]);
+  expect(readUnfetched).toEqual([500, 0, 1]);
+});

@@ -1,0 +1,81 @@
+import { bytesToLatin1 } from "@kvorum/base";
+import type { FoundRevision } from "./found-revision.js";
+import { limits } from "./limits.js";
+import type { KeyRange } from "./packed/key-tree.js";
+import type { StoreState } from "./store-state.js";
+import type { Revision } from "./types.js";
+
+/** A read of the key `bytes[start, end)` that may be put off. */
+export interface GatheredRead {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+  /** Its record is in memory, unless the key was changed meanwhile: read it now. */
+  fetched(): void;
+}
+
+/**
+ * Reads of single keys whose records lie on the disk. One after the other each would stop the event
+ * loop until its pages have come. So those of a turn wait for its end, and for the disk together.
+ */
+export class GatheredReads {
+  readonly #state: StoreState;
+  #reads: GatheredRead[] = [];
+  #revisions: Revision[] = [];
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  /** @returns false when the read gains nothing by waiting, and is not taken */
+  add(read: GatheredRead): boolean {
+    const { index, reader, currentRevision, pins, clock } = this.#state;
+    const { bytes, start, end } = read;
+    const isFull = this.#reads.length === limits.readAheadRecords;
+    if (isFull || reader.latest.find(bytes, start, end)) return false;
+    const found = noRevision();
+    if (!index.find(bytesToLatin1(bytes.subarray(start, end)), currentRevision, found))
+      return false;
+    if (reader.holds(found)) return false;
+    this.#revisions.push(found);
+    if (this.#reads.push(read) > 1) return true;
+    // A store is not closed while a revision is held.
+    const release = pins.hold(currentRevision);
+    clock.soon(() => this.#fetch(release));
+    return true;
+  }
+
+  #fetch(release: () => void): void {
+    const reads = this.#reads;
+    const revisions = this.#revisions;
+    this.#reads = [];
+    this.#revisions = [];
+    try {
+      this.#state.records.readAhead(revisions);
+      for (const read of reads) read.fetched();
+    } finally {
+      release();
+    }
+  }
+}
+
+/** The same for the first `keysMax` records of a range, which are about to be read. */
+export function readAheadRange(
+  { index, reader, records }: StoreState,
+  range: KeyRange,
+  { at, keysMax }: { readonly at: number; readonly keysMax: number },
+): void {
+  if (!records.isCold) return;
+  const found = noRevision();
+  const revisions: Revision[] = [];
+  let left = Math.min(keysMax, limits.readAheadRecords);
+  index.visit(range, at, found, () => {
+    if (!reader.holds(found)) revisions.push({ main: found.main, sub: found.sub });
+    return --left > 0;
+  });
+  records.readAhead(revisions);
+}
+
+function noRevision(): FoundRevision {
+  return { main: 0, sub: 0, created: 0, version: 0 };
+}
