@@ -1,9 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import fs, { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
 import { COLD_READS_SAMPLE_PERIOD } from "../limits.js";
@@ -105,6 +106,22 @@ test("a way that goes round in a circle ends", () => {
   new ReadAhead({ warn: expect.fail, advise() {} }).walk(tree, ["key"]);
   closeSync(descriptor);
   expect(steps).toBe(20);
+});
+
+test("without a free descriptor lmdb does without", async () => {
+  const { path } = await filled("lmdb");
+  const advise = vi.fn();
+  const open = vi.spyOn(fs, "openSync").mockImplementation(() => {
+    throw Object.assign(new Error("too many open files"), { code: "EMFILE" });
+  });
+  syncBuiltinESMExports();
+  try {
+    READ_AHEAD.lmdb!(path, "read", new ReadAhead({ warn: expect.fail, advise }));
+  } finally {
+    open.mockRestore();
+    syncBuiltinESMExports();
+  }
+  expect(advise).not.toHaveBeenCalled();
 });
 
 test("it pays for many keys, as long as the process reads from a disk", () => {

@@ -1,4 +1,4 @@
-import { readSync } from "node:fs";
+import { openSync, readSync } from "node:fs";
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import {
@@ -73,7 +73,7 @@ export class ReadAhead {
     return this.#advise !== "missing";
   }
 
-  /** Returns when the pages are in the cache. Call it if it `isPossible`; of many keys it takes the first. */
+  /** Returns when the pages are in the cache. Of very many keys it takes the first. Needs `isPossible`. */
   walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
     const { descriptor, pageBytes } = tree;
     const page = Buffer.allocUnsafe(pageBytes);
@@ -110,6 +110,17 @@ export class ReadAhead {
 
 /** What a record is about to undergo: a deletion needs few pages of a large value, a read all. */
 export type Purpose = "delete" | "read";
+
+/** A descriptor for `PagedTree`; undefined while clients have taken all, which must not end a store. */
+export function openForHints(path: string): number | undefined {
+  try {
+    return openSync(path, "r");
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EMFILE" || code === "ENFILE") return undefined;
+    throw error;
+  }
+}
 
 /** So many pages from `first` on, as far as `ReadAhead` would take them. */
 export function pagesFrom(first: number, count: number): number[] {

@@ -1,5 +1,5 @@
-import { closeSync, openSync } from "node:fs";
-import { type Purpose, pagesFrom, type ReadAhead } from "../common/read-ahead.js";
+import { closeSync } from "node:fs";
+import { openForHints, type Purpose, pagesFrom, type ReadAhead } from "../common/read-ahead.js";
 import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-format.js";
 import { readTables } from "./verify.js";
 
@@ -13,7 +13,8 @@ export function readRecordsAhead(
   { path, purpose }: { readonly path: string; readonly purpose: Purpose },
   keys: readonly Buffer[],
 ): void {
-  const descriptor = openSync(path, "r");
+  const descriptor = openForHints(path);
+  if (descriptor === undefined) return;
   try {
     const { meta, tables } = readTables(path, descriptor);
     const root = tables.find(({ name }) => name === "key")?.tree.root;

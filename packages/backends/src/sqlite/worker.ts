@@ -1,10 +1,10 @@
-import { openSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { deletedKeys, unpackOps } from "../common/packed-ops.js";
-import { ReadAhead } from "../common/read-ahead.js";
+import { openForHints, ReadAhead } from "../common/read-ahead.js";
 import { serveCommits, warnThrough } from "../common/serve-commits.js";
 import {
   SQLITE_JOURNAL_BYTES,
@@ -126,8 +126,12 @@ function applyPacked({ connection, begin, commit, tables }: Writer, packed: Buff
 /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
 function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
   if (!readAhead.pays(keys.length)) return;
-  // The descriptor goes with the thread: closing it would take SQLite's locks from the process.
-  pagedTables ??= new PagedTables(connection, openSync(file, "r"), "delete");
+  if (pagedTables === undefined) {
+    // It goes with the thread: closing it would take SQLite's locks from the process.
+    const descriptor = openForHints(file);
+    if (descriptor === undefined) return;
+    pagedTables = new PagedTables(connection, descriptor, "delete");
+  }
   pagedTables.readAhead(readAhead, keys);
 }
 
