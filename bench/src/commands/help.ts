@@ -120,8 +120,8 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
     `A cluster's objects instead of keys of one size
   --data kubernetes   pods, nodes, leases, events and others as an API server stores them
   --size BYTES        such as 1GB or 20GB, of keys and values (default 1GB)
-  --phases LIST       ${PHASES.map(({ name }) => name).join(", ")}
-                      (default: all; fill always runs); the report is written after each
+  --phases LIST       the report is written after each (default: all; fill always runs):
+      ${PHASES.map(({ name }) => name).join(", ")}
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
   --time-lapse        the same changes and compactions, as fast as the server takes them
                       One server at a time, 10 connections with 10 streams each`,
