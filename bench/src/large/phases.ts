@@ -10,8 +10,10 @@ import { SNAPSHOT } from "./snapshot.js";
 import { timeLapseOf } from "./time-lapse.js";
 import { updatesFor } from "./updates.js";
 
-/** In the order in which they run: the store is as the filling left it until changes begin.
- * The compaction at a steady rate leaves the next one hardly anything of its own to remove. */
+/**
+ * In the order in which they run: the store is as the filling left it until changes begin. Few changes
+ * come during the compaction at a steady rate, so it goes first and leaves the other hardly any.
+ */
 export const PHASES: readonly Phase[] = [
   ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION, SNAPSHOT, CRASH, FOLLOWER],
 ];

@@ -47,12 +47,12 @@ export const READ_AHEAD_KEYS_MAX = 10_000;
 /** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
 export const READ_AHEAD_PAGES_MAX = 8_192;
 
-/** Reads of a store, of which one is watched for whether it goes to the disk: that takes 3 us. */
+/** Reads of a store, of which one is watched for whether it goes to the disk, by two system calls. */
 export const COLD_READS_SAMPLE_PERIOD = 64;
 
 /**
  * Blocks of 512 bytes that come from the disk for each key while reading ahead pays: a page for eight
- * keys. Source: it takes some 10 us a key, and saves up to 100 for each page.
+ * keys. Source: an estimate of 10 us a key for it, against up to 100 measured for a page from the disk.
  */
 export const COLD_READS_BLOCKS_MIN = 1;
 

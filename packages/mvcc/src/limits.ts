@@ -64,8 +64,8 @@ export const limits = {
   /** Dead revisions that one step of sorting them moves. */
   compactionSortStep: 1_000,
   /**
-   * A compaction makes such steps for so long in one go, and so many at most. Source: with slices of
-   * 6 ms a write beside them took 20.
+   * A compaction makes such steps for so long in one go, and so many at most. Source: a write waits
+   * for a slice in each of its turns, and takes some 2 ms without them.
    */
   compactionSliceMs: 0.5,
   compactionSliceSteps: 32,

@@ -36,7 +36,7 @@ export async function saveFiles(source: ByteSource, place: SaveFilesPlace): Prom
     syncing = settledLater(whole.sync().finally(() => whole.close()));
   }
 
-  /** Tells of a full disk as such; any other error of the source stays its own. */
+  /** The same work, whose errors of the file system become a StorageError. It may be awaited later. */
   function settledLater(work: Promise<void>): Promise<void> {
     const told = work.catch((error: unknown) => {
       throw asStorageError(error, "save a leader's store in", directory);
