@@ -13,6 +13,7 @@ import { ErrorCode, Http2Error } from "./http2/http2-error.js";
 import type { Http2Handler } from "./http2-exchange.js";
 import { Keepalive } from "./keepalive.js";
 import { MessageReceiver } from "./message-receiver.js";
+import { PingAnswers } from "./ping-answers.js";
 import type { Backlog, Reader, ReadFrom } from "./reading-turns.js";
 import { RequestReceiver } from "./request-receiver.js";
 import { Sender } from "./sender.js";
@@ -43,6 +44,7 @@ export class Connection implements Reader {
   readonly guard: FloodGuard;
   readonly sender: Sender;
   readonly keepalive: Keepalive;
+  readonly pings: PingAnswers;
   readonly #socket: Socket;
   readonly #parser: FrameParser;
   readonly #requests: RequestReceiver;
@@ -83,6 +85,12 @@ export class Connection implements Reader {
       sendPing: () => this.#ping(KEEPALIVE_PING),
       onSilence: () => this.destroy(),
     });
+    this.pings = new PingAnswers({
+      output: this.sender.output,
+      clock,
+      intervalMs: limits.measuringPingIntervalMs,
+      wake: () => this.wake(),
+    });
     this.#greet();
     this.#listen();
   }
@@ -104,6 +112,7 @@ export class Connection implements Reader {
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     const { sender } = this;
     const bytes = mayPump ? sender.pump() : 0;
+    if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
     this.#isBlocked = socket.writableNeedDrain && socket.writableLength > 0;
@@ -299,6 +308,7 @@ export class Connection implements Reader {
     this.#phase = "lingering";
     this.#parser.stop();
     this.context.turns.drop(this);
+    this.pings.release();
     // What the socket holds back goes out before its end, or the linger time cuts it off.
     this.sender.output.flushTo(this.#socket);
     this.#socket.end();
@@ -319,6 +329,7 @@ export class Connection implements Reader {
     this.context.turns.drop(this);
     this.#clearTimer();
     this.keepalive.close();
+    this.pings.close();
     this.#cancelAll();
     this.sender.output.clear();
     this.context.onClosed(this);

@@ -3,9 +3,10 @@ import { readSettings } from "./client-settings.js";
 import type { ConnectionWindow } from "./connection-window.js";
 import { Flag, FrameType } from "./http2/frame.js";
 import type { FrameSink } from "./http2/frame-parser.js";
-import { writePing, writeSettingsAck } from "./http2/frame-writer.js";
+import { writeSettingsAck } from "./http2/frame-writer.js";
 import { ErrorCode, Http2Error, protocolError } from "./http2/http2-error.js";
 import type { Keepalive } from "./keepalive.js";
+import type { PingAnswers } from "./ping-answers.js";
 import type { RequestHost, RequestReceiver } from "./request-receiver.js";
 import type { Sender } from "./sender.js";
 import type { Stream } from "./stream.js";
@@ -14,6 +15,7 @@ import type { Stream } from "./stream.js";
 export interface FrameHost extends RequestHost {
   readonly sender: Sender;
   readonly keepalive: Keepalive;
+  readonly pings: PingAnswers;
   readonly window: ConnectionWindow;
   wake(): void;
   forget(stream: Stream, by: "client" | "server"): void;
@@ -145,8 +147,8 @@ export class FrameReceiver implements FrameSink {
     const { sender } = host;
     const hasSent = sender.hasSentSincePing;
     sender.hasSentSincePing = false;
-    writePing(sender.output, data, Flag.ACK);
-    host.wake();
+    host.pings.answer(data, host.nowMs);
+    if (sender.queuedBytes > 0) host.wake();
     host.keepalive.onPing(host.nowMs, { hasSent, hasStreams: host.streams.size > 0 });
   }
 

@@ -68,6 +68,11 @@ export interface TransportLimits {
   readonly idlePingIntervalMs: number;
   /** Pings that a client sent in its distance over this time may come at once, after a pause. */
   readonly heldPingsMs: number;
+  /**
+   * Between two answers to the pings that measure bandwidth; see `PingAnswers`. Source: several times
+   * what a call takes with 1,000 busy connections.
+   */
+  readonly measuringPingIntervalMs: number;
   /** From the accepted socket to the preface and the first SETTINGS. */
   readonly handshakeTimeoutMs: number;
   /** From our SETTINGS to their acknowledgement: SETTINGS_TIMEOUT, RFC 9113 6.5.3. */
@@ -132,6 +137,7 @@ export const defaultLimits: TransportLimits = {
   pingStrikesMax: 2,
   idlePingIntervalMs: 2 * 60 * 60 * 1000,
   heldPingsMs: 60_000,
+  measuringPingIntervalMs: 250,
   handshakeTimeoutMs: 20_000,
   settingsAckTimeoutMs: 30_000,
   lingerMs: 1_000,
