@@ -15,8 +15,11 @@ function recordOf(key: Buffer, valueBytes: number, fill: number): Buffer {
   });
 }
 
+const arena = new RecordArena(new SlabPool());
+
+/** Until the next call. */
 function placeOf(record: Buffer): RecordPlace {
-  const arena = new RecordArena(new SlabPool());
+  arena.release();
   const place = arena.place(arena.reserve(record.length));
   place.bytes.set(record, place.start);
   return place;
@@ -64,7 +67,7 @@ test("agrees with a map", () => {
         newest.set(key.toString(), record);
         const known = cache.seek(key);
         if (isNew) {
-          cache.putNew(key, placeOf(record));
+          cache.putSought(key, placeOf(record), undefined);
           entries.delete(key.toString());
           continue;
         }
@@ -99,44 +102,49 @@ test("keeps all records while there is room, then drops the oldest", () => {
   expect(cache.count).toBeLessThan(1_100);
 });
 
-test("keeps new keys while there is room, but few of a load that nobody uses", () => {
-  const key = (i: number) => Buffer.from(`key-${String(i).padStart(8, "0")}`);
-  const record = (i: number) => recordOf(key(i), 60, i % 200);
-  const putNew = (cache: LatestRecords, i: number) => {
-    cache.seek(key(i));
-    cache.putNew(key(i), placeOf(record(i)));
-  };
-  for (const isUsed of [false, true]) {
-    const cache = new LatestRecords(100_000);
-    for (let i = 0; i < 50; i++) putNew(cache, i);
-    if (isUsed) expect(get(cache, key(7))).toEqual(record(7));
-    for (let i = 50; i < 2_000; i++) putNew(cache, i);
-    expect(get(cache, key(1_999))).toBeUndefined();
-    expect(get(cache, key(900))).toEqual(isUsed ? record(900) : undefined);
-    if (!isUsed) expect(cache.count).toBeLessThan(100);
-    cache.seek(key(1_999));
-    cache.putSought(key(1_999), placeOf(record(1_999)), undefined);
-    expect(get(cache, key(1_999))).toEqual(record(1_999));
-    cache.seek(key(1_999));
-    const again = recordOf(key(1_999), 60, 201);
-    cache.putNew(key(1_999), placeOf(again));
-    expect(get(cache, key(1_999))).toEqual(again);
+function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: KeyIndex): void {
+  cache.seek(key);
+  cache.putSought(key, placeOf(record), entry);
+}
+
+test("holds a value from its first read on, and before that only the way into the index", () => {
+  const cache = new LatestRecords(100_000);
+  const key = Buffer.from("key");
+  const entry = KeyIndex.ofCreation("key", 2);
+  put(cache, key, recordOf(key, 60, 1));
+  expect(cache.count).toBe(0);
+  put(cache, key, recordOf(key, 60, 2), entry);
+  expect(get(cache, key)).toBeUndefined();
+  expect(cache.seek(key)).toBe(entry);
+  cache.add(key, recordOf(key, 60, 2));
+  expect(cache.seek(key)).toBe(entry);
+  for (const valueBytes of [50, 3_000]) {
+    put(cache, key, recordOf(key, valueBytes, 3), entry);
+    expect(get(cache, key)).toEqual(recordOf(key, valueBytes, 3));
   }
+  expect(cache.count).toBe(1);
+  cache.clear();
+  expect([cache.count, get(cache, key), cache.seek(key)]).toEqual([0, undefined, undefined]);
 });
 
-test("is as new once it was cleared, also after a load that it had no room for", () => {
-  const cache = new LatestRecords(64 * 1024);
-  const put = (number: number) => {
-    const key = Buffer.from(`key ${number}`);
-    cache.seek(key);
-    cache.putNew(key, placeOf(recordOf(key, 1_000, 0)));
-    return key;
-  };
-  for (let i = 0; i < 100; i++) get(cache, put(i));
-  cache.clear();
-  expect(cache.count).toBe(0);
-  expect(get(cache, Buffer.from("key 1"))).toBeUndefined();
-  expect(get(cache, put(1))).toBeDefined();
+test("large values that are only written displace nothing", () => {
+  const cache = new LatestRecords(100_000);
+  const read = Buffer.from("read");
+  cache.add(read, recordOf(read, 60, 1));
+  for (let i = 0; i < 300; i++) {
+    const key = Buffer.from(`written ${i}`);
+    put(cache, key, recordOf(key, 2_000, 0), KeyIndex.ofCreation("", 2));
+  }
+  expect(get(cache, read)).toEqual(recordOf(read, 60, 1));
+});
+
+test("knows a bounded number of keys that are only written, and the last of them", () => {
+  const cache = new LatestRecords(256_000);
+  const key = (i: number) => Buffer.from(`key ${i}`);
+  const entry = KeyIndex.ofCreation("", 2);
+  for (let i = 0; i < 50_000; i++) put(cache, key(i), recordOf(key(i), 10, 0), entry);
+  expect(cache.count).toBe(1_000);
+  expect([48_999, 49_000].map((i) => cache.seek(key(i)))).toEqual([undefined, entry]);
 });
 
 test("keeps neither what is too large nor what does not begin with its key", () => {

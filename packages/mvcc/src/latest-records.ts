@@ -1,29 +1,34 @@
 import { randomBytes } from "node:crypto";
+import { varintSize } from "@kvorum/base";
 import type { KeyIndex } from "./key-index.js";
 import type { RecordPlace } from "./record-arena.js";
 import { MAPPED_BYTES } from "./slab.js";
 
 /**
- * The newest records of keys that were changed or read lately, found by the bytes of the key: no
- * string, no search of the index and no object for a hit. Bounded in bytes.
+ * The newest records of keys that were read lately, found by the bytes of the key: no string, no
+ * search of the index and no object for a hit. Bounded in bytes.
  *
  * The records lie one behind the other in a ring of memory outside the heap, the oldest goes first:
  *
  *   | hash (4) | length (4) | capacity (4) | record, padded to a multiple of 4 |
  *                 \ DEAD: nothing refers to it any more      the next one ^
+ *                   KEY_ALONE: the record is cut off behind its key
  *
  * and a hash table with linear probing points at them:
  *
  *   slots [ hash | position + 1 | hash | position + 1 | ... ]      position in words; 0 is "empty"
  *
  * A record begins with its key (`encodeKeyValue`), which is compared, so a hit is never wrong. Who
- * changes a key must call `seek` and `putSought` or `putNew`, or `remove`.
+ * changes a key must call `seek` and `putSought`, or `remove`.
  *
  * Beside a slot stands what the index holds of the key, if it was put here: the next change of the
- * key needs no search of the index then.
+ * key needs no search of the index then. A key that is only written stands here for that alone,
+ * without its value: most of what a cluster writes is read by watches, if at all.
  */
 export class LatestRecords {
   readonly #ringBytesMax: number;
+  /** Keys that are only written do not raise the count above this. */
+  readonly #writtenMax: number;
   #ring: Buffer = EMPTY;
   /** The same memory, for the heads of the entries. */
   #words = new Int32Array(0);
@@ -40,10 +45,6 @@ export class LatestRecords {
   /** Of the key of the last `seek`. */
   #soughtHash = 0;
   #soughtSlot = -1;
-  /** Something that was held was asked for. */
-  #isUsed = false;
-  /** A new key found no room. */
-  #isOutgrown = false;
 
   /** What `find` has found: `bytes[start, end)`, which the next change of the cache may overwrite. */
   bytes: Buffer = EMPTY;
@@ -52,9 +53,10 @@ export class LatestRecords {
 
   constructor(bytesMax: number) {
     this.#ringBytesMax = Math.floor(bytesMax / ENTRY_ALIGN) * ENTRY_ALIGN;
+    this.#writtenMax = Math.max(2, Math.floor(bytesMax / WRITTEN_KEY_BYTES));
   }
 
-  /** Records held. */
+  /** Keys held, with their records or without. */
   get count(): number {
     return this.#count;
   }
@@ -64,18 +66,21 @@ export class LatestRecords {
     if (this.#count === 0) return false;
     const slot = this.#slotOf(hashOf(bytes, start, end), bytes, start, end);
     if (slot === -1) return false;
-    this.#isUsed = true;
     const word = this.#slots[slot + 1]! - 1;
+    const length = this.#words[word + 1]!;
+    if (length === KEY_ALONE) return false;
     this.bytes = this.#ring;
     this.start = (word + HEAD_WORDS) * 4;
-    this.end = this.start + this.#words[word + 1]!;
+    this.end = this.start + length;
     return true;
   }
 
   /** Keeps the record of a key that `find` has not found. It is copied. */
   add(key: Uint8Array, record: Uint8Array): void {
     if (!beginsWithKey(record, 0, key.length)) return;
-    const at = this.#insert(hashOf(key, 0, key.length), record.length, undefined);
+    const entry = this.seek(key);
+    if (this.#soughtSlot !== -1) this.#drop(this.#soughtSlot);
+    const at = this.#insert(this.#soughtHash, record.length, entry);
     if (at !== -1) this.#ring.set(record, at);
   }
 
@@ -88,48 +93,32 @@ export class LatestRecords {
     const slot = this.#count === 0 ? -1 : this.#slotOf(hash, key, 0, key.length);
     this.#soughtHash = hash;
     this.#soughtSlot = slot;
-    if (slot === -1) return undefined;
-    this.#isUsed = true;
-    return this.#entries[slot >>> 1];
+    return slot === -1 ? undefined : this.#entries[slot >>> 1];
   }
 
   /**
-   * `record` is the newest of the key of the last `seek`, since which nothing was changed here, in
-   * place of the one that is held. It is copied.
+   * `record` is the newest of the key of the last `seek`, since which nothing was changed here. It is
+   * copied in place of the one that is held, if one is.
+   * @param entry undefined for a key that is new, of which the index has no object
    */
   putSought(key: Uint8Array, record: RecordPlace, entry: KeyIndex | undefined): void {
-    const length = record.end - record.start;
     const slot = this.#soughtSlot;
-    if (slot !== -1) {
-      if (this.#entries[slot >>> 1] !== entry) this.#entries[slot >>> 1] = entry;
-      const words = this.#words;
-      const word = this.#slots[slot + 1]! - 1;
-      if (entryBytes(length) <= words[word + 2]!) {
-        words[word + 1] = length;
-        this.#copy(record, (word + HEAD_WORDS) * 4);
-        return;
-      }
+    if (slot === -1) {
+      if (entry !== undefined) this.#putKeyAlone(key, record, entry);
+      return;
+    }
+    if (this.#entries[slot >>> 1] !== entry) this.#entries[slot >>> 1] = entry;
+    const words = this.#words;
+    const word = this.#slots[slot + 1]! - 1;
+    if (words[word + 1] === KEY_ALONE) return;
+    const length = record.end - record.start;
+    let at = (word + HEAD_WORDS) * 4;
+    if (entryBytes(length) <= words[word + 2]!) words[word + 1] = length;
+    else {
       this.#drop(slot);
+      at = this.#insert(this.#soughtHash, length, entry);
     }
-    if (!beginsWithKey(record.bytes, record.start, key.length)) return;
-    const at = this.#insert(this.#soughtHash, length, entry);
-    if (at !== -1) this.#copy(record, at);
-  }
-
-  /**
-   * As `putSought`, of a key that is new. It is kept while there is room that was never used: a
-   * million keys that are loaded would only displace each other, and others that are used. They come
-   * with their next put or their first read then. Until anything here is asked for, they get only a
-   * small part of the room.
-   */
-  putNew(key: Uint8Array, record: RecordPlace): void {
-    if (this.#soughtSlot === -1) {
-      const bytes = this.#usedBytes + entryBytes(record.end - record.start);
-      if (!this.#isUsed && bytes > this.#ringBytesMax * UNUSED_SHARE) return;
-      this.#isOutgrown ||= bytes > this.#ringBytesMax;
-      if (this.#isOutgrown) return;
-    }
-    this.putSought(key, record, undefined);
+    if (at !== -1) this.#copy(record, length, at);
   }
 
   /** As new. */
@@ -144,8 +133,6 @@ export class LatestRecords {
     this.#entries = [];
     this.#count = 0;
     this.#soughtSlot = -1;
-    this.#isOutgrown = false;
-    this.#isUsed = false;
   }
 
   /** The key `bytes[start, end)` is gone. */
@@ -153,6 +140,17 @@ export class LatestRecords {
     if (this.#count === 0) return;
     const slot = this.#slotOf(hashOf(bytes, start, end), bytes, start, end);
     if (slot !== -1) this.#drop(slot);
+  }
+
+  #putKeyAlone(key: Uint8Array, record: RecordPlace, entry: KeyIndex): void {
+    if (!beginsWithKey(record.bytes, record.start, key.length)) return;
+    const count = this.#count;
+    if (count >= this.#writtenMax) while (this.#count === count) this.#evictOldest();
+    const length = 1 + varintSize(key.length) + key.length;
+    const at = this.#insert(this.#soughtHash, length, entry);
+    if (at === -1) return;
+    this.#words[at / 4 - HEAD_WORDS + 1] = KEY_ALONE;
+    this.#copy(record, length, at);
   }
 
   /** @returns where the record of `length` bytes goes; -1 when it is too large */
@@ -171,8 +169,9 @@ export class LatestRecords {
   }
 
   /** Word by word: both ends are padded, and a view for `set` would cost more than the copying. */
-  #copy({ bytes, words, start, end }: RecordPlace, at: number): void {
-    if (end - start > WORDWISE_BYTES_MAX) {
+  #copy({ bytes, words, start }: RecordPlace, length: number, at: number): void {
+    const end = start + length;
+    if (length > WORDWISE_BYTES_MAX) {
       this.#ring.set(bytes.subarray(start, end), at);
       return;
     }
@@ -227,18 +226,21 @@ export class LatestRecords {
 
   /** Drops the oldest entries until `bytes` from the head on are free. */
   #evict(bytes: number): void {
+    while (this.#usedBytes + bytes > this.#ring.length) this.#evictOldest();
+  }
+
+  /** That may be a dead entry, or what is left over at the end of the ring. */
+  #evictOldest(): void {
     const end = this.#ring.length;
-    while (this.#usedBytes + bytes > end) {
-      const left = end - this.#tail;
-      const word = this.#tail / 4;
-      const capacity = left < HEAD_BYTES ? left : this.#words[word + 2]!;
-      if (left >= HEAD_BYTES && this.#words[word + 1] !== DEAD) {
-        this.#removeSlot(this.#slotAt(this.#words[word]!, word + 1));
-        this.#count--;
-      }
-      this.#usedBytes -= capacity;
-      this.#tail = this.#tail + capacity === end ? 0 : this.#tail + capacity;
+    const left = end - this.#tail;
+    const word = this.#tail / 4;
+    const capacity = left < HEAD_BYTES ? left : this.#words[word + 2]!;
+    if (left >= HEAD_BYTES && this.#words[word + 1] !== DEAD) {
+      this.#removeSlot(this.#slotAt(this.#words[word]!, word + 1));
+      this.#count--;
     }
+    this.#usedBytes -= capacity;
+    this.#tail = this.#tail + capacity === end ? 0 : this.#tail + capacity;
   }
 
   #writeHead(hash: number, length: number, capacity: number): void {
@@ -318,10 +320,11 @@ const HEAD_WORDS = 3;
 const HEAD_BYTES = HEAD_WORDS * 4;
 /** In the place of an entry's length. */
 const DEAD = -1;
+const KEY_ALONE = -2;
 /** A record above this share of the memory is not kept. */
 const LARGE_FACTOR = 4;
-/** What new keys may fill of a cache that nobody has used yet. */
-const UNUSED_SHARE = 1 / 16;
+/** What a key without its record is counted as: it takes a slot, and keeps an object alive. */
+const WRITTEN_KEY_BYTES = 256;
 const WORDWISE_BYTES_MAX = 1_024;
 const RING_BYTES_MIN = 64 * 1024;
 /** The first leap reaches the default bound. */

@@ -23,8 +23,11 @@ export const limits = {
    * What one buffered or cached record costs beside its bytes: its Buffer and its slot, in bytes.
    */
   recordOverheadBytes: 120,
-  /** Slabs of 64 KiB kept for the records of the next generations of the write buffer. */
-  spareSlabsMax: 64,
+  /**
+   * Slabs of 64 KiB kept for the records of the next generations of the write buffer. Source: two full
+   * ones, which settle and fill by turns.
+   */
+  spareSlabsMax: 128,
   /**
    * Default byte bound of everything that is kept of the engine's records. Its parts hold 100,000
    * records of 300 bytes each, but for the recent ones, which every store that is written to fills.
@@ -34,6 +37,8 @@ export const limits = {
   latestShare: 3 / 8,
   /** The share of it for what was committed last; the rest is for what was read by revision. */
   recentShare: 1 / 8,
+  /** The share of that which is used while nobody watches: enough for a watch that follows a list. */
+  unwatchedShare: 1 / 8,
   /** Flushed generations that the value cache keeps at most; a bound for idle stores. */
   recentGenerationsMax: 1_024,
   /** Work units of one synchronous stretch of a range at most; see `rangeFetchUnits`. */
@@ -51,8 +56,11 @@ export const limits = {
   readAheadRecords: 256,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
   listedRestsMax: 256,
-  /** Records of one range behind which the others don't displace what the value cache holds. */
-  rangeScanKeys: 2_000,
+  /**
+   * Records of one range behind which the others don't displace what the value cache holds. Source:
+   * well below a page of Kubernetes' lists, which has 500.
+   */
+  rangeScanKeys: 32,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
   /** Bytes of records behind which one read of the history takes no further revision. */

@@ -29,7 +29,7 @@ export function readLatest(
   }
   const keyBytes = bytes.subarray(start, end);
   if (!index.find(bytesToLatin1(keyBytes), currentRevision, found)) return false;
-  const record = reader.readLatest(found.main, found.sub);
+  const record = reader.readOnce(found.main, found.sub);
   latest.add(keyBytes, record);
   into.bytes = record;
   into.start = 0;

@@ -6,6 +6,12 @@ import type { RecordStore } from "./record-store.js";
 import type { Revision } from "./types.js";
 import { ValueCache } from "./value-cache.js";
 
+export interface RecordReaderOptions {
+  /** For both caches together. */
+  readonly cacheBytes: number;
+  readonly isWatched: () => boolean;
+}
+
 /**
  * Finds the record of a revision that the index names: active buffer, flushing buffer, value cache,
  * engine. Newest records that are read alone have a cache of their own, `latest`.
@@ -15,8 +21,7 @@ export class RecordReader {
   readonly latest: LatestRecords;
   readonly #records: RecordStore;
 
-  /** @param cacheBytes for both caches together */
-  constructor(records: RecordStore, cacheBytes: number) {
+  constructor(records: RecordStore, { cacheBytes, isWatched }: RecordReaderOptions) {
     this.#records = records;
     const { latestShare, recentShare } = limits;
     const readShare = 1 - latestShare - recentShare;
@@ -24,6 +29,7 @@ export class RecordReader {
     this.cache = new ValueCache({
       recentBytes: cacheBytes * recentShare,
       readBytes: cacheBytes * readShare,
+      isWatched,
     });
     records.onSettled((generation) => this.cache.takeOver(generation));
   }
@@ -36,14 +42,12 @@ export class RecordReader {
   read(main: number, sub: number, isScan = false): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
     if (held !== undefined) return held;
-    const stored = this.#stored(main, sub);
-    this.cache.add(main, sub, stored, isScan);
-    return stored;
+    return this.cache.add(main, sub, this.#stored(main, sub), isScan);
   }
 
-  /** As `read`, for a record that the caller keeps in `latest`: once in memory is enough. */
-  readLatest(main: number, sub: number): RawKeyValue {
-    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub);
+  /** As `read`, but it is not cached: a record that was replaced, or that `latest` gets. */
+  readOnce(main: number, sub: number): RawKeyValue {
+    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, true);
     return held ?? this.#stored(main, sub);
   }
 

@@ -24,6 +24,14 @@ export class Slab {
     this.#used += length;
     return this.#bytes.subarray(start, this.#used);
   }
+
+  /** A copy in a slab; bytes that would get a piece of their own stay where they are. */
+  keep(bytes: Uint8Array): Uint8Array {
+    if (bytes.length > LARGE_BYTES) return bytes;
+    const copy = this.take(bytes.length);
+    copy.set(bytes);
+    return copy;
+  }
 }
 
 /**

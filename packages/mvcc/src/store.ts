@@ -82,7 +82,10 @@ export class Store implements WatchSource {
       index: restored.index,
       strays: restored.strays,
       records,
-      reader: new RecordReader(records, options.valueCacheBytes ?? limits.valueCacheBytes),
+      reader: new RecordReader(records, {
+        cacheBytes: options.valueCacheBytes ?? limits.valueCacheBytes,
+        isWatched: () => state.watchSink?.isWatched ?? false,
+      }),
       leases,
       watchSink: options.watchSink,
       clock,
@@ -284,7 +287,7 @@ export class Store implements WatchSource {
     if (main < this.#state.compactRevision || !this.#state.index.find(key, main, found)) {
       return undefined;
     }
-    return this.#state.reader.read(found.main, found.sub);
+    return this.#state.reader.readOnce(found.main, found.sub);
   }
 
   /** The counts themselves, for the store that takes this one's place. */

@@ -9,8 +9,8 @@ const slabs = new SlabPool();
 /** What one record of 80 bytes is counted as. */
 const COST = 80 + limits.recordOverheadBytes;
 
-function cacheOf(bytes: number): ValueCache {
-  return new ValueCache({ recentBytes: bytes, readBytes: bytes });
+function cacheOf(bytes: number, isWatched = () => true): ValueCache {
+  return new ValueCache({ recentBytes: bytes, readBytes: bytes, isWatched });
 }
 
 function generation(firstMain: number, count: number): WriteGeneration {
@@ -41,6 +41,27 @@ test("keeps the newest generations within their bound", () => {
     6,
     13,
   ]);
+});
+
+test("keeps few generations while nobody watches", () => {
+  let isWatched = false;
+  const cache = cacheOf(32 * COST, () => isWatched);
+  const heldAfter = (firstMain: number): number => {
+    for (let i = 0; i < 20; i++) cache.takeOver(generation(firstMain + 2 * i, 2));
+    return cache.recent.length;
+  };
+  expect(heldAfter(2)).toBe(2);
+  isWatched = true;
+  expect(heldAfter(42)).toBe(16);
+});
+
+test("records that were read share memory, and keep none of what they came in", () => {
+  const cache = cacheOf(5e5);
+  const source = Buffer.alloc(8_000, 7);
+  const kept = Array.from({ length: 100 }, (_, i) => cache.add(2 + i, 0, source.subarray(0, 80)));
+  expect(new Set(kept.map(({ buffer }) => buffer)).size).toBe(1);
+  expect(kept[0]!.buffer).not.toBe(source.buffer);
+  expect(cache.get(101, 0)).toEqual(Buffer.alloc(80, 7));
 });
 
 test("drops what was read longest ago and keeps what is used", () => {

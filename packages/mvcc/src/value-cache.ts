@@ -1,21 +1,32 @@
 import { limits } from "./limits.js";
+import { Slab } from "./slab.js";
 import type { WriteGeneration } from "./write-generation.js";
+
+export interface ValueCacheOptions {
+  readonly recentBytes: number;
+  readonly readBytes: number;
+  readonly isWatched: () => boolean;
+}
 
 /**
  * Records by revision, bounded in bytes. Two parts:
  *
  * - *recent*: the generations that were committed last, taken over whole, so that caching a write
  *   costs nothing; the oldest goes first. What is read of them is copied, and takes as much again.
+ *   They are for watchers that fall behind, so few are kept while nobody watches.
  * - *read*: records that came from the engine, in two maps. A hit in the old map moves the record
  *   to the young one; when the young one is full it becomes the old one and the old one is dropped.
  *   This keeps what is used, as an LRU does, without a list to relink on every read. What a long
  *   scan reads only takes free room: scans of more than the cache holds would else drop each record
  *   just before they come to it again. So that nothing stays for ever, what scans were denied counts,
- *   and a multiple of the room drops the old map.
+ *   and a multiple of the room drops the old map. The records of a map share slabs: an ArrayBuffer
+ *   for each would be more work for the collector than all else.
  */
 export class ValueCache {
   readonly #recentBytesMax: number;
   readonly #readBytesMax: number;
+  readonly #isWatched: () => boolean;
+  readonly #slab = new Slab();
   readonly #recent: WriteGeneration[] = [];
   #recentBytes = 0;
   #young = new Map<number, Uint8Array>();
@@ -24,9 +35,10 @@ export class ValueCache {
   /** Bytes that scans missed and had no room for since the last change of maps. */
   #deniedBytes = 0;
 
-  constructor(bounds: { readonly recentBytes: number; readonly readBytes: number }) {
-    this.#recentBytesMax = bounds.recentBytes;
-    this.#readBytesMax = bounds.readBytes;
+  constructor({ recentBytes, readBytes, isWatched }: ValueCacheOptions) {
+    this.#recentBytesMax = recentBytes;
+    this.#readBytesMax = readBytes;
+    this.#isWatched = isWatched;
   }
 
   /** Owns the generation from now on. */
@@ -37,11 +49,8 @@ export class ValueCache {
     }
     this.#recent.push(generation);
     this.#recentBytes += generation.bytes;
-    while (
-      this.#recent.length > 0 &&
-      (this.#recentBytes > this.#recentBytesMax ||
-        this.#recent.length > limits.recentGenerationsMax)
-    ) {
+    const bytesMax = this.#recentBytesMax * (this.#isWatched() ? 1 : limits.unwatchedShare);
+    while (this.#recentBytes > bytesMax || this.#recent.length > limits.recentGenerationsMax) {
       const dropped = this.#recent.shift()!;
       this.#recentBytes -= dropped.bytes;
       dropped.release();
@@ -75,31 +84,36 @@ export class ValueCache {
     const young = this.#young.get(id);
     if (young !== undefined) return young;
     const old = this.#old.get(id);
-    if (old !== undefined && !isScan) this.#insert(id, old);
-    return old;
+    return old === undefined || isScan ? old : this.#insert(id, old);
   }
 
-  /** Keeps a record that was read from the engine; the bytes must never change. */
-  add(main: number, sub: number, record: Uint8Array, isScan = false): void {
-    if (sub < SUBS_CACHED && main < MAINS_CACHED) this.#insert(cacheId(main, sub), record, isScan);
+  /**
+   * Keeps a record that was read from the engine; the bytes must never change.
+   * @returns the same bytes, in the cache's memory if they are kept
+   */
+  add(main: number, sub: number, record: Uint8Array, isScan = false): Uint8Array {
+    if (sub >= SUBS_CACHED || main >= MAINS_CACHED) return record;
+    return this.#insert(cacheId(main, sub), record, isScan);
   }
 
-  #insert(id: number, record: Uint8Array, isScan = false): void {
+  #insert(id: number, record: Uint8Array, isScan = false): Uint8Array {
     const bytes = record.length + limits.recordOverheadBytes;
     // Each map may hold half of this part.
-    if (bytes * 2 > this.#readBytesMax) return;
+    if (bytes * 2 > this.#readBytesMax) return record;
     if ((this.#youngBytes + bytes) * 2 > this.#readBytesMax) {
       if (isScan && this.#old.size > 0 && this.#deniedBytes < DENIED_FACTOR * this.#readBytesMax) {
         this.#deniedBytes += bytes;
-        return;
+        return record;
       }
       this.#old = this.#young;
       this.#young = new Map();
       this.#youngBytes = 0;
       this.#deniedBytes = 0;
     }
-    this.#young.set(id, record);
+    const kept = this.#slab.keep(record);
+    this.#young.set(id, kept);
     this.#youngBytes += bytes;
+    return kept;
   }
 }
 

@@ -66,7 +66,7 @@ export class WriteTransaction {
     const prevKvs: RawKeyValue[] = [];
     const subBefore = this.#sub;
     const readPrevious = (): void => {
-      if (request.prevKv) prevKvs.push(reader.read(found.main, found.sub));
+      if (request.prevKv) prevKvs.push(reader.readOnce(found.main, found.sub));
     };
     if (request.rangeEnd.length === 0) {
       const key = bytesToLatin1(request.key);
@@ -131,8 +131,7 @@ export class WriteTransaction {
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const place = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, place.bytes, place.start);
-    if (version === 1) reader.latest.putNew(key, place);
-    else reader.latest.putSought(key, place, outcome.entry);
+    reader.latest.putSought(key, place, version === 1 ? undefined : outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;
     if (attached === 0n && previousLease === 0n && !this.#isWatched) return;
@@ -153,7 +152,7 @@ export class WriteTransaction {
 
   #read(key: string): RawKeyValue | undefined {
     const isFound = this.#state.index.find(key, this.revision, found);
-    return isFound ? this.#state.reader.read(found.main, found.sub) : undefined;
+    return isFound ? this.#state.reader.readOnce(found.main, found.sub) : undefined;
   }
 }
 

@@ -85,14 +85,15 @@ export function unseal(record: StoredRecord): Uint8Array {
 }
 
 /**
- * As `unseal`, but a copy: for memory that the engine uses again.
+ * As `unseal`, but a copy: for memory that the engine uses again. A small one is cut from Node's pool.
  * @throws BackendError "CORRUPT"
  */
 export function unsealCopy(record: StoredRecord): Uint8Array {
   const { bucket, key, stored, file } = record;
   const length = stored.length - CHECKSUM_BYTES;
   if (length >= 0) {
-    const value = Uint8Array.prototype.slice.call(stored, 0, length);
+    const value = Buffer.allocUnsafe(length);
+    value.set(stored.subarray(0, length));
     if (recordChecksum(bucket, key, value) === readUint32(stored, length)) return value;
   }
   throw damagedRecord(file, bucket, key);
