@@ -30,13 +30,14 @@ export const engine = defineEngine({
     return {
       get: (bucket, key) => store.getSync(storedKey(bucket, key)),
       write: (ops) =>
-        inTurn(async () => {
-          const batch = store.batch();
-          for (const { bucket, key, value } of ops) {
-            if (value === undefined) batch.del(storedKey(bucket, key));
-            else batch.put(storedKey(bucket, key), value as Buffer);
-          }
-          await batch.write({ sync: true });
+        inTurn(() => {
+          // As a list: the bytes of a chained batch would stay until it is collected.
+          const batch = ops.map(({ bucket, key, value }) =>
+            value === undefined
+              ? { type: "del" as const, key: storedKey(bucket, key) }
+              : { type: "put" as const, key: storedKey(bucket, key), value: value as Buffer },
+          );
+          return store.batch(batch, { sync: true });
         }),
       async *scan(bucket, range) {
         let { gte, lt } = storedRange(bucket, range);

@@ -1,16 +1,16 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { asBuffer, assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { unpackOps } from "../common/packed-ops.js";
 import type { SentError } from "../common/scan-messages.js";
 import { sentError, serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
 import { LEVELDB_VERIFY_REST_RATIO } from "../limits.js";
 import type { Bucket } from "../port.js";
 import { type Backlog, backlogOf, CommitPace } from "./backlog.js";
+import { BatchWriter } from "./batch-writer.js";
 import { boundsOfParts } from "./defragment.js";
 import { holdFiles } from "./held-files.js";
-import { LAST_KEY, prefixInto } from "./key-codec.js";
+import { LAST_KEY } from "./key-codec.js";
 import { Manifest } from "./manifest.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import { openStore } from "./open-store.js";
@@ -48,6 +48,7 @@ let last: Promise<unknown> = Promise.resolve();
 /** Each commit changes the last key, too; `defragment` says why. */
 let isSpanning = false;
 const pace = new CommitPace(nodeClock);
+const writer = new BatchWriter(store);
 
 /** Undefined when all tables are verified. */
 let verification = unverified && startVerification(port, unverified);
@@ -116,12 +117,5 @@ async function write(packed: Buffer): Promise<void> {
   const live = manifest!.read();
   const pauseMs = pace.admit(packed.length, live);
   if (pauseMs > 0) await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
-  const batch = store.batch();
-  unpackOps(packed, {
-    // A batch copies at once, so the key may stand in memory that is used again.
-    put: (bucketId, key, sealed) => void batch.put(prefixInto(bucketId, key), sealed),
-    delete: (bucketId, key) => void batch.del(prefixInto(bucketId, key)),
-  });
-  if (isSpanning) batch.del(LAST_KEY);
-  await batch.write({ sync: true });
+  await writer.write(packed, isSpanning ? LAST_KEY : undefined);
 }

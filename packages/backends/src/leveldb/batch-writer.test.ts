@@ -1,0 +1,35 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { packOps } from "../common/packed-ops.js";
+import { SpareMemory } from "../common/spare-memory.js";
+import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { BatchWriter } from "./batch-writer.js";
+import { storedKey } from "./key-codec.js";
+import { openStore } from "./open-store.js";
+
+test("commits share one batch, which forgets each of them and is given up after a huge one", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-batch-"));
+  const store = await openStore(directory);
+  onTestFinished(async () => {
+    await store.close();
+    rmSync(directory, { recursive: true });
+  });
+  const made = vi.spyOn(store, "batch");
+  const writer = new BatchWriter(store);
+  const put = (key: string, bytes: number): Promise<void> => {
+    const op = { bucket: "meta", key: Buffer.from(key), value: Buffer.alloc(bytes) } as const;
+    const { memory, length } = packOps([op], new SpareMemory());
+    return writer.write(memory.subarray(0, length), undefined);
+  };
+  const stored = (key: string): Buffer => storedKey("meta", Buffer.from(key));
+
+  await put("a", 10);
+  await store.del(stored("a"));
+  await put("b", SPARE_MEMORY_BYTES_MAX);
+  expect(made).toHaveBeenCalledTimes(1);
+  await put("c", 10);
+  expect(made).toHaveBeenCalledTimes(2);
+  expect(await store.keys().all()).toEqual([stored("b"), stored("c")]);
+});

@@ -1,0 +1,51 @@
+import { unpackOps } from "../common/packed-ops.js";
+import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { prefixInto } from "./key-codec.js";
+import type { LeveldbStore } from "./open-store.js";
+
+/**
+ * A chained batch as its engine implements it: unlike the public methods, these may be called again
+ * after a write. Source: "Private API For Implementors" in abstract-level's README.
+ */
+interface NativeBatch {
+  _put(key: Buffer, value: Buffer): void;
+  _del(key: Buffer): void;
+  _clear(): void;
+  _write(options: { readonly sync: boolean }): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * Writes commits through one batch, which is used again and again.
+ *
+ * Rejected: a batch for each commit. classic-level frees its bytes only when its handle is collected,
+ * and V8, which knows nothing of them, let 170 MB come together.
+ */
+export class BatchWriter {
+  readonly #store: LeveldbStore;
+  #batch: NativeBatch | undefined;
+
+  constructor(store: LeveldbStore) {
+    this.#store = store;
+  }
+
+  /**
+   * Resolves when the commit is synced. One at a time.
+   * @param alsoDeleted a stored key
+   */
+  async write(packed: Buffer, alsoDeleted: Buffer | undefined): Promise<void> {
+    const batch = this.#batch ?? (this.#store.batch() as unknown as NativeBatch);
+    this.#batch = undefined;
+    unpackOps(packed, {
+      // A batch copies at once, so the key may stand in memory that is used again.
+      put: (bucketId, key, sealed) => batch._put(prefixInto(bucketId, key), sealed),
+      delete: (bucketId, key) => batch._del(prefixInto(bucketId, key)),
+    });
+    if (alsoDeleted !== undefined) batch._del(alsoDeleted);
+    await batch._write({ sync: true });
+    batch._clear();
+    // An empty batch keeps the memory of its largest commit.
+    if (packed.length <= SPARE_MEMORY_BYTES_MAX) this.#batch = batch;
+    else await batch.close();
+  }
+}
