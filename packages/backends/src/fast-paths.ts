@@ -1,4 +1,4 @@
-import type { Backend, Engine, ScanBatch, View } from "./port.js";
+import type { Backend, Engine, Op, ScanBatch, View } from "./port.js";
 
 /**
  * How the engines of this package are faster than the port alone lets them be. Nothing here belongs
@@ -14,8 +14,16 @@ export interface FastEngine extends Engine {
   readonly fileForm?: string;
 }
 
-/** A store that may fetch many records from the disk at once, where `get` waits for one after the other. */
+/**
+ * A store that may fetch many records from the disk at once, where `get` waits for one after the other,
+ * and that may give the operations of a commit back early.
+ */
 export interface FastBackend extends Backend {
+  /**
+   * @param onCopied may be called, once, when `ops` are borrowed no longer. Held until the disk has
+   *   answered, their thousands of objects would reach the collector's old generation.
+   */
+  commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
   /** What was read lately came from the disk. Cheap. */
   readonly isCold?: boolean;
   /**

@@ -333,9 +333,10 @@ export class BufferedBackend implements RecordStore {
     }
     const ops = this.#ops.list.length;
     this.#isNew = false;
-    this.#backend.commit(this.#ops.list).then(
+    const clear = (): void => this.#ops.clear();
+    this.#backend.commit(this.#ops.list, clear).then(
       () => {
-        this.#ops.clear();
+        clear();
         const durationMs = this.#clock.nowMs() - startMs;
         this.#settled(sealed);
         this.#options.afterCommit?.({ durationMs, ops });

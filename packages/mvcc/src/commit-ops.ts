@@ -56,7 +56,7 @@ export class CommitOps {
     this.#ops.push(op);
   }
 
-  /** The commit has settled: nobody uses the list any more. */
+  /** The engine has copied the list, or the commit has settled: nobody uses it any more. */
   clear(): void {
     for (let i = 0; i < this.#used; i++) this.#records[i]!.value = undefined;
     this.#used = 0;

@@ -28,7 +28,7 @@ export type { LatestRecord } from "./read-latest.js";
 export { RecordSizes, type RecordTotal } from "./record-sizes.js";
 export type { RecordStore } from "./record-store.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
-export { MAPPED_BYTES, Slab } from "./slab.js";
+export { Slab } from "./slab.js";
 export { Store, type StoreOptions, type StoreStat } from "./store.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
 export type {

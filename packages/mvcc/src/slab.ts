@@ -8,7 +8,7 @@ export class Slab {
   #bytes = Buffer.alloc(0);
   #used = 0;
 
-  /** @param slabBytes of one allocation; with `MAPPED_BYTES` its memory leaves no hole behind */
+  /** @param slabBytes of one allocation */
   constructor(slabBytes = SLAB_BYTES) {
     this.#slabBytes = slabBytes;
   }

@@ -37,7 +37,12 @@ export const serverLimits = {
    * them to the old generation; a new leader reads from its disk what a follower still lacks.
    * Source: keeping 5,000 entries of 2 kB took 45 MB and a tenth more processor time.
    */
-  logTailBytesMax: 512 * 1024,
+  logTailBytesMax: 64 * 1024,
+  /**
+   * Entries are cut from allocations of this size, which die young as well. Source: of those of 1 MiB,
+   * with a tail of 512 KiB, half grew old, and up to 64 MB waited for a full collection.
+   */
+  proposalSlabBytes: 256 * 1024,
   /** Pieces of the log that are held after they were read back, each for a follower or two. */
   logPiecesMax: 4,
   /** Entries of the log that are forgotten together, once no member needs them. */

@@ -102,9 +102,9 @@ export class LeveldbBackend implements Backend {
     return unseal({ bucket, key, stored, file: this.#directory });
   }
 
-  commit(ops: readonly Op[]): Promise<void> {
+  commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const commit = this.#commit(ops);
+    const commit = this.#commit(ops, onCopied);
     this.#lastCommit = commit.catch(() => {});
     return commit;
   }
@@ -151,20 +151,22 @@ export class LeveldbBackend implements Backend {
     await this.#store.close();
   }
 
-  async #commit(ops: readonly Op[]): Promise<void> {
+  async #commit(ops: readonly Op[], onCopied: (() => void) | undefined): Promise<void> {
     this.#health.check();
     if (ops.length === 0) return;
-    try {
-      await this.#thread().commit(ops);
-    } catch (error) {
-      throw this.#health.fail(toBackendError(error, this.#directory));
-    }
     let bytes = 0;
     let deletions = 0;
     for (let i = 0; i < ops.length; i++) {
       const { key, value } = ops[i]!;
       bytes += 1 + key.length + (value?.length ?? 0);
       if (value === undefined) deletions++;
+    }
+    try {
+      const written = this.#thread().commit(ops);
+      onCopied?.();
+      await written;
+    } catch (error) {
+      throw this.#health.fail(toBackendError(error, this.#directory));
     }
     this.#size.grow(bytes);
     this.#reclaimWhenDue(bytes + deletions * LEVELDB_DELETED_BYTES);

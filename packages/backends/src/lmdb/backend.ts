@@ -131,9 +131,10 @@ export class LmdbBackend implements FastBackend {
     }
   }
 
-  commit(ops: readonly Op[]): Promise<void> {
+  commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const commit = this.#pause === undefined ? this.#commit(ops) : this.#commitAfterPause(ops);
+    const begin = (): Promise<void> => this.#commit(ops, onCopied);
+    const commit = this.#pause === undefined ? begin() : this.#pause.then(begin);
     this.#lastCommit = commit.catch(() => {});
     return commit;
   }
@@ -196,20 +197,16 @@ export class LmdbBackend implements FastBackend {
     return stored;
   }
 
-  async #commitAfterPause(ops: readonly Op[]): Promise<void> {
-    await this.#pause;
-    await this.#commit(ops);
-  }
-
-  async #commit(ops: readonly Op[]): Promise<void> {
+  async #commit(ops: readonly Op[], onCopied: (() => void) | undefined): Promise<void> {
     this.#health.check();
+    const bytes = ops.reduce((sum, op) => sum + op.key.length + (op.value?.length ?? 0), 0);
     try {
       const { written } = await this.#handOver(ops);
+      onCopied?.();
       const { stat } = await written;
       this.#stat = stat;
     } catch (error) {
       const { file } = this.#environment;
-      const bytes = ops.reduce((sum, op) => sum + op.key.length + (op.value?.length ?? 0), 0);
       const reason = await explainWrite(error, { file, directory: this.#directory, bytes });
       throw this.#health.fail(reason);
     }

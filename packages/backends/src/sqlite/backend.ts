@@ -140,9 +140,13 @@ export class SqliteBackend implements FastBackend {
     }
   }
 
-  commit(ops: readonly Op[]): Promise<void> {
+  commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const commit = this.#write(() => this.#committer.commit(ops));
+    const commit = this.#write(() => {
+      const written = this.#committer.commit(ops);
+      onCopied?.();
+      return written;
+    });
     this.#lastCommit = commit.catch(() => {});
     return commit;
   }

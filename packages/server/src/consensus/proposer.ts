@@ -8,7 +8,7 @@ import {
   type ProposalUser,
 } from "@kvorum/api";
 import type { Clock, Term } from "@kvorum/base";
-import { MAPPED_BYTES, Slab } from "@kvorum/mvcc";
+import { Slab } from "@kvorum/mvcc";
 import type { RawNode } from "@kvorum/raft";
 import { PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
 import { serverLimits } from "../limits.js";
@@ -52,7 +52,7 @@ export class Proposer {
   readonly #queuedBytesMax: number;
   readonly #waiting: ProposalQueue;
   /** Entries leave the log in their order, so they share memory. */
-  readonly #memory = new Slab(MAPPED_BYTES);
+  readonly #memory = new Slab(serverLimits.proposalSlabBytes);
   #queuedIds: number[] = [];
   #queuedData: Uint8Array[] = [];
   #queuedBytes = 0;
