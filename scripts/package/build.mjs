@@ -10,7 +10,7 @@ import { dts } from "rolldown-plugin-dts";
 import { bundleCommands } from "./commands.mjs";
 import { writeLicences } from "./licences.mjs";
 import { buildPage, pageFiles } from "./page.mjs";
-import { lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
+import { byRequire, lazyRequires, scriptsByUrl, workspace } from "./plugins.mjs";
 import { dist, draft, isAsNewAsSources, markMade, root } from "./state.mjs";
 
 /** The modules that programs import, as package.json exports them. */
@@ -45,8 +45,14 @@ function inputs(folder, files, ending = ".ts") {
 async function bundleModules() {
   const bundle = await rolldown({
     ...options,
+    external: [],
     input: inputs(root, { ...MODULES, ...BENCH }),
-    plugins: [workspace(root, ".ts"), scriptsByUrl(root), lazyRequires()],
+    plugins: [
+      workspace(root, ".ts"),
+      scriptsByUrl(root),
+      lazyRequires(),
+      byRequire(options.external),
+    ],
   });
   const { output } = await bundle.write({
     dir: draft,

@@ -36,6 +36,8 @@ async function bundleCommand(options, name, { source, run }) {
   const { output } = await bundle.write({
     dir: join(draft, "commands"),
     format: "cjs",
+    // A process keeps the text of its code in memory.
+    comments: false,
     entryFileNames: "[name]-[hash].js",
     // All that a start needs in one file, also what is shared with code that is loaded later.
     codeSplitting: { groups: [{ name: "start", tags: ["$initial"] }] },

@@ -95,6 +95,26 @@ export function forKeptCode() {
 }
 
 /**
+ * Has ES modules load these libraries by `require`. To `import` one, Node reads its files one by one
+ * through the thread pool, and searches them for exports: half of what a thread's start took.
+ */
+export function byRequire(libraries) {
+  const prefix = "\0by-require:";
+  return {
+    name: "by-require",
+    resolveId(id, _importer, { kind }) {
+      if (!libraries.includes(id)) return null;
+      return kind === "import-statement" ? prefix + id : { id, external: true };
+    },
+    load(id) {
+      return id.startsWith(prefix)
+        ? `module.exports = require("${id.slice(prefix.length)}");`
+        : null;
+    },
+  };
+}
+
+/**
  * `createRequire` hides from the bundler what is loaded when it is first used. Without it the bundler
  * takes such a library in, and still runs it only then.
  */

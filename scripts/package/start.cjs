@@ -14,6 +14,7 @@ const KEEP_AFTER_MS = 2_000;
  * @param {"long" | "short"} run a server's, or one whose end tells what code it takes
  */
 exports.start = (name, run) => {
+  if (run === "long") takeBackHeapFlags();
   const file = join(__dirname, "commands", name);
   const kept = join(__dirname, "cache", `${name}-${process.version}-${process.arch}`);
   const cachedData = read(kept);
@@ -37,6 +38,17 @@ exports.start = (name, run) => {
   }
   module.loaded = true;
 };
+
+/**
+ * The event loop's heap has its sizes by now. While the flags stand, they would override the smaller
+ * ones of each thread, and V8 would refuse the compiled code that Node brings for its own modules.
+ */
+function takeBackHeapFlags() {
+  for (const argument of process.execArgv) {
+    const [flag] = /^--(max-semi-space|initial-old-space)-size=/.exec(argument) ?? [];
+    if (flag !== undefined) require("node:v8").setFlagsFromString(`${flag}0`);
+  }
+}
 
 function readBundle(file) {
   try {

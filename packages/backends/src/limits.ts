@@ -179,6 +179,12 @@ export const SQLITE_CACHE_KIB = 16_384;
  */
 export const IDLE_CHECK_MS = 12_000;
 
+/**
+ * The young generation of an engine's thread, where next to nothing outlives a commit or a batch.
+ * Source: the least that V8 takes, three spaces of 1 MB; left alone they grow to 16 MB each.
+ */
+export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
+
 /** Memory that a store keeps between commits. Source: 10,000 records of 300 bytes are 3 MB. */
 export const SPARE_MEMORY_BYTES_MAX = 8 << 20;
 

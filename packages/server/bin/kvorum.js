@@ -24,7 +24,11 @@ done
 # then. Fixed ones save a quarter of what a busy member has.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
-exec node --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
+# V8 compiles and collects in four threads, which on few cores crowd out the one that serves. With 0 Node
+# takes one less than there are cores.
+threads=
+[ "$(nproc 2>/dev/null || echo 5)" -gt 4 ] || threads=--v8-pool-size=0
+exec node $threads --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
 */;
 import { createRequire } from "node:module";
 import { isAsNewAsBuild } from "../../../scripts/package/state.mjs";

@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError, type Op } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
 import { packOps } from "./packed-ops.js";
@@ -36,7 +37,7 @@ export class CommitThread<Work, Result> {
 
   constructor({ script, workerData, file, warn }: CommitThreadOptions) {
     this.#file = file;
-    this.#worker = new Worker(script, { workerData });
+    this.#worker = new Worker(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     this.#worker.on("message", (message: CommitAnswer<Result> | CommitWarning) => {
       if ("warning" in message) warn?.(message.warning);
       else this.#settle(message);

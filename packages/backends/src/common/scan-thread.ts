@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import type { FastBatch, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
-import { SCAN_AHEAD_BATCHES } from "../limits.js";
+import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
@@ -36,8 +36,9 @@ export class ScanThread {
   #references = 0;
 
   constructor(options: ScanThreadOptions) {
+    const { script, workerData } = options;
     this.#options = options;
-    this.#worker = new Worker(options.script, { workerData: options.workerData });
+    this.#worker = new Worker(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     this.#worker.on("message", (answer: ScanAnswer) => this.#receive(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));
