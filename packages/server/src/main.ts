@@ -13,6 +13,7 @@ import { prepareExit } from "./process/prepare-exit.js";
 import { releaseAtRest } from "./process/release-at-rest.js";
 import { openServiceManager } from "./process/service-manager.js";
 import { Stopper } from "./process/stopper.js";
+import { trimHeap } from "./process/trim-heap.js";
 import { memoryLimitBytes } from "./serve/memory-shares.js";
 import { type RunningNode, startNode } from "./serve/start-node.js";
 import { StartError } from "./start-error.js";
@@ -104,6 +105,8 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
     release: () => {
       node.member.store.store.releaseCaches();
       collectSmallHeap();
+      const reason = trimHeap();
+      if (reason !== undefined) logger.debug("free memory stays with the process", { reason });
     },
   });
   await notify("READY=1");

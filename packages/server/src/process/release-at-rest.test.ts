@@ -2,7 +2,7 @@ import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { releaseAtRest } from "./release-at-rest.js";
 
-test("memory is released once after each time of work, not while that lasts", () => {
+test("memory is released twice after each time of work, not while that lasts", () => {
   const clock = new SimulatedClock();
   let worked = 0;
   let released = 0;
@@ -21,7 +21,8 @@ test("memory is released once after each time of work, not while that lasts", ()
   };
   expect(after(3, 5_000)).toBe(0);
   expect(after(1, 30)).toBe(1);
-  expect(after(5, 30)).toBe(1);
-  expect(after(2, 1_000)).toBe(1);
-  expect(after(5, 30)).toBe(2);
+  expect(after(1, 30)).toBe(1);
+  expect(after(9, 30)).toBe(2);
+  expect(after(2, 1_000)).toBe(2);
+  expect(after(9, 30)).toBe(4);
 });

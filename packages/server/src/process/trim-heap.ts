@@ -1,0 +1,18 @@
+import { createRequire } from "node:module";
+import { messageOf } from "@kvorum/base";
+
+/**
+ * Gives the free pages within the C library's heap back to the system, which by itself gets only those
+ * at its end. Threads, compilers and buffers leave 10 MB there after a start, and more after a load.
+ * @returns why that is not possible: only glibc can do it, and Node has no call for it
+ */
+export function trimHeap(): string | undefined {
+  if (process.platform !== "linux") return `${process.platform} has no malloc_trim`;
+  try {
+    const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
+    koffi.load(null).func("int malloc_trim(size_t)")(0);
+    return undefined;
+  } catch (error) {
+    return messageOf(error).split("\n", 1)[0];
+  }
+}
