@@ -15,10 +15,11 @@ export interface LatestRecord {
  * @returns false when the key does not exist
  */
 export function readLatest(
-  { index, reader, currentRevision }: StoreState,
+  state: StoreState,
   key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
   into: LatestRecord,
 ): boolean {
+  const { reader } = state;
   const { latest } = reader;
   const { bytes, start, end } = key;
   if (latest.find(bytes, start, end)) {
@@ -28,13 +29,24 @@ export function readLatest(
     return true;
   }
   const keyBytes = bytes.subarray(start, end);
-  if (!index.find(bytesToLatin1(keyBytes), currentRevision, found)) return false;
+  if (!findNewest(state, keyBytes, found)) return false;
   const record = reader.readOnce(found.main, found.sub);
   latest.add(keyBytes, record);
   into.bytes = record;
   into.start = 0;
   into.end = record.length;
   return true;
+}
+
+/** The newest revision of a key that exists. One that was put lately needs no search of the index. */
+export function findNewest(
+  { index, reader, currentRevision }: StoreState,
+  key: Uint8Array,
+  into: FoundRevision,
+): boolean {
+  const known = reader.latest.seek(key);
+  if (known?.isLive === true) return known.find(currentRevision, into);
+  return index.find(bytesToLatin1(key), currentRevision, into);
 }
 
 const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };

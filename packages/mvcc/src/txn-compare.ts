@@ -1,7 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
-import { bytesToLatin1, compareBytes } from "@kvorum/base";
+import { compareBytes } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { KeyValueReader } from "./key-value.js";
+import { findNewest } from "./read-latest.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
@@ -25,20 +26,13 @@ function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
     return isSatisfied;
   };
   if (compare.rangeEnd.length === 0) {
-    if (findNewest(state, compare.key)) visitor();
+    if (findNewest(state, compare.key, found)) visitor();
   } else {
     const range = toKeyRange(compare.key, compare.rangeEnd);
     state.index.visit(range, state.currentRevision, found, visitor);
   }
   if (matched > 0) return isSatisfied;
   return compare.target !== Target.VALUE && isSatisfiedBy(compare, orderOfMissing(compare));
-}
-
-/** Fills `found`. A key that was put lately needs no search of the index. */
-function findNewest({ index, reader, currentRevision }: StoreState, key: Uint8Array): boolean {
-  const known = reader.latest.seek(key);
-  if (known?.isLive === true) return known.find(currentRevision, found);
-  return index.find(bytesToLatin1(key), currentRevision, found);
 }
 
 const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };

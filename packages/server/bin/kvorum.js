@@ -11,6 +11,10 @@ kill -HUP $$
 # One heap of the C library for all threads: with one for each, a third of a busy store's memory lay in
 # their holes.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
+# V8 compiles and collects in four threads, which on few cores crowd out the one that serves. With 0 Node
+# takes one less than there are cores.
+threads=
+[ "$(nproc 2>/dev/null || echo 5)" -gt 4 ] || threads=--v8-pool-size=0
 # In a container with less than 512 MiB Node's small young generation is kept, and the C library gives
 # memory back as soon as it is free. That saves 30 to 60 MB, for a fifth more processor time in puts.
 # `--expose-gc` is what src/process/bound-garbage.ts sets there: V8 would refuse code that it kept
@@ -18,16 +22,12 @@ export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 for file in /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes; do
   { [ -r "$file" ] && read -r limit <"$file" && [ "$limit" -lt 536870912 ]; } 2>/dev/null || continue
   export MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
-  exec node --expose-gc "$0" "$@"
+  exec node $threads --expose-gc "$0" "$@"
 done
 # The C library raises its bounds with the largest block that was ever freed, and hardly gives memory back
 # then. Fixed ones save a quarter of what a busy member has.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
-# V8 compiles and collects in four threads, which on few cores crowd out the one that serves. With 0 Node
-# takes one less than there are cores.
-threads=
-[ "$(nproc 2>/dev/null || echo 5)" -gt 4 ] || threads=--v8-pool-size=0
 exec node $threads --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
 */;
 import { createRequire } from "node:module";
