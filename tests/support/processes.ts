@@ -72,7 +72,7 @@ export async function launchKvorum(
 
 /** The path of a real etcd: KVORUM_TEST_ETCD, or `etcd` on PATH; undefined when there is none. */
 export function findEtcd(): string | undefined {
-  return process.env.KVORUM_TEST_ETCD ?? findOnPath("etcd");
+  return process.env.KVORUM_TEST_ETCD || findOnPath("etcd");
 }
 
 /**

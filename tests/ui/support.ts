@@ -6,7 +6,7 @@ import { type ServedPage, startServedPage } from "../support/served-page.js";
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 
 const path =
-  process.env.KVORUM_TEST_CHROMIUM ??
+  process.env.KVORUM_TEST_CHROMIUM ||
   NAMES.map(findOnPath).find((found) => found !== undefined && found !== "");
 
 /** Why no test in a browser can run; undefined: they can. */

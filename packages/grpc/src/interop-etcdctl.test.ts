@@ -9,7 +9,7 @@ import type { Method } from "./types.js";
  * canned answer, since only the transport is at stake here.
  */
 const run = promisify(execFile);
-const command = process.env.KVORUM_TEST_ETCDCTL ?? "etcdctl";
+const command = process.env.KVORUM_TEST_ETCDCTL || "etcdctl";
 
 /** RangeResponse { header { revision: 7 }, kvs: [{ key: "foo", value: "bar" }], count: 1 } */
 const RANGE_RESPONSE = Buffer.concat([

@@ -23,7 +23,7 @@ if (tools === undefined) {
  * beside it. Up to 3.5 etcdctl restores, later only etcdutl does.
  */
 function findTools(): { etcd: string; etcdctl: string; restorer: string } | undefined {
-  const etcd = process.env.KVORUM_TEST_ETCD ?? "etcd";
+  const etcd = process.env.KVORUM_TEST_ETCD || "etcd";
   const sibling = (name: string): string => (etcd === "etcd" ? name : join(dirname(etcd), name));
   const runs = (command: string, argument: string): boolean => {
     try {

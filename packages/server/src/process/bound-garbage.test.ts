@@ -32,7 +32,7 @@ const KEEP = `
 
 test("a start in a small memory can use the code that V8 kept of the one before", () => {
   const launcher = readFileSync(new URL("../../bin/kvorum.js", import.meta.url), "utf8");
-  const [, flags] = /^ {2}exec node (.*)"\$0"/m.exec(launcher)!;
+  const [, flags] = /^ {2}exec node \$threads (.*)"\$0"/m.exec(launcher)!;
   const run = (...kept: string[]): string => {
     const args = [...flags!.split(" ").filter(Boolean), "--input-type=module", "-e", KEEP, ...kept];
     return execFileSync(process.execPath, args, { encoding: "utf8" });
