@@ -58,7 +58,7 @@ test("agrees with a map", () => {
         }
       }
       const kind = below(10);
-      const record = recordOf(key, below(below(8) === 0 ? 400 : 40), step % 251);
+      const record = recordOf(key, below(below(4) === 0 ? 1_200 : 40), step % 251);
       if (kind < 5 && held === undefined) {
         newest.set(key.toString(), record);
         cache.add(key, record);
@@ -107,16 +107,16 @@ function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: KeyIndex
   cache.putSought(key, placeOf(record), entry);
 }
 
-test("holds a value from its first read on, and before that only the way into the index", () => {
+test("holds a large value from its first read on, and before that only the way into the index", () => {
   const cache = new LatestRecords(100_000);
   const key = Buffer.from("key");
   const entry = KeyIndex.ofCreation("key", 2);
-  put(cache, key, recordOf(key, 60, 1));
+  put(cache, key, recordOf(key, 600, 1));
   expect(cache.count).toBe(0);
-  put(cache, key, recordOf(key, 60, 2), entry);
+  put(cache, key, recordOf(key, 600, 2), entry);
   expect(get(cache, key)).toBeUndefined();
   expect(cache.seek(key)).toBe(entry);
-  cache.add(key, recordOf(key, 60, 2));
+  cache.add(key, recordOf(key, 600, 2));
   expect(cache.seek(key)).toBe(entry);
   for (const valueBytes of [50, 3_000]) {
     put(cache, key, recordOf(key, valueBytes, 3), entry);
@@ -125,6 +125,15 @@ test("holds a value from its first read on, and before that only the way into th
   expect(cache.count).toBe(1);
   cache.clear();
   expect([cache.count, get(cache, key), cache.seek(key)]).toEqual([0, undefined, undefined]);
+});
+
+test("holds a small value from its second put on", () => {
+  const cache = new LatestRecords(100_000);
+  const key = Buffer.from("key");
+  put(cache, key, recordOf(key, 60, 1));
+  expect(get(cache, key)).toBeUndefined();
+  put(cache, key, recordOf(key, 60, 2), KeyIndex.ofCreation("key", 2));
+  expect(get(cache, key)).toEqual(recordOf(key, 60, 2));
 });
 
 test("large values that are only written displace nothing", () => {
@@ -142,7 +151,7 @@ test("knows a bounded number of keys that are only written, and the last of them
   const cache = new LatestRecords(256_000);
   const key = (i: number) => Buffer.from(`key ${i}`);
   const entry = KeyIndex.ofCreation("", 2);
-  for (let i = 0; i < 50_000; i++) put(cache, key(i), recordOf(key(i), 10, 0), entry);
+  for (let i = 0; i < 50_000; i++) put(cache, key(i), recordOf(key(i), 600, 0), entry);
   expect(cache.count).toBe(1_000);
   expect([48_999, 49_000].map((i) => cache.seek(key(i)))).toEqual([undefined, entry]);
 });

@@ -5,8 +5,8 @@ import type { RecordPlace } from "./record-arena.js";
 import { MAPPED_BYTES } from "./slab.js";
 
 /**
- * The newest records of keys that were read lately, found by the bytes of the key: no string, no
- * search of the index and no object for a hit. Bounded in bytes.
+ * The newest records of keys that were changed or read lately, found by the bytes of the key: no
+ * string, no search of the index and no object for a hit. Bounded in bytes.
  *
  * The records lie one behind the other in a ring of memory outside the heap, the oldest goes first:
  *
@@ -22,13 +22,13 @@ import { MAPPED_BYTES } from "./slab.js";
  * changes a key must call `seek` and `putSought`, or `remove`.
  *
  * Beside a slot stands what the index holds of the key, if it was put here: the next change of the
- * key needs no search of the index then. A key that is only written stands here for that alone,
- * without its value: most of what a cluster writes is read by watches, if at all.
+ * key needs no search of the index then. A key with a large value stands here for that alone until
+ * it is read: most of what a cluster writes is read by watches, if at all.
  */
 export class LatestRecords {
   readonly #ringBytesMax: number;
-  /** Keys that are only written do not raise the count above this. */
-  readonly #writtenMax: number;
+  /** Keys without their records do not raise the count above this. */
+  readonly #aloneMax: number;
   #ring: Buffer = EMPTY;
   /** The same memory, for the heads of the entries. */
   #words = new Int32Array(0);
@@ -53,7 +53,7 @@ export class LatestRecords {
 
   constructor(bytesMax: number) {
     this.#ringBytesMax = Math.floor(bytesMax / ENTRY_ALIGN) * ENTRY_ALIGN;
-    this.#writtenMax = Math.max(2, Math.floor(bytesMax / WRITTEN_KEY_BYTES));
+    this.#aloneMax = Math.max(2, Math.floor(bytesMax / KEY_ALONE_BYTES));
   }
 
   /** Keys held, with their records or without. */
@@ -98,13 +98,13 @@ export class LatestRecords {
 
   /**
    * `record` is the newest of the key of the last `seek`, since which nothing was changed here. It is
-   * copied in place of the one that is held, if one is.
+   * copied if it is small, or in place of one that is held.
    * @param entry undefined for a key that is new, of which the index has no object
    */
   putSought(key: Uint8Array, record: RecordPlace, entry: KeyIndex | undefined): void {
     const slot = this.#soughtSlot;
     if (slot === -1) {
-      if (entry !== undefined) this.#putKeyAlone(key, record, entry);
+      if (entry !== undefined) this.#putUnread(key, record, entry);
       return;
     }
     if (this.#entries[slot >>> 1] !== entry) this.#entries[slot >>> 1] = entry;
@@ -142,14 +142,15 @@ export class LatestRecords {
     if (slot !== -1) this.#drop(slot);
   }
 
-  #putKeyAlone(key: Uint8Array, record: RecordPlace, entry: KeyIndex): void {
+  #putUnread(key: Uint8Array, record: RecordPlace, entry: KeyIndex): void {
     if (!beginsWithKey(record.bytes, record.start, key.length)) return;
+    const isLarge = record.end - record.start > UNREAD_BYTES_MAX;
     const count = this.#count;
-    if (count >= this.#writtenMax) while (this.#count === count) this.#evictOldest();
-    const length = 1 + varintSize(key.length) + key.length;
+    if (isLarge && count >= this.#aloneMax) while (this.#count === count) this.#evictOldest();
+    const length = isLarge ? 1 + varintSize(key.length) + key.length : record.end - record.start;
     const at = this.#insert(this.#soughtHash, length, entry);
     if (at === -1) return;
-    this.#words[at / 4 - HEAD_WORDS + 1] = KEY_ALONE;
+    if (isLarge) this.#words[at / 4 - HEAD_WORDS + 1] = KEY_ALONE;
     this.#copy(record, length, at);
   }
 
@@ -324,7 +325,12 @@ const KEY_ALONE = -2;
 /** A record above this share of the memory is not kept. */
 const LARGE_FACTOR = 4;
 /** What a key without its record is counted as: it takes a slot, and keeps an object alive. */
-const WRITTEN_KEY_BYTES = 256;
+const KEY_ALONE_BYTES = 256;
+/**
+ * Records up to here are kept before anybody has read them. Source: without that, reads of 100,000 keys
+ * of 256 bytes were an eighth slower for seconds after their puts; those of 2 kB were not.
+ */
+const UNREAD_BYTES_MAX = 512;
 const WORDWISE_BYTES_MAX = 1_024;
 const RING_BYTES_MIN = 64 * 1024;
 /** The first leap reaches the default bound. */
