@@ -19,8 +19,8 @@ export interface ValueCacheOptions {
  *   This keeps what is used, as an LRU does, without a list to relink on every read. What a long
  *   scan reads only takes free room: scans of more than the cache holds would else drop each record
  *   just before they come to it again. So that nothing stays for ever, what scans were denied counts,
- *   and a multiple of the room drops the old map. The records of a map share slabs: an ArrayBuffer
- *   for each would be more work for the collector than all else.
+ *   and a multiple of the room drops the old map. Records share slabs, which spares the collector an
+ *   ArrayBuffer for each.
  */
 export class ValueCache {
   readonly #recentBytesMax: number;
