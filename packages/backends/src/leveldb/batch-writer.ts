@@ -5,7 +5,7 @@ import type { LeveldbStore } from "./open-store.js";
 
 /**
  * A chained batch as its engine implements it: unlike the public methods, these may be called again
- * after a write. Source: "Private API For Implementors" in abstract-level's README.
+ * after a write. No document promises that. Source: binding.cc of the pinned classic-level.
  */
 interface NativeBatch {
   _put(key: Buffer, value: Buffer): void;
