@@ -26,6 +26,11 @@ export class RecordSizes {
     return this.#put.bytes;
   }
 
+  /** The same with their number. */
+  get totalPut(): RecordTotal {
+    return { ...this.#put };
+  }
+
   /** As `SizesByRevision.visitBlock`. */
   visitBlock(
     at: number,

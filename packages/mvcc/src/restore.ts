@@ -42,7 +42,7 @@ interface Compactions {
 /**
  * Rebuilds the treeIndex from the records of bucket "key", in revision order, and attaches each key
  * to the lease that its newest record names, when that lease exists. Source: etcd's store.restore.
- * With a checkpoint only the records behind it are read.
+ * With a checkpoint only the records behind it and its appendix are read.
  */
 export async function restoreStore(options: RestoreOptions): Promise<RestoredStore> {
   const { records, leases } = options;
@@ -89,7 +89,7 @@ async function resume(
     const loaded = await loadCheckpoint(checkpoints, compactions.scheduled, sizes);
     if (loaded === undefined) return undefined;
     if (typeof loaded !== "string") {
-      const resumed = await scanRest(records, view, loaded, compactions.finished);
+      const resumed = await scanRest(records, view, loaded, compactions);
       if (resumed !== undefined) return resumed;
     }
     problem = typeof loaded === "string" ? loaded : "it belongs to another store";
@@ -111,14 +111,17 @@ async function scanRest(
   records: RecordStore,
   view: View,
   loaded: LoadedCheckpoint,
-  finished: number,
+  { scheduled, finished }: Compactions,
 ): Promise<Resumed | undefined> {
   const { sizes } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
-  const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes: sizes.putBytes };
+  const { position, revision } = loaded.appendix;
+  const { putBytes } = sizes;
   const restorer = new Restorer(sizes, loaded);
+  const appendixEnd = { position, revision, put: sizes.totalPut };
+  const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes, appendixEnd };
   await restorer.scan(view);
-  if (header.revision > finished && !restorer.hasNewestKnown) return undefined;
+  if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
   // What has gone since is still in the checkpoint.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = Number.POSITIVE_INFINITY;

@@ -1,10 +1,12 @@
 import type { FastBatch, View } from "@kvorum/backends";
 import { BatchCursor } from "./batch-cursor.js";
+import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
 import type { IndexEntry, Tombstone } from "./key-index.js";
 import { orderOfTexts } from "./key-order.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
+import { headOf, type RecordHead } from "./record-head.js";
 import type { RecordSizes } from "./record-sizes.js";
 import { extendEntry, isRepeated, type RestoredRecord } from "./restored-entry.js";
 import { encodeRevisionKey } from "./revision-key.js";
@@ -27,8 +29,8 @@ export class Restorer {
   /** Not met yet by the scan. */
   readonly #deletedSince: readonly Tombstone[];
   #nextDeleted = 0;
-  /** Records up to here are known from the checkpoint. */
-  readonly #knownUpTo: number;
+  /** Records up to here are known from the checkpoint and its appendix. */
+  #knownUpTo: number;
   /** Of `#knownUpTo` itself, which stands in the engine unless a compaction has passed it. */
   hasNewestKnown = false;
   /** A newest record names a lease that doesn't exist: one of that name may be granted yet. */
@@ -47,6 +49,7 @@ export class Restorer {
     if (checkpoint === undefined) return;
     this.lastMain = this.#knownUpTo;
     this.#hasLoaded = true;
+    for (const frame of checkpoint.appendix.frames) this.#addHeads(frame);
   }
 
   /** An engine that is still to be checked is whole at the end of the scan. */
@@ -66,11 +69,13 @@ export class Restorer {
         this.hasNewestKnown = true;
         continue;
       }
-      this.#gatherDeleted(main, sub);
-      this.#sizes.put(main, sub, cursor.bytes);
+      if (main > 0) {
+        this.#gather(headOf(cursor, this.#reader));
+        continue;
+      }
       // Main revision 0 is no revision: etcd begins its scan at 1.
-      if (main === 0) this.strays.push({ main, sub, isTombstone });
-      else this.#gather(cursor);
+      this.#sizes.put(main, sub, cursor.bytes);
+      this.strays.push({ main, sub, isTombstone });
     }
     cursor.recycle();
     if (this.#keys.length >= limits.restoreBlockRecords) this.#enterBlock();
@@ -93,6 +98,13 @@ export class Restorer {
     }
   }
 
+  #addHeads(frame: AppendixFrame): void {
+    for (const head of headsIn(frame)) if (head.main > this.#knownUpTo) this.#gather(head);
+    this.#knownUpTo = frame.upTo;
+    this.lastMain = frame.upTo;
+    if (this.#keys.length >= limits.restoreBlockRecords) this.#enterBlock();
+  }
+
   /** Tombstones that were deleted before this revision, as if they were still stored. */
   #gatherDeleted(main: number, sub: number): void {
     while (this.#nextDeleted < this.#deletedSince.length) {
@@ -108,11 +120,9 @@ export class Restorer {
     }
   }
 
-  #gather(cursor: BatchCursor): void {
-    const { main, sub, isTombstone, recordBytes, recordStart, recordEnd } = cursor;
-    const reader = this.#reader.readAt(recordBytes, recordStart, recordEnd);
-    const { createRevision: created, version, lease } = reader;
-    const key = reader.keyText();
+  #gather({ main, sub, isTombstone, key, created, version, lease, bytes }: RecordHead): void {
+    this.#gatherDeleted(main, sub);
+    this.#sizes.put(main, sub, bytes);
     this.lastMain = main;
     if (lease !== 0n && !isTombstone) this.#leases.set(key, lease);
     else if (this.#leases.size !== 0) this.#leases.delete(key);

@@ -98,7 +98,7 @@ export class Store implements WatchSource {
       compactRevision: restored.compactRevision,
     };
     const store = new Store(options, state, restored);
-    const checkpointRevision = restored.checkpoint?.header.revision;
+    const checkpointRevision = restored.checkpoint?.appendixEnd.revision;
     options.log?.("kvstore restored", {
       "current-rev": restored.currentRevision,
       ...(checkpointRevision === undefined ? {} : { "checkpoint-rev": checkpointRevision }),

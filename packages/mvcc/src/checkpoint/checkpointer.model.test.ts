@@ -141,10 +141,15 @@ class Run {
     const leases = new FakeLeases();
     for (const lease of [1n, -2n]) leases.grant(lease);
     const place = { fs: this.#fs, path: "/member/checkpoint-db" };
+    // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
+    const often = {
+      ...{ sinceBytesMin: this.#random.pick([1, 1, 1_500]), lookIntervalMs: 3 },
+      ...{ appendixSinceBytesMin: 1, appendixRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]) },
+    };
     let usedCheckpoint = false;
     const store = await Store.open({
       ...{ backend: buffered, clock, leases, compactionBatchLimit: 5, compactionSleepMs: 1 },
-      ...(hasCheckpoints && { checkpoints: { ...place, sinceBytesMin: 1, lookIntervalMs: 3 } }),
+      ...(hasCheckpoints && { checkpoints: { ...place, ...often } }),
       log: (_, fields) => {
         if ("checkpoint-rev" in fields) usedCheckpoint = true;
       },

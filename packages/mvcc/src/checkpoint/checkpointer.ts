@@ -2,7 +2,8 @@ import { rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Tombstone } from "../key-index.js";
 import type { StoreState } from "../store-state.js";
 import { pause, turn } from "../turn.js";
-import { checkRecords } from "./check-records.js";
+import { Appendix, type AppendixEnd } from "./appendix.js";
+import type { AppendixFrame } from "./appendix-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointPlace,
@@ -10,15 +11,19 @@ import {
   INDEX_ENDING,
   removeIfPresent,
 } from "./checkpoint-place.js";
+import {
+  type DueOptions,
+  isAppendixDue,
+  isCheckpointDue,
+  isDueBeforeStop,
+  type Standing,
+} from "./due-work.js";
 import { limits, pauseAfter } from "./limits.js";
+import { pacedScan } from "./paced-scan.js";
 import { TombstoneNotes } from "./tombstone-notes.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
-export interface CheckpointOptions extends CheckpointPlace {
-  /** Stored bytes that must have come since the last one; `limits.sinceBytesMin` when absent. */
-  readonly sinceBytesMin?: number;
-  /** The same before an orderly stop; `limits.stopSinceBytesMin` when absent. */
-  readonly stopSinceBytesMin?: number;
+export interface CheckpointOptions extends CheckpointPlace, DueOptions {
   /** `limits.lookIntervalMs` when absent. */
   readonly lookIntervalMs?: number;
   /** A stored record turned out to be damaged, which a start without a checkpoint would have seen. */
@@ -28,11 +33,14 @@ export interface CheckpointOptions extends CheckpointPlace {
 /** The checkpoint that the next start would use. */
 export interface CurrentCheckpoint {
   readonly header: CheckpointHeader;
+  /** Without the appendix. */
   readonly sizeBytes: number;
   /** Where notes go on. */
   readonly tombstonesEnd: number;
   /** `RecordSizes.putBytes` at its revision. */
   readonly putBytes: number;
+  /** As it was found or written. */
+  readonly appendixEnd: AppendixEnd;
 }
 
 export interface CheckpointerOptions {
@@ -48,7 +56,8 @@ export interface CheckpointerOptions {
  * Writes the index of a large store beside the engine from time to time, so that a start reads that
  * and what has come since, not every value:
  *
- *     <path>.index        the keys with their revisions, and the records' sizes, at one revision
+ *     <path>.index        the keys with their revisions, and the records' sizes, at one revision;
+ *                         behind them the `Appendix`
  *     <path>.tombstones   what compactions have deleted since, noted before each deletes anything
  *
  * It is a cache. A start uses it only if the notes reach the last compaction that the engine knows
@@ -60,6 +69,10 @@ export class Checkpointer {
   readonly #timer: Timer;
   #current: (CurrentCheckpoint & { readonly notes: TombstoneNotes }) | undefined;
   #underWay: Promise<void> | undefined;
+  #appendix: Appendix | undefined;
+  #extending: Promise<void> | undefined;
+  /** A new checkpoint is about to take the file's place, so nothing may be appended. */
+  #isReplacing = false;
   /** Of what the start has not read. */
   readonly #check: Promise<void> | undefined;
   /** Those in a row that a compaction ended: the next one hurries more. */
@@ -67,7 +80,7 @@ export class Checkpointer {
   /** `RecordSizes.putBytes` at the last failure: as much must come again before the next try. */
   #failedAtPutBytes = 0;
   #isStopped = false;
-  /** The one under way is to end, since a newer one is about to be written. */
+  /** The one under way is to end, since the stop has a better use for its time. */
   #isOutdated = false;
   /** Set before an orderly stop: until then one is written without pauses, and given up after it. */
   #hurryUntilMs: number | undefined;
@@ -78,7 +91,7 @@ export class Checkpointer {
     const { place, loaded } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
-      this.#check = this.#checkRecords(loaded.header.revision);
+      this.#check = this.#checkRecords(loaded.appendixEnd.revision);
     }
     const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
     this.#timer = state.clock.every(periodMs, () => this.#look());
@@ -105,6 +118,7 @@ export class Checkpointer {
       rethrowInvariant(error);
       // Without this link no start uses the checkpoint any more.
       this.#current = undefined;
+      this.#appendix = undefined;
       this.#failed("failed to note what a compaction deletes", error);
       await current.notes.close().catch(() => {});
     }
@@ -117,11 +131,15 @@ export class Checkpointer {
   async beforeStop(): Promise<void> {
     this.#timer.clear();
     this.#hurryUntilMs = this.#state.clock.nowMs() + limits.stopMsMax;
-    // One under way may have begun a minute ago, and gigabytes have come since.
-    this.#isOutdated = this.#isDueBeforeStop() && this.#fitsIntoStop();
+    // One under way may have begun a minute ago; the appendix or a new one has more for less time.
+    this.#isOutdated = isAppendixDue(this.#standing(), 0) || this.#isDueBeforeStop();
     await this.#underWay;
+    await this.#extending;
     this.#isOutdated = false;
-    if (!this.#isStopped && this.#isDueBeforeStop() && this.#fitsIntoStop()) await this.#begin();
+    const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
+    if (this.#isStopped) return;
+    if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(this.#appendix!, 0);
+    else if (this.#isDueBeforeStop()) await this.#begin();
   }
 
   /** Ends what is under way, for which a compaction may wait. */
@@ -129,6 +147,7 @@ export class Checkpointer {
     this.#isStopped = true;
     this.#timer.clear();
     await this.#underWay;
+    await this.#extending;
     await this.#check;
   }
 
@@ -138,16 +157,19 @@ export class Checkpointer {
   }
 
   #use(checkpoint: CurrentCheckpoint): void {
-    const { header, tombstonesEnd } = checkpoint;
-    const notes = new TombstoneNotes(this.#options.place, header, tombstonesEnd);
-    this.#current = { ...checkpoint, notes };
+    const { header, sizeBytes, tombstonesEnd, appendixEnd } = checkpoint;
+    const { place } = this.#options;
+    this.#current = { ...checkpoint, notes: new TombstoneNotes(place, header, tombstonesEnd) };
+    this.#appendix = new Appendix(place, sizeBytes, appendixEnd);
   }
 
+  /** Reads what the start has not, so that the engine finds damage though nobody asks for it. */
   async #checkRecords(upTo: number): Promise<void> {
     const { records, clock } = this.#state;
     const { fs, path, onDamage } = this.#options.place;
+    const pace = { pauseFactor: limits.pauseFactor, isStopped: () => this.#isStopped };
     try {
-      await checkRecords({ records, clock, upTo, isStopped: () => this.#isStopped });
+      for await (const _ of pacedScan({ records, clock, from: 0, upTo, ...pace }));
     } catch (error) {
       rethrowInvariant(error);
       if (this.#isStopped) return;
@@ -158,8 +180,16 @@ export class Checkpointer {
   }
 
   #look(): void {
-    if (this.#isStopped || this.#underWay !== undefined || !this.#isDue()) return;
-    void this.#begin();
+    if (this.#isStopped) return;
+    const { place, isPossible } = this.#options;
+    const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = place;
+    const standing = this.#standing();
+    const mayExtend = this.#extending === undefined && !this.#isReplacing;
+    if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
+      void this.#extend(this.#appendix!, limits.appendixPauseFactor);
+    }
+    const mayBegin = this.#underWay === undefined && isPossible();
+    if (mayBegin && isCheckpointDue(standing)) void this.#begin();
   }
 
   #begin(): Promise<void> {
@@ -167,43 +197,61 @@ export class Checkpointer {
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#failedAtPutBytes = this.#state.records.sizes.putBytes;
+        // Which of the two files has the name is not known then.
+        if (this.#isReplacing) this.#appendix = undefined;
         if (!this.#isStopped) this.#failed("failed to write a checkpoint of the index", error);
       })
       .finally(() => {
         this.#underWay = undefined;
+        this.#isReplacing = false;
       });
     return this.#underWay;
   }
 
-  #isDue(): boolean {
+  /** One that fails is given up: the next checkpoint then comes as early as without an appendix. */
+  #extend(appendix: Appendix, pauseFactor: number): Promise<void> {
+    const isStopped = () => this.#isStopped || this.#isReplacing || this.#isLate();
+    this.#extending = appendix
+      .extend(this.#state, { pauseFactor, isStopped })
+      .catch((error: unknown) => {
+        rethrowInvariant(error);
+        this.#appendix = undefined;
+        if (!this.#isStopped) this.#failed("failed to extend the checkpoint of the index", error);
+      })
+      .finally(() => {
+        this.#extending = undefined;
+      });
+    return this.#extending;
+  }
+
+  #standing(): Standing {
+    const { putBytes = 0, sizeBytes: checkpointBytes = 0 } = this.#current ?? {};
+    const checkpointPutBytes = Math.max(putBytes, this.#failedAtPutBytes);
     const { sizes } = this.#state.records;
-    const { sinceBytesMin = limits.sinceBytesMin } = this.#options.place;
-    const { putBytes = 0, sizeBytes = 0 } = this.#current ?? {};
-    const sinceBytes = sizes.putBytes - Math.max(putBytes, this.#failedAtPutBytes);
-    if (sinceBytes < sinceBytesMin || sinceBytes < sizeBytes * limits.sinceOfCheckpoint) {
-      return false;
-    }
-    return sinceBytes >= sizes.heldBytes * limits.sinceShare && this.#options.isPossible();
+    const { place: options } = this.#options;
+    return { sizes, checkpointBytes, checkpointPutBytes, appendix: this.#appendix, options };
   }
 
   #isDueBeforeStop(): boolean {
-    const { index, records } = this.#state;
-    const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
-    const sinceBytes = records.sizes.putBytes - (this.#current?.putBytes ?? 0);
-    const sizeBytes = this.#current?.sizeBytes ?? index.liveKeys * limits.keyBytes;
-    if (sinceBytes < stopSinceBytesMin) return false;
-    return sinceBytes >= sizeBytes * limits.stopSinceOfCheckpoint && this.#options.isPossible();
+    const { liveKeys } = this.#state.index;
+    return isDueBeforeStop(this.#standing(), liveKeys) && this.#options.isPossible();
   }
 
-  #fitsIntoStop(): boolean {
-    const sizeBytes = this.#state.index.liveKeys * limits.keyBytes;
-    return sizeBytes * limits.msOfByte < limits.stopMsMax;
+  #isLate(): boolean {
+    return this.#state.clock.nowMs() > (this.#hurryUntilMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** The part of the appendix that a new checkpoint at `revision` lacks; it is extended no further. */
+  async *#handOver(revision: number): AsyncGenerator<AppendixFrame, void> {
+    this.#isReplacing = true;
+    await this.#extending;
+    yield* this.#appendix?.framesAbove(revision) ?? [];
   }
 
   async #write(): Promise<void> {
     const { index, records, currentRevision: revision, compactRevision, clock } = this.#state;
     const startMs = clock.nowMs();
-    const putBytes = records.sizes.putBytes;
+    const put = records.sizes.totalPut;
     await records.flush();
     const factor = limits.pauseFactor / 2 ** this.#ended;
     let sliceStartMs = clock.nowMs();
@@ -211,20 +259,22 @@ export class Checkpointer {
       if (this.#hurryUntilMs !== undefined) await turn(clock);
       else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
       sliceStartMs = clock.nowMs();
-      const isLate = sliceStartMs > (this.#hurryUntilMs ?? Number.POSITIVE_INFINITY);
-      if (this.#isStopped || this.#isOutdated || isLate) return false;
+      if (this.#isStopped || this.#isOutdated || this.#isLate()) return false;
       return this.#state.compactRevision === compactRevision;
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
-    const source = { index, sizes: records.sizes, header, goesOn };
-    const sizeBytes = await writeCheckpoint(this.#options.place, source);
-    if (sizeBytes === undefined) {
+    const appendix = () => this.#handOver(revision);
+    const source = { index, sizes: records.sizes, header, goesOn, appendix };
+    const written = await writeCheckpoint(this.#options.place, source);
+    if (written === undefined) {
       this.#ended++;
       return;
     }
     this.#ended = 0;
     await this.#current?.notes.close();
-    this.#use({ header, sizeBytes, putBytes, tombstonesEnd: 0 });
+    const { sizeBytes, ...end } = written;
+    const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
+    this.#use({ header, sizeBytes, putBytes: put.bytes, tombstonesEnd: 0, appendixEnd });
     this.#options.log?.("wrote a checkpoint of the index", {
       revision,
       "size-bytes": sizeBytes,
@@ -234,7 +284,7 @@ export class Checkpointer {
 
   #failed(message: string, error: unknown): void {
     const { path } = this.#options.place;
-    this.#options.log?.(`${message}; a start may read the whole store`, {
+    this.#options.log?.(`${message}; a start may take longer`, {
       path,
       error: String(error),
     });

@@ -3,7 +3,7 @@ import { crc32c } from "@node-rs/crc32";
 import { limits } from "./limits.js";
 
 /** What a frame holds, as one character. */
-export type FrameKind = "header" | "keys" | "sizes" | "tombstones" | "end";
+export type FrameKind = "header" | "keys" | "sizes" | "tombstones" | "end" | "heads";
 
 export interface Frame {
   readonly kind: FrameKind;
@@ -42,10 +42,10 @@ export class FrameWriter {
   }
 }
 
-/** The frames from the file's beginning up to the first that is not whole. */
-export async function* readFrames(file: File): AsyncGenerator<Frame, void, undefined> {
-  const input = new Input(file, await file.sizeBytes());
-  for (let end = 0; ; ) {
+/** The frames from `start` on, where one begins, up to the first that is not whole. */
+export async function* readFrames(file: File, start = 0): AsyncGenerator<Frame, void, undefined> {
+  const input = new Input(file, { start, end: await file.sizeBytes() });
+  for (let end = start; ; ) {
     const header = await input.take(HEADER_BYTES - 1);
     if (header === undefined) return;
     const [payloadBytes, crc] = [header.readUInt32LE(0), header.readUInt32LE(4)];
@@ -58,18 +58,19 @@ export async function* readFrames(file: File): AsyncGenerator<Frame, void, undef
   }
 }
 
-/** A file read from its beginning on, some mebibytes at a time. */
+/** A part of a file, read some mebibytes at a time. */
 class Input {
   readonly #file: File;
-  readonly #sizeBytes: number;
+  readonly #end: number;
   /** Where `#bytes` stands in the file. */
-  #position = 0;
+  #position: number;
   #bytes: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  constructor(file: File, sizeBytes: number) {
+  constructor(file: File, { start, end }: { readonly start: number; readonly end: number }) {
     this.#file = file;
-    this.#sizeBytes = sizeBytes;
+    this.#position = start;
+    this.#end = end;
   }
 
   /** The next `count` bytes, which nothing overwrites; undefined when the file ends before. */
@@ -82,7 +83,7 @@ class Input {
 
   async #fill(count: number): Promise<boolean> {
     const position = this.#position + this.#at;
-    const left = this.#sizeBytes - position;
+    const left = this.#end - position;
     if (left < count) return false;
     const bytes = Buffer.allocUnsafe(Math.min(left, Math.max(count, limits.readBytes)));
     for (let filled = 0; filled < bytes.length; ) {
@@ -99,4 +100,4 @@ class Input {
 
 const HEADER_BYTES = 9;
 /** The place of each is stored: new ones come last. */
-const KINDS: readonly FrameKind[] = ["header", "keys", "sizes", "tombstones", "end"];
+const KINDS: readonly FrameKind[] = ["header", "keys", "sizes", "tombstones", "end", "heads"];

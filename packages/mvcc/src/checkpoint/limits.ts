@@ -5,10 +5,7 @@ export const limits = {
    * which none is written: a start reads them within a second.
    */
   sinceBytesMin: 256 * 1024 ** 2,
-  /**
-   * The share of the store that must have come since: what a start after a crash reads. Source: of
-   * 20 GB an estimated two seconds where the engine compresses.
-   */
+  /** The share of the store that must have come since, so that a larger one has them less often. */
   sinceShare: 1 / 32,
   /** Bytes that must have come since, in terms of the last checkpoint's: it is written again whole. */
   sinceOfCheckpoint: 2,
@@ -18,6 +15,17 @@ export const limits = {
    */
   stopSinceBytesMin: 32 * 1024 ** 2,
   stopSinceOfCheckpoint: 10,
+  /**
+   * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
+   * Source: half a second from the disk.
+   */
+  appendixSinceBytesMin: 96 * 1024 ** 2,
+  /** The mean size of these records at least. Source: a start reads smaller ones as quickly as heads. */
+  appendixRecordBytesMin: 1_000,
+  /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
+  appendixShareMax: 1 / 4,
+  /** Its pauses in terms of its work: it must keep up with a store under full load. */
+  appendixPauseFactor: 2,
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
   /** What writing one takes when nothing else is done. Source: as above. */
@@ -25,15 +33,15 @@ export const limits = {
   /** The longest that an orderly stop waits for one. Source: Docker gives it 10 s in all, others 30. */
   stopMsMax: 8_000,
   /** How often it is looked whether one is due. */
-  lookIntervalMs: 10_000,
+  lookIntervalMs: 1_000,
   /** Keys that one synchronous stretch of writing looks at: a few milliseconds. */
   sliceKeys: 2_000,
   /** Pauses are so many times as long as the work before them: one is never in a hurry. */
   pauseFactor: 9,
   /** The longest pause: a compaction, and the end of the process, wait for one. */
   pauseMsMax: 200,
-  /** Batches of about a mebibyte that the check in the background reads between two pauses. */
-  checkBatches: 32,
+  /** Batches of about a mebibyte that a scan in the background reads between two pauses. */
+  viewBatches: 32,
   /** Payload of a frame, which one write brings to the file. */
   frameBytes: 256 * 1024,
   /** Written bytes after which the file is synced: the log's own syncs wait for no more. */

@@ -2,6 +2,7 @@ import type { File } from "@kvorum/base";
 import type { IndexEntry, Tombstone } from "../key-index.js";
 import type { RecordSizes } from "../record-sizes.js";
 import { TreeIndex } from "../tree-index.js";
+import { type AppendixFrame, appendixFrameOf } from "./appendix-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointPlace,
@@ -10,7 +11,7 @@ import {
   TOMBSTONES_ENDING,
 } from "./checkpoint-place.js";
 import { EntryReader } from "./entry-codec.js";
-import { readFrames } from "./frame-file.js";
+import { type Frame, readFrames } from "./frame-file.js";
 import { KeySample } from "./key-sample.js";
 import { PayloadReader } from "./payload.js";
 
@@ -23,9 +24,19 @@ export interface LoadedCheckpoint {
   readonly leases: Map<string, bigint>;
   /** What compactions have deleted since, by revision. */
   readonly tombstones: readonly Tombstone[];
+  /** Without the appendix. */
   readonly sizeBytes: number;
+  readonly appendix: LoadedAppendix;
   /** Where the next tombstones are noted; 0 when there are none yet. */
   readonly tombstonesEnd: number;
+}
+
+export interface LoadedAppendix {
+  /** Without a gap; the first may begin before the checkpoint's revision. */
+  readonly frames: readonly AppendixFrame[];
+  /** Where the last one ends in the file, and its last revision; else those of the checkpoint. */
+  readonly position: number;
+  readonly revision: number;
 }
 
 /**
@@ -72,10 +83,14 @@ async function readIndex(
   const index = new TreeIndex();
   const sample = new KeySample();
   const leases = new Map<string, bigint>();
-  for await (const { kind, payload, end } of readFrames(file)) {
+  const frames = readFrames(file);
+  for await (const { kind, payload, end } of frames) {
     if (kind === "header") header = decodeHeader(payload);
     if (header === undefined) return "it has another version";
-    if (kind === "end") return { header, index, someKeys: sample.keys, leases, sizeBytes: end };
+    if (kind === "end") {
+      const appendix = await readAppendix(frames, { position: end, revision: header.revision });
+      return { header, index, someKeys: sample.keys, leases, sizeBytes: end, appendix };
+    }
     if (kind === "sizes") readSizes(payload, sizes);
     if (kind !== "keys") continue;
     const reader = new EntryReader(new PayloadReader(payload));
@@ -90,6 +105,21 @@ async function readIndex(
     index.load(keys, entries);
   }
   return "it is damaged";
+}
+
+/** Behind a frame that a crash has torn may stand others, which no longer follow those before. */
+async function readAppendix(
+  rest: AsyncIterable<Frame>,
+  { position, revision }: Omit<LoadedAppendix, "frames">,
+): Promise<LoadedAppendix> {
+  const frames: AppendixFrame[] = [];
+  for await (const { kind, payload, end } of rest) {
+    const frame = kind === "heads" ? appendixFrameOf(payload) : undefined;
+    if (frame === undefined || frame.after > revision || frame.upTo < revision) break;
+    frames.push(frame);
+    [position, revision] = [end, frame.upTo];
+  }
+  return { frames, position, revision };
 }
 
 function readSizes(payload: Buffer, sizes: RecordSizes): void {

@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import type { File } from "@kvorum/base";
 import type { RecordSizes } from "../record-sizes.js";
 import type { TreeIndex } from "../tree-index.js";
+import type { AppendixFrame } from "./appendix-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointPlace,
@@ -23,26 +24,36 @@ export interface CheckpointSource {
    * alone changes what was known at or below the revision.
    */
   readonly goesOn: () => Promise<boolean>;
+  /** What has come while it was written, asked for at the end. */
+  readonly appendix?: () => AsyncIterable<AppendixFrame>;
+}
+
+export interface WrittenCheckpoint {
+  /** Without its appendix. */
+  readonly sizeBytes: number;
+  /** Where the file ends, and the last revision that it knows of. */
+  readonly position: number;
+  readonly revision: number;
 }
 
 /**
  * Writes the index as it was at the header's revision, whatever is put and deleted meanwhile. The
- * engine must hold all of that durably. @returns the file's size; undefined when it was ended
+ * engine must hold all of that durably. @returns undefined when it was ended
  */
 export async function writeCheckpoint(
   { fs, path }: CheckpointPlace,
   source: CheckpointSource,
-): Promise<number | undefined> {
+): Promise<WrittenCheckpoint | undefined> {
   const place = path + INDEX_ENDING;
   const temporary = `${place}.tmp`;
   await removeIfPresent(fs, temporary);
   const file = await fs.open(temporary, "create");
   try {
-    const sizeBytes = await writeAll(file, source).finally(() => file.close());
-    if (sizeBytes !== undefined && (await source.goesOn())) {
+    const written = await writeAll(file, source).finally(() => file.close());
+    if (written !== undefined && (await source.goesOn())) {
       await fs.rename(temporary, place);
       await fs.syncDirectory(dirname(path));
-      return sizeBytes;
+      return written;
     }
   } catch (error) {
     // On a full disk its space is wanted. Of two errors the first says what is wrong.
@@ -53,13 +64,22 @@ export async function writeCheckpoint(
   return undefined;
 }
 
-async function writeAll(file: File, source: CheckpointSource): Promise<number | undefined> {
+async function writeAll(
+  file: File,
+  source: CheckpointSource,
+): Promise<WrittenCheckpoint | undefined> {
   const output = new Output(file);
   await output.write("header", encodeHeader(source.header));
   if (!(await writeKeys(output, source)) || !(await writeSizes(output, source))) return undefined;
   await output.write("end", Buffer.alloc(0));
+  const { sizeBytes } = output;
+  let { revision } = source.header;
+  for await (const { upTo, payload } of source.appendix?.() ?? []) {
+    await output.write("heads", payload);
+    revision = upTo;
+  }
   await file.sync();
-  return output.sizeBytes;
+  return { sizeBytes, position: output.sizeBytes, revision };
 }
 
 /** Syncs from time to time, because a disk that syncs much at once lets the log wait. */

@@ -10,36 +10,45 @@ export interface HoldStoreOptions {
   readonly takeView: () => Promise<FastView>;
 }
 
+/** A file of the checkpoint. */
+export interface HeldFile {
+  readonly file: File;
+  /** How much of it goes with the view; undefined for all that it has when it is read. */
+  readonly sizeBytes: number | undefined;
+}
+
 /** A view, and the checkpoint with which a start would open it. */
 export interface HeldStore {
   readonly view: FastView;
   /** By what follows the dot in their names; none of a small store. */
-  readonly checkpoint: ReadonlyMap<string, File>;
+  readonly checkpoint: ReadonlyMap<string, HeldFile>;
   close(): Promise<void>;
 }
 
 /**
  * Holds a store as it is now, for another member.
  *
- * The index is opened before the view is taken, so it is never the newer of the two. The notes are
- * opened after it, since the view's last compaction may have begun them. Where they don't fit, the
- * receiver reads all records, as any start does then.
+ * The index is opened and measured before the view is taken, so it is never the newer of the two. The
+ * notes are opened after it, since the view's last compaction may have begun them. Where they don't
+ * fit, the receiver reads all records, as any start does then.
  */
 export async function holdStore(options: HoldStoreOptions): Promise<HeldStore> {
   const { fs, engineDirectory, takeView } = options;
-  const checkpoint = new Map<string, File>();
+  const checkpoint = new Map<string, HeldFile>();
   let view: FastView | undefined;
   const open = async (ending: string): Promise<void> => {
     if (engineDirectory === undefined) return;
     try {
       const file = await fs.open(checkpointPath(engineDirectory) + ending, "read");
-      checkpoint.set(ending.slice(1), file);
+      checkpoint.set(ending.slice(1), { file, sizeBytes: undefined });
+      if (ending !== INDEX_ENDING) return;
+      checkpoint.set(ending.slice(1), { file, sizeBytes: await file.sizeBytes() });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   };
   const close = async (): Promise<void> => {
-    await Promise.all([view?.close(), ...[...checkpoint.values()].map((file) => file.close())]);
+    await Promise.all([view?.close(), ...[...checkpoint.values()].map(({ file }) => file.close())]);
   };
   try {
     await open(INDEX_ENDING);

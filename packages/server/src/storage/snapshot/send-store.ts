@@ -41,9 +41,14 @@ function fileStream({ view, checkpoint }: HeldStore): Omit<BoltStream, "totalByt
   async function* chunks(): AsyncGenerator<Buffer, void, undefined> {
     yield* view.files!(memory);
     const files: SentFile[] = [];
-    for (const [name, file] of checkpoint) {
+    for (const [name, { file, sizeBytes }] of checkpoint) {
       const read = (into: Buffer, position: number) => readFully(file, into, position);
-      files.push({ owner: "checkpoint", name, sizeBytes: await file.sizeBytes(), read });
+      files.push({
+        owner: "checkpoint",
+        name,
+        sizeBytes: sizeBytes ?? (await file.sizeBytes()),
+        read,
+      });
     }
     yield* writePieces(files, memory);
     yield endMark();

@@ -3,14 +3,14 @@ import { expect, test, vi } from "vitest";
 import { turns } from "../testing/manual-backend.js";
 import { openStore } from "../testing/open-store.js";
 import { putOf } from "../testing/requests.js";
-import { checkRecords } from "./check-records.js";
 import { limits } from "./limits.js";
+import { pacedScan } from "./paced-scan.js";
 
 // SQLite's journal grows while views follow each other, and each view takes longer with it.
-test("the check leaves an engine without a view most of the time, however slow that is", async () => {
+test("a paced scan leaves an engine without a view most of the time, however slow that is", async () => {
   const opened = await openStore();
   const { store, buffered: records } = opened;
-  for (let i = 0; i <= limits.checkBatches; i++) store.put(putOf("a", "v".repeat(2 ** 20)));
+  for (let i = 0; i <= limits.viewBatches; i++) store.put(putOf("a", "v".repeat(2 ** 20)));
   await records.flush();
   const clock = new SimulatedClock();
   const startsMs: number[] = [];
@@ -20,8 +20,11 @@ test("the check leaves an engine without a view most of the time, however slow t
     return opened.backend.view();
   });
   let isDone = false;
-  const options = { records, clock, upTo: store.currentRevision, isStopped: () => false };
-  const checked = checkRecords(options).finally(() => {
+  const options = { records, clock, from: 0, upTo: store.currentRevision, pauseFactor: 9 };
+  const read = async () => {
+    for await (const _ of pacedScan({ ...options, isStopped: () => false }));
+  };
+  const checked = read().finally(() => {
     isDone = true;
   });
   while (!isDone) {

@@ -1,0 +1,107 @@
+import type { File } from "@kvorum/base";
+import { KeyValueReader } from "../key-value.js";
+import { headOf } from "../record-head.js";
+import type { RecordTotal } from "../record-sizes.js";
+import type { StoreState } from "../store-state.js";
+import { type AppendixFrame, AppendixFrameWriter, appendixFrameOf } from "./appendix-frame.js";
+import { type CheckpointPlace, INDEX_ENDING } from "./checkpoint-place.js";
+import { FrameWriter, readFrames } from "./frame-file.js";
+import { limits } from "./limits.js";
+import { pacedScan } from "./paced-scan.js";
+
+/** How far a checkpoint's file reaches with its appendix. */
+export interface AppendixEnd {
+  /** Where the next frame goes. */
+  readonly position: number;
+  /** A start reads the records behind it from the engine. */
+  readonly revision: number;
+  /** `RecordSizes.totalPut` at about that revision. */
+  readonly put: RecordTotal;
+}
+
+export interface ExtendOptions {
+  readonly pauseFactor: number;
+  /** True ends it; the frames that are written count. */
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * The heads of the records that have come since a checkpoint, behind its end mark in the same file. A
+ * start takes them in place of these records, so its time follows their number and not their size.
+ *
+ *     | checkpoint at 100 | end | heads (100, 180] | heads (180, 260] |        engine: 261 ...
+ *
+ * They are read back from the engine, which therefore has them durably, and no write pays for them.
+ * The file is not synced: what a crash takes of it the start reads from the engine.
+ */
+export class Appendix {
+  readonly #place: CheckpointPlace;
+  /** Where the checkpoint ends in the file. */
+  readonly #start: number;
+  #end: AppendixEnd;
+
+  constructor(place: CheckpointPlace, start: number, end: AppendixEnd) {
+    this.#place = place;
+    this.#start = start;
+    this.#end = end;
+  }
+
+  get end(): AppendixEnd {
+    return this.#end;
+  }
+
+  get sizeBytes(): number {
+    return this.#end.position - this.#start;
+  }
+
+  /** Up to the store's revision. One call at a time, and none while the file is replaced. */
+  async extend(state: StoreState, options: ExtendOptions): Promise<void> {
+    const { records, clock, currentRevision: upTo } = state;
+    const put = records.sizes.totalPut;
+    const frames = new AppendixFrameWriter(this.#end.revision);
+    const reader = new KeyValueReader();
+    await records.flush();
+    const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read-write");
+    try {
+      let main = this.#end.revision;
+      for await (const cursor of pacedScan({ records, clock, from: main + 1, upTo, ...options })) {
+        for (let i = 0; i < cursor.count; i++) {
+          cursor.moveTo(i);
+          const isFull = cursor.main > main && frames.lengthBytes >= limits.frameBytes;
+          if (isFull) await this.#write(file, frames.take(main));
+          main = cursor.main;
+          frames.add(headOf(cursor, reader));
+        }
+      }
+      if (options.isStopped()) return;
+      await this.#write(file, frames.take(upTo));
+      this.#end = { ...this.#end, put };
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** What a checkpoint at `revision` takes over of it; not while it is extended. */
+  async *framesAbove(revision: number): AsyncGenerator<AppendixFrame, void> {
+    if (this.#end.revision <= revision) return;
+    const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read");
+    try {
+      let known = revision;
+      for await (const { payload, end } of readFrames(file, this.#start)) {
+        const frame = appendixFrameOf(payload);
+        if (end > this.#end.position || frame.after > known) return;
+        if (frame.upTo <= known) continue;
+        known = frame.upTo;
+        yield frame;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #write(file: File, { upTo, payload }: AppendixFrame): Promise<void> {
+    const writer = new FrameWriter(file, this.#end.position);
+    await writer.write("heads", payload);
+    this.#end = { ...this.#end, position: writer.position, revision: upTo };
+  }
+}

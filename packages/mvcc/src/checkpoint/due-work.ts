@@ -1,0 +1,71 @@
+import type { RecordSizes, RecordTotal } from "../record-sizes.js";
+import type { Appendix } from "./appendix.js";
+import { limits } from "./limits.js";
+
+export interface DueOptions {
+  /** Stored bytes that must have come since the last one; `limits.sinceBytesMin` when absent. */
+  readonly sinceBytesMin?: number;
+  /** The same before an orderly stop; `limits.stopSinceBytesMin` when absent. */
+  readonly stopSinceBytesMin?: number;
+  /** The same since the appendix was extended; `limits.appendixSinceBytesMin` when absent. */
+  readonly appendixSinceBytesMin?: number;
+  /** `limits.appendixRecordBytesMin` when absent. */
+  readonly appendixRecordBytesMin?: number;
+}
+
+/** What the next start would find. */
+export interface Standing {
+  readonly sizes: RecordSizes;
+  /** Of the checkpoint without its appendix; 0 when there is none. */
+  readonly checkpointBytes: number;
+  /** `RecordSizes.putBytes` at its revision, or at the last failure: as much must come again. */
+  readonly checkpointPutBytes: number;
+  readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
+  readonly options: DueOptions;
+}
+
+/** Whether writing the index anew is worth what it saves a start. */
+export function isCheckpointDue(standing: Standing): boolean {
+  const { sizes, checkpointBytes, checkpointPutBytes, appendix, options } = standing;
+  const { sinceBytesMin = limits.sinceBytesMin } = options;
+  const worthwhileBytes = Math.max(
+    sinceBytesMin,
+    checkpointBytes * limits.sinceOfCheckpoint,
+    sizes.heldBytes * limits.sinceShare,
+  );
+  if (sizes.putBytes - checkpointPutBytes < worthwhileBytes) return false;
+  if (appendix === undefined) return true;
+  if (appendix.sizeBytes >= checkpointBytes * limits.appendixShareMax) return true;
+  return unreadOf(standing).bytes >= worthwhileBytes && !hasLargeRecords(standing);
+}
+
+/** Whether the records behind the appendix are enough, and so large that their heads save time. */
+export function isAppendixDue(standing: Standing, sinceBytesMin: number): boolean {
+  if (standing.appendix === undefined) return false;
+  return unreadOf(standing).bytes >= sinceBytesMin && hasLargeRecords(standing);
+}
+
+/**
+ * Before an orderly stop: whether a checkpoint takes less time than the next start would without it.
+ * @param keys that are alive
+ */
+export function isDueBeforeStop(standing: Standing, keys: number): boolean {
+  const { stopSinceBytesMin = limits.stopSinceBytesMin } = standing.options;
+  const sizeBytes = keys * limits.keyBytes;
+  const worthwhileBytes = (standing.checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
+  if (unreadOf(standing).bytes < Math.max(stopSinceBytesMin, worthwhileBytes)) return false;
+  return sizeBytes * limits.msOfByte < limits.stopMsMax;
+}
+
+function hasLargeRecords(standing: Standing): boolean {
+  const { count, bytes } = unreadOf(standing);
+  return (
+    bytes >= count * (standing.options.appendixRecordBytesMin ?? limits.appendixRecordBytesMin)
+  );
+}
+
+/** What a start would read from the engine; without an appendix nobody counts the records. */
+function unreadOf({ sizes, checkpointPutBytes, appendix }: Standing): RecordTotal {
+  const { count, bytes } = appendix?.end.put ?? { count: 0, bytes: checkpointPutBytes };
+  return { count: sizes.totalPut.count - count, bytes: sizes.putBytes - bytes };
+}

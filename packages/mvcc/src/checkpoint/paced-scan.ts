@@ -1,0 +1,62 @@
+import type { Clock } from "@kvorum/base";
+import { BatchCursor } from "../batch-cursor.js";
+import type { RecordStore } from "../record-store.js";
+import { encodeRevisionKey } from "../revision-key.js";
+import { pause } from "../turn.js";
+import { limits } from "./limits.js";
+
+export interface PacedScanOptions {
+  readonly records: RecordStore;
+  readonly clock: Clock;
+  /** The first and the last main revision to read. */
+  readonly from: number;
+  readonly upTo: number;
+  /** Pauses are so many times as long as the reading before them. */
+  readonly pauseFactor: number;
+  /** True ends the scan early. */
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * The records of bucket "key" that the engine has committed, for work in the background. A batch is
+ * valid until the next is asked for: fresh memory for a whole store would keep the collector busy.
+ *
+ * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
+ * view pins, and its own checks wait for scans. So a compaction may delete records in between.
+ * @throws (while iterating) BackendError "CORRUPT" naming the file
+ */
+export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
+  const { clock, pauseFactor, isStopped } = options;
+  for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
+    const startMs = clock.nowMs();
+    const next = yield* scanSome(options, start);
+    if (next === undefined) return;
+    start = next;
+    let leftMs = (clock.nowMs() - startMs) * pauseFactor;
+    for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
+      await pause(clock, Math.min(leftMs, limits.pauseMsMax));
+    }
+  }
+}
+
+/** @returns where to go on; undefined at the end */
+async function* scanSome(
+  { records, upTo, isStopped }: PacedScanOptions,
+  start: Buffer,
+): AsyncGenerator<BatchCursor, Buffer | undefined> {
+  let batches = 0;
+  const view = await records.engineView();
+  try {
+    for await (const batch of view.scan("key", { start, end: encodeRevisionKey(upTo + 1, 0) })) {
+      const cursor = new BatchCursor(batch);
+      yield cursor;
+      cursor.moveTo(cursor.count - 1);
+      const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
+      cursor.recycle();
+      if (isStopped() || ++batches === limits.viewBatches) return next;
+    }
+    return undefined;
+  } finally {
+    await view.close();
+  }
+}

@@ -1,0 +1,24 @@
+import type { BatchCursor } from "./batch-cursor.js";
+import type { KeyValueReader } from "./key-value.js";
+
+/** What a start needs of a record of bucket "key": all but its value. */
+export interface RecordHead {
+  readonly main: number;
+  readonly sub: number;
+  readonly isTombstone: boolean;
+  /** One character a byte. */
+  readonly key: string;
+  readonly created: number;
+  readonly version: number;
+  readonly lease: bigint;
+  /** Of the whole record with its key in the engine. */
+  readonly bytes: number;
+}
+
+/** Of the record at which the cursor stands. @throws MvccError "CORRUPT" */
+export function headOf(cursor: BatchCursor, reader: KeyValueReader): RecordHead {
+  const { main, sub, isTombstone, bytes, recordBytes, recordStart, recordEnd } = cursor;
+  const { createRevision, version, lease } = reader.readAt(recordBytes, recordStart, recordEnd);
+  const key = reader.keyText();
+  return { main, sub, isTombstone, key, created: createRevision, version, lease, bytes };
+}
