@@ -27,7 +27,7 @@ export interface FastBackend extends Backend {
   /** What was read lately came from the disk. Cheap. */
   readonly isCold?: boolean;
   /**
-   * While it `isCold`: returns when these records of the bucket "key" are in the system's cache, or most
+   * While it `isCold`: has the system fetch these records of the bucket "key" into its cache, or most
    * of them. Keys that it doesn't have do no harm.
    * @throws BackendError as `get`
    */

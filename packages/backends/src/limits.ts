@@ -244,6 +244,15 @@ export const LEVELDB_REPLACED_BYTES_MAX = 8 << 20;
 export const LEVELDB_VIEW_TABLES_MAX = 32;
 
 /**
+ * Bytes of the indexes of LevelDB's tables that are kept while its blocks are checked or read ahead.
+ * Source: 20 GB of a cluster's objects have some 24 MB of them.
+ */
+export const LEVELDB_INDEXES_BYTES_MAX = 32 << 20;
+
+/** How long a list of LevelDB's tables serves to read ahead. It takes some milliseconds to make one. */
+export const LEVELDB_HINT_TABLES_MS = 2_000;
+
+/**
  * The rest after each step of the check of LevelDB's tables, a megabyte or less, as a multiple of the
  * time that it took: a quarter of the disk and of a processor at most, and some minutes for 20 GB.
  */

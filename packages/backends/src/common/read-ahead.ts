@@ -98,12 +98,16 @@ export class ReadAhead {
     }
   }
 
+  /** A hint of the caller's own. Needs `isPossible`. */
+  advise(descriptor: number, position: number, bytes: number): void {
+    (this.#advise as Advise)(descriptor, position, bytes);
+  }
+
   /** Neighbours with one hint, which makes one request of the disk. */
   #advisePages({ descriptor, pageBytes }: PagedTree<unknown>, ascending: Float64Array): void {
-    const advise = this.#advise as Advise;
     for (let from = 0, to = 1; from < ascending.length; from = to++) {
       while (ascending[to] === ascending[to - 1]! + 1) to++;
-      advise(descriptor, ascending[from]! * pageBytes, (to - from) * pageBytes);
+      this.advise(descriptor, ascending[from]! * pageBytes, (to - from) * pageBytes);
     }
   }
 }

@@ -1,28 +1,34 @@
+import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
+import { ColdReads } from "../common/cold-reads.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import type { EstimatedSize } from "../common/estimated-size.js";
 import { Health } from "../common/health.js";
+import { ReadAhead } from "../common/read-ahead.js";
 import { unseal } from "../common/record-checksum.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { ThreadView } from "../common/thread-view.js";
+import type { FastBackend } from "../fast-paths.js";
 import {
   LEVELDB_DELETED_BYTES,
   LEVELDB_RECLAIM_BYTES_MIN,
   LEVELDB_RECLAIM_PARTS,
 } from "../limits.js";
 import {
-  type Backend,
   BackendError,
   type BackendStat,
   type Bucket,
   type Capabilities,
   type DefragmentProgress,
   type Op,
+  type OpenOptions,
   type View,
 } from "../port.js";
+import { BlockHints } from "./block-hints.js";
+import { BlockIndexes } from "./block-indexes.js";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
-import { KeyScratch, storedKey } from "./key-codec.js";
+import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
@@ -39,17 +45,24 @@ interface LeftToDo {
   readonly leftovers: readonly string[];
 }
 
+export interface LeveldbBackendOptions extends LeftToDo {
+  readonly warn: OpenOptions["warn"];
+}
+
 /**
  * A store in LevelDB: one space of keys, a bucket is a prefix byte, a commit is one synced batch.
  * Reads happen here, commits and scans in a second thread on the same LevelDB.
  */
-export class LeveldbBackend implements Backend {
+export class LeveldbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #store: LeveldbStore;
   readonly #size: EstimatedSize;
   readonly #health: Health;
   readonly #scratch = new KeyScratch();
+  readonly #coldReads: ColdReads;
+  readonly #indexes = new BlockIndexes();
+  #hints: BlockHints | undefined;
   readonly #views = new Set<ThreadView>();
   /** What the store was opened with, until the thread has found all of it whole. */
   #unverified: UnverifiedTables | undefined;
@@ -66,31 +79,33 @@ export class LeveldbBackend implements Backend {
   private constructor(
     directory: string,
     store: LeveldbStore,
-    { size, unverified, leftovers }: LeftToDo & { readonly size: EstimatedSize },
+    { size, unverified, leftovers, warn }: LeveldbBackendOptions & { readonly size: EstimatedSize },
   ) {
     this.#directory = directory;
     this.#store = store;
     this.#size = size;
     this.#health = new Health(directory);
+    this.#coldReads = new ColdReads(new ReadAhead({ warn }));
     this.#defragmentation = new Defragmentation(directory);
     this.#leftoversGone = removeLeftovers(leftovers);
     if (unverified === undefined) return;
-    this.#unverified = new UnverifiedTables(directory, unverified);
+    this.#unverified = new UnverifiedTables(directory, unverified, this.#indexes);
     this.#thread(unverified);
   }
 
   static async create(
     directory: string,
     store: LeveldbStore,
-    left: LeftToDo,
+    options: LeveldbBackendOptions,
   ): Promise<LeveldbBackend> {
     const size = sizeOfStore(directory);
     await size.measure();
-    return new LeveldbBackend(directory, store, { ...left, size });
+    return new LeveldbBackend(directory, store, { ...options, size });
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
+    const watched = this.#coldReads.before();
     if (this.#unverified !== undefined && bucket === "key") this.#checkBlocks(key);
     let stored: Buffer | undefined;
     try {
@@ -98,8 +113,26 @@ export class LeveldbBackend implements Backend {
     } catch (error) {
       throw toBackendError(error, this.#directory);
     }
+    this.#coldReads.after(watched);
     if (stored === undefined) return undefined;
     return unseal({ bucket, key, stored, file: this.#directory });
+  }
+
+  get isCold(): boolean {
+    return this.#coldReads.isCold;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    this.#hints ??= new BlockHints({
+      ...{ directory: this.#directory, clock: nodeClock, indexes: this.#indexes },
+      liveTables: () => this.#thread().liveTables(),
+    });
+    try {
+      this.#coldReads.readAhead(keys.length, (by) => this.#hints!.give(by, keys));
+    } catch (error) {
+      throw toBackendError(error, this.#directory);
+    }
   }
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
@@ -143,6 +176,7 @@ export class LeveldbBackend implements Backend {
     this.#health.close();
     for (const view of this.#views) await view.close();
     await this.#startedThread?.close();
+    this.#hints?.close();
     this.#unverified?.close();
     await this.#leftoversGone;
     // Also those that the thread was removing. A store whose directory is gone must close, too.
@@ -210,9 +244,8 @@ export class LeveldbBackend implements Backend {
 
   /** Those that LevelDB may read for a key, because it doesn't look at their checksums. */
   #checkBlocks(key: Uint8Array): void {
-    const gte = storedKey("key", key);
     try {
-      this.#unverified!.check({ gte, lt: Buffer.concat([gte, Buffer.of(0)]) });
+      this.#unverified!.check(rangeOfKey("key", key));
     } catch (error) {
       throw this.#health.fail(toBackendError(error, this.#directory));
     }

@@ -27,7 +27,7 @@ export const engine: FastEngine = engineWith({});
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
   const form: KnownForm = {
-    open: ({ directory }) => open(directory, settings),
+    open: (options) => open(options, settings),
     async byLibrary() {
       const { engine } = await import("./by-library.js");
       return { engine: engine.configure!(given) };
@@ -44,7 +44,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
 }
 
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */
-async function open(directory: string, settings: LeveldbSettings): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, settings: LeveldbSettings): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;
   let store: LeveldbStore | undefined;
@@ -61,7 +61,7 @@ async function open(directory: string, settings: LeveldbSettings): Promise<Backe
     await syncDirectory(directory);
     const leftovers = await oldLinks(directory, unverified?.links);
     if (live !== undefined) await joinVersions(store, { directory, live });
-    return await LeveldbBackend.create(directory, store, { unverified, leftovers });
+    return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn });
   } catch (error) {
     await store?.close();
     if (unverified !== undefined) await removeLinks(unverified.links);

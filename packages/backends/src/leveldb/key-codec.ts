@@ -24,6 +24,18 @@ export function storedRange(
   };
 }
 
+/** The stored range that holds one key alone. */
+export function rangeOfKey(
+  bucket: Bucket,
+  key: Uint8Array,
+): { readonly gte: Buffer; readonly lt: Buffer } {
+  const lt = Buffer.allocUnsafe(key.length + 2);
+  lt[0] = BUCKET_IDS[bucket];
+  lt.set(key, 1);
+  lt[key.length + 1] = 0;
+  return { gte: lt.subarray(0, -1), lt };
+}
+
 /**
  * Prefixes keys in memory that is used again, one piece for each length: for calls that are done
  * with the bytes when they return.

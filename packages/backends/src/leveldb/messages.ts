@@ -1,6 +1,7 @@
 import type { SentError } from "../common/scan-messages.js";
 import type { Backlog } from "./backlog.js";
 import type { LinkedTables } from "./table-links.js";
+import type { LiveTable } from "./version-edit.js";
 
 /** What the thread is started with. */
 export interface StoreThreadData {
@@ -24,6 +25,8 @@ export type ThreadRequest =
   | { readonly kind: "cut"; readonly id: number; readonly partBytes: number }
   /** Asks whether LevelDB has compactions of its own to do. */
   | { readonly kind: "backlog"; readonly id: number }
+  /** Asks for the tables that there are. */
+  | { readonly kind: "tables"; readonly id: number }
   /** Asks which share of the tables between two stored keys is unused. */
   | {
       readonly kind: "unused";
@@ -41,5 +44,6 @@ export interface ThreadAnswer {
   readonly bounds?: readonly Uint8Array[] | undefined;
   readonly unusedShare?: number | undefined;
   readonly backlog?: Backlog | undefined;
+  readonly tables?: readonly LiveTable[] | undefined;
   readonly error?: SentError | undefined;
 }

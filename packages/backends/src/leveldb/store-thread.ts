@@ -8,6 +8,7 @@ import type { Backlog } from "./backlog.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import type { StoredRange } from "./record-cursor.js";
 import type { LinkedTables } from "./table-links.js";
+import { type LiveTable, withBuffers } from "./version-edit.js";
 
 interface Waiter {
   resolve(answer: ThreadAnswer): void;
@@ -72,6 +73,10 @@ export class StoreThread {
 
   async backlog(): Promise<Backlog> {
     return (await this.#ask({ kind: "backlog", id: this.#nextId++ })).backlog!;
+  }
+
+  async liveTables(): Promise<LiveTable[]> {
+    return (await this.#ask({ kind: "tables", id: this.#nextId++ })).tables!.map(withBuffers);
   }
 
   /** About which share of the tables in a range is unused. */

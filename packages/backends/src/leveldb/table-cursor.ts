@@ -10,12 +10,11 @@ import {
   type IndexEntry,
   type OpenTable,
   readTable,
+  SUFFIX_BYTES,
 } from "./table-format.js";
 
 /** Bytes that are read at a time: blocks that lie one after the other. */
 const READ_BYTES = 256 << 10;
-/** Behind a key stand its kind (1) and the sequence number (7, LE). */
-const SUFFIX_BYTES = 8;
 /** The compression type of a block that has none. */
 const PLAIN = 0;
 

@@ -24,8 +24,10 @@ export class TableFiles {
 
   /** @param number of a table that is kept in the directory */
   table(number: number): OpenTable {
-    const file = join(this.#directory, tableName(number));
-    const opened = (): Opened => this.#openedOf(join(this.#from, tableName(number)));
+    const name = tableName(number);
+    const file = join(this.#directory, name);
+    const from = this.#from === this.#directory ? file : join(this.#from, name);
+    const opened = (): Opened => this.#openedOf(from);
     return {
       file,
       get descriptor() {

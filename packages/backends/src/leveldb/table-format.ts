@@ -12,6 +12,8 @@ const MAGIC = Buffer.from("57fb808b247547db", "hex");
 const SNAPPY = 1;
 /** After each block: compression type (1) and masked CRC-32C of block and type (4). */
 export const TRAILER_BYTES = 5;
+/** Behind a key stand its kind (1) and the sequence number (7, LE). */
+export const SUFFIX_BYTES = 8;
 
 /** Where a block lies; its trailer follows. */
 export interface Block {
@@ -51,7 +53,23 @@ export interface IndexEntry {
  * @throws BackendError "CORRUPT" naming the table, or "ENGINE" when another LevelDB wrote it
  */
 export function readTable(table: OpenTable): TableParts {
-  const { file, descriptor } = table;
+  const { metaindex, index, magic } = readFooter(table);
+  const meta = entriesOf(readBlock(table, metaindex)).map(({ block }) => block);
+  const data = entriesOf(readBlock(table, index));
+  if (magic.equals(MAGIC)) return { meta, data };
+  throw unknownFormat(table.file, `the table ends with ${magic.toString("hex")}`);
+}
+
+/** The index block alone, plain and checked, of a table whose form is known. @throws as `readTable` */
+export function readIndex(table: OpenTable): Buffer {
+  return readBlock(table, readFooter(table).index);
+}
+
+function readFooter({ file, descriptor }: OpenTable): {
+  readonly metaindex: Block;
+  readonly index: Block;
+  readonly magic: Buffer;
+} {
   const { size } = fstatSync(descriptor);
   if (size < FOOTER_BYTES) throw damaged(file, "footer");
   const footer = readAt(descriptor, size - FOOTER_BYTES, FOOTER_BYTES);
@@ -65,10 +83,7 @@ export function readTable(table: OpenTable): TableParts {
   for (const block of [metaindex, index]) {
     if (block.offset + block.length + TRAILER_BYTES > size) throw damaged(file, "footer");
   }
-  const meta = entriesOf(readBlock(table, metaindex)).map(({ block }) => block);
-  const data = entriesOf(readBlock(table, index));
-  if (magic.equals(MAGIC)) return { meta, data };
-  throw unknownFormat(file, `the table ends with ${magic.toString("hex")}`);
+  return { metaindex, index, magic };
 }
 
 /** The plain contents of a block that tells of others, checked. */
@@ -110,27 +125,39 @@ function entriesOf(index: Buffer): IndexEntry[] {
   const entries: IndexEntry[] = [];
   let at = 0;
   while (at < end) {
-    const shared = readVarint(index, at);
-    const keyRest = readVarint(index, shared.next);
-    const valueLength = readVarint(index, keyRest.next);
-    const value = valueLength.next + keyRest.value;
-    const block = readHandle(index, value);
+    const { block, sharedBytes, keyStart, keyEnd, next } = entryAt(index, at);
     // LevelDB shares nothing in the index of data blocks.
-    if (shared.value === 0)
-      entries.push(new EntryInPlace(block, index, { start: valueLength.next, end: value }));
-    else {
-      const head = entries.at(-1)!.key.subarray(0, shared.value);
-      entries.push({ key: Buffer.concat([head, index.subarray(valueLength.next, value)]), block });
+    if (sharedBytes === 0) {
+      entries.push(new EntryInPlace(block, index, { start: keyStart, end: keyEnd }));
+    } else {
+      const head = entries.at(-1)!.key.subarray(0, sharedBytes);
+      entries.push({ key: Buffer.concat([head, index.subarray(keyStart, keyEnd)]), block });
     }
-    at = value + valueLength.value;
+    at = next;
   }
   return entries;
 }
 
-/**
- * A search looks at ten of an index's hundreds of keys, and until a large store is checked each
- * `get` reads an index: a Buffer for every key would be most of its time.
- */
+/** An entry as it stands in an index block. */
+export interface StoredEntry {
+  readonly block: Block;
+  /** Of its key, with that of the entry before; the rest stands in [keyStart, keyEnd). */
+  readonly sharedBytes: number;
+  readonly keyStart: number;
+  readonly keyEnd: number;
+  readonly next: number;
+}
+
+export function entryAt(index: Buffer, at: number): StoredEntry {
+  const shared = readVarint(index, at);
+  const keyRest = readVarint(index, shared.next);
+  const { value: valueBytes, next: keyStart } = readVarint(index, keyRest.next);
+  const keyEnd = keyStart + keyRest.value;
+  const block = readHandle(index, keyEnd);
+  return { block, sharedBytes: shared.value, keyStart, keyEnd, next: keyEnd + valueBytes };
+}
+
+/** A search looks at ten of an index's hundreds of keys: a Buffer for each would be most of its time. */
 class EntryInPlace implements IndexEntry {
   readonly block: Block;
   readonly #index: Buffer;

@@ -1,14 +1,13 @@
 import { rmdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import { asBuffer } from "@kvorum/base";
+import { BlockIndexes } from "./block-indexes.js";
 import { CheckedBlocks } from "./checked-blocks.js";
 import { Levels } from "./levels.js";
 import type { StoredRange } from "./record-cursor.js";
-import { blocksIn } from "./table-cursor.js";
 import { TableFiles, tableName } from "./table-files.js";
 import type { LinkedTables } from "./table-links.js";
 import { checkBlocks, verifyTables } from "./verify-tables.js";
-import type { LiveTable } from "./version-edit.js";
+import { type LiveTable, withBuffers } from "./version-edit.js";
 
 /**
  * The tables that a store was opened with, until the large part of each has been checked. LevelDB
@@ -30,14 +29,12 @@ export class UnverifiedTables {
   readonly #levels: Levels;
   readonly #files: TableFiles;
   readonly #links: string;
+  readonly #indexes: BlockIndexes;
 
   /** @param linked those of another thread, too, which have plain bytes for keys */
-  constructor(directory: string, { links, tables }: LinkedTables) {
-    const own = tables.map((table) => ({
-      ...table,
-      smallest: asBuffer(table.smallest),
-      largest: asBuffer(table.largest),
-    }));
+  constructor(directory: string, { links, tables }: LinkedTables, indexes = new BlockIndexes()) {
+    const own = tables.map(withBuffers);
+    this.#indexes = indexes;
     this.#left = new Map(own.map((table) => [table.number, table]));
     this.#levels = new Levels(own);
     this.#links = links;
@@ -80,6 +77,7 @@ export class UnverifiedTables {
 
   close(): void {
     this.#files.close();
+    this.#indexes.clear();
   }
 
   #next(isLive: (number: number) => boolean): number {
@@ -94,7 +92,7 @@ export class UnverifiedTables {
   #checkTable(number: number, range: StoredRange): void {
     const table = this.#files.table(number);
     try {
-      const blocks = blocksIn(table.parts!.data, range).map(({ block }) => block);
+      const blocks = this.#indexes.blocksIn(table, range);
       const done = this.checked.of(table.file);
       for (const _ of checkBlocks(table, blocks, done));
       for (const { offset } of blocks) done?.add(offset);

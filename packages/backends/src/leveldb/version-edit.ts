@@ -1,3 +1,4 @@
+import { asBuffer } from "@kvorum/base";
 import { BackendError } from "../port.js";
 import { readVarint } from "./varint.js";
 
@@ -18,6 +19,11 @@ export interface LiveTable {
   /** The first and the last key. */
   readonly smallest: Buffer;
   readonly largest: Buffer;
+}
+
+/** A table as another thread has told of it, with plain bytes for keys. */
+export function withBuffers(table: LiveTable): LiveTable {
+  return { ...table, smallest: asBuffer(table.smallest), largest: asBuffer(table.largest) };
 }
 
 /** Of LevelDB's default order of keys, which is that of their bytes. */

@@ -19,6 +19,7 @@ import { StoreView, type TableVerification } from "./store-view.js";
 import type { LinkedTables } from "./table-links.js";
 import { unusedShare } from "./unused-share.js";
 import { UnverifiedTables } from "./unverified-tables.js";
+import type { LiveTable } from "./version-edit.js";
 
 /** The thread that fills batches and scans, on the LevelDB that the store has opened. */
 const port = parentPort;
@@ -33,6 +34,7 @@ const OWN_REQUESTS: ReadonlySet<ThreadRequest["kind"]> = new Set([
   "span",
   "cut",
   "backlog",
+  "tables",
   "unused",
   "closeStore",
 ]);
@@ -87,17 +89,19 @@ async function answer(request: ThreadRequest): Promise<void> {
   let bounds: Buffer[] | undefined;
   let share: number | undefined;
   let backlog: Backlog | undefined;
+  let tables: LiveTable[] | undefined;
   try {
     if (request.kind === "span") isSpanning = request.isOn;
     else if (request.kind === "cut") bounds = boundsOfParts(manifest!.read(), request.partBytes);
     else if (request.kind === "backlog") backlog = backlogOf(manifest!.read());
+    else if (request.kind === "tables") tables = [...manifest!.read().tables.values()];
     else if (request.kind === "unused") share = unusedIn(request);
     else if (request.kind === "closeStore") await close();
     else if (failure === undefined) await write(Buffer.from(request.packed, 0, request.length));
   } catch (error) {
     failure ??= sentError(error, directory);
   }
-  const answered = { packed, bounds, unusedShare: share, backlog, error: failure };
+  const answered = { packed, bounds, unusedShare: share, backlog, tables, error: failure };
   const message: ThreadAnswer = { kind: "done", id: request.id, ...answered };
   port!.postMessage(message, packed === undefined ? [] : [packed]);
 }
