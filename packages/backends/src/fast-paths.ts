@@ -1,17 +1,27 @@
-import type { Backend, Engine, Op, ScanBatch, View } from "./port.js";
+import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
 
 /**
  * How the engines of this package are faster than the port alone lets them be. Nothing here belongs
  * to the port: an engine without it does the same, and whoever uses it does without it too.
  */
 
-/** An engine whose stores may travel as they lie on the disk. */
+/** An engine whose stores may travel as they lie on the disk, or be filled in a quicker way. */
 export interface FastEngine extends Engine {
   /**
    * Names the form of its files, if its views have `files`. An engine with the same name and form opens
    * them. Worth it where files are compressed: records would be unpacked and packed twice on their way.
    */
   readonly fileForm?: string;
+  /** Makes a new store in an empty directory, for a snapshot; `open` has it once it is closed. */
+  openToFill?(options: OpenOptions): Promise<FillingStore>;
+}
+
+/** A store that nobody needs unless all of it arrives, so a crash may leave it in any state. */
+export interface FillingStore {
+  /** As `Backend.commit`, one at a time, but not durable yet. */
+  commit(ops: readonly Op[]): Promise<void>;
+  /** Resolves when all is durable; call it once. @throws BackendError "IO" | "NO_SPACE" */
+  close(): Promise<void>;
 }
 
 /**

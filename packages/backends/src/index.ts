@@ -1,7 +1,14 @@
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.js";
-export type { FastBackend, FastBatch, FastEngine, FastView, PackedRecords } from "./fast-paths.js";
+export type {
+  FastBackend,
+  FastBatch,
+  FastEngine,
+  FastView,
+  FillingStore,
+  PackedRecords,
+} from "./fast-paths.js";
 export { ENGINE_NAMES, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";

@@ -97,6 +97,12 @@ export const MEASURE_BYTES = 2 << 20;
 export const LEVELDB_WRITE_BUFFER_BYTES = 2 << 20;
 
 /**
+ * The same while a store is filled from a snapshot. Its records come in order, so LevelDB keeps each
+ * table as the buffer made it. Source: 20 GB of a cluster's objects made 5,000 with the usual buffer.
+ */
+export const LEVELDB_FILL_BUFFER_BYTES = 24 << 20;
+
+/**
  * Bytes of one of LevelDB's tables. It keeps 990 open, and a read from any other one first reads its
  * index. Source: 20 GB of a cluster's objects made 4,138 tables of LevelDB's own 2 MiB.
  */

@@ -2,13 +2,14 @@ import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import type { FastEngine } from "../fast-paths.js";
-import { type Backend, BackendError } from "../port.js";
+import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
+import { type Backend, BackendError, type OpenOptions } from "../port.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
-import { type LeveldbStore, openStore } from "./open-store.js";
+import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
 import { repairManifest } from "./repair-manifest.js";
-import { type LeveldbSettings, settingsOf } from "./settings.js";
+import { settingsOf } from "./settings.js";
 import { TableFiles } from "./table-files.js";
 import {
   type LinkedTables,
@@ -40,11 +41,13 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     fileForm: "1",
     configure: engineWith,
     open: (options) => openByForm(options, form),
+    openToFill: (options) =>
+      open(options, { ...settings, writeBufferBytes: LEVELDB_FILL_BUFFER_BYTES }),
   };
 }
 
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */
-async function open({ directory, warn }: OpenOptions, settings: LeveldbSettings): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, settings: StoreSettings): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;
   let store: LeveldbStore | undefined;
@@ -72,7 +75,7 @@ async function open({ directory, warn }: OpenOptions, settings: LeveldbSettings)
 }
 
 /** Repairs only a store that LevelDB has refused, so that no other process has it open. */
-async function openOrRepair(directory: string, settings: LeveldbSettings): Promise<LeveldbStore> {
+async function openOrRepair(directory: string, settings: StoreSettings): Promise<LeveldbStore> {
   try {
     return await openStore(directory, settings);
   } catch (refusal) {

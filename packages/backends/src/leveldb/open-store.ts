@@ -4,6 +4,8 @@ import { type LeveldbSettings, settingsOf } from "./settings.js";
 
 export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
 
+export type StoreSettings = LeveldbSettings & { readonly writeBufferBytes?: number };
+
 /**
  * Opens the store; further calls in this process, from any thread, join the first one, whose
  * settings count.
@@ -14,7 +16,7 @@ export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
  */
 export async function openStore(
   directory: string,
-  { block }: LeveldbSettings = settingsOf({}),
+  { block, writeBufferBytes = LEVELDB_WRITE_BUFFER_BYTES }: StoreSettings = settingsOf({}),
 ): Promise<LeveldbStore> {
   const store: LeveldbStore = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: "buffer",
@@ -23,7 +25,7 @@ export async function openStore(
     blockSize: block,
     maxFileSize: LEVELDB_TABLE_BYTES,
     multithreading: true,
-    writeBufferSize: LEVELDB_WRITE_BUFFER_BYTES,
+    writeBufferSize: writeBufferBytes,
   });
   await store.open();
   return store;

@@ -13,8 +13,9 @@ let library: typeof Database | undefined;
 /**
  * A connection to an existing store. WAL and FULL: a commit is in the journal and synced when it
  * returns. `cell_size_check` makes SQLite look at the bounds of each page that it reads.
+ * @param isDurable false for a store that is being filled: no journal on the disk, and no syncs
  */
-export function openConnection(file: string): Connection {
+export function openConnection(file: string, { isDurable = true } = {}): Connection {
   library ??= loadSqlite();
   const connection = new library(file, { timeout: 10_000 });
   try {
@@ -22,8 +23,8 @@ export function openConnection(file: string): Connection {
     if (connection.pragma("auto_vacuum", { simple: true }) !== INCREMENTAL) {
       connection.pragma("auto_vacuum = INCREMENTAL");
     }
-    connection.pragma("journal_mode = WAL");
-    connection.pragma("synchronous = FULL");
+    connection.pragma(`journal_mode = ${isDurable ? "WAL" : "MEMORY"}`);
+    connection.pragma(`synchronous = ${isDurable ? "FULL" : "OFF"}`);
     connection.pragma("cell_size_check = ON");
     connection.pragma(`mmap_size = ${SQLITE_MMAP_BYTES}`);
     connection.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);

@@ -5,21 +5,24 @@ import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
 import { ScanThread } from "../common/scan-thread.js";
-import type { Backend, Engine, OpenOptions } from "../port.js";
+import type { FastEngine, FillingStore } from "../fast-paths.js";
+import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openConnection } from "./connection.js";
+import { SqliteFillingStore } from "./filling-store.js";
 import type { Committer } from "./messages.js";
 import { settleFile } from "./settle-file.js";
 
 /** SQLite: one file that every tool can open. */
-export const engine: Engine = {
+export const engine: FastEngine = {
   name: "sqlite",
   capabilities: CAPABILITIES,
   // Large values stand apart from their keys; `prepareTables` migrates.
   formatVersion: 2,
   open: (options) =>
     openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "SQLite" }),
+  openToFill,
 };
 
 const FILE = "data.sqlite";
@@ -59,6 +62,13 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     if (descriptor !== undefined) closeSync(descriptor);
     throw toBackendError(error, file);
   }
+}
+
+async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
+  await prepareDirectory(directory).catch((error: unknown) => {
+    throw toBackendError(error, directory);
+  });
+  return SqliteFillingStore.create(join(directory, FILE));
 }
 
 function startScanThread(file: string): ScanThread {

@@ -1,5 +1,7 @@
+import { BUCKET_IDS } from "../common/bucket-id.js";
+import { unpackOps } from "../common/packed-ops.js";
 import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "../limits.js";
-import type { Bucket } from "../port.js";
+import { BUCKETS, type Bucket } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
 import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "./tables.js";
 
@@ -8,6 +10,19 @@ export interface TableWriter {
   /** @param sealed the value with its checksum */
   put(key: Buffer, sealed: Buffer): void;
   delete(key: Buffer): void;
+}
+
+/** Makes the changes of a commit, as `packOps` has them; the caller holds a transaction. */
+export type PackedWriter = (packed: Buffer) => void;
+
+export function openPackedWriter(connection: Connection): PackedWriter {
+  const tables: TableWriter[] = [];
+  for (const bucket of BUCKETS) tables[BUCKET_IDS[bucket]] = openTableWriter(connection, bucket);
+  return (packed) =>
+    unpackOps(packed, {
+      put: (bucketId, key, sealed) => tables[bucketId]!.put(key, sealed),
+      delete: (bucketId, key) => tables[bucketId]!.delete(key),
+    });
 }
 
 export function openTableWriter(connection: Connection, bucket: Bucket): TableWriter {

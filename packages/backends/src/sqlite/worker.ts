@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BUCKET_IDS } from "../common/bucket-id.js";
-import { deletedKeys, unpackOps } from "../common/packed-ops.js";
+import { deletedKeys } from "../common/packed-ops.js";
 import { openForHints, ReadAhead } from "../common/read-ahead.js";
 import { serveCommits, warnThrough } from "../common/serve-commits.js";
 import {
@@ -12,12 +12,12 @@ import {
   SQLITE_REST_MS,
   SQLITE_VACUUM_STEP_PAGES,
 } from "../limits.js";
-import { type BackendStat, BUCKETS } from "../port.js";
+import type { BackendStat } from "../port.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
 import { keepJournal } from "./keep-journal.js";
 import type { Work } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
-import { openTableWriter, type TableWriter } from "./table-writer.js";
+import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
 
 /** The thread that writes: it has the only connection that does. */
@@ -27,8 +27,7 @@ const file: string = workerData.file;
 
 interface Writer {
   readonly connection: Connection;
-  /** By the numbers of the buckets. */
-  readonly tables: readonly (TableWriter | undefined)[];
+  readonly write: PackedWriter;
   readonly begin: Statement;
   readonly commit: Statement;
   readonly pageCount: Statement;
@@ -103,18 +102,11 @@ function maintain({ connection }: Writer, work: Work): void {
   }
 }
 
-function applyPacked({ connection, begin, commit, tables }: Writer, packed: Buffer): void {
+function applyPacked({ connection, begin, commit, write }: Writer, packed: Buffer): void {
   begin.run();
   try {
     readAheadFor(connection, deletedKeys(packed, BUCKET_IDS[SPLIT_BUCKET]));
-    unpackOps(packed, {
-      put(bucketId, key, sealed) {
-        tables[bucketId]!.put(key, sealed);
-      },
-      delete(bucketId, key) {
-        tables[bucketId]!.delete(key);
-      },
-    });
+    write(packed);
     commit.run();
   } catch (error) {
     // SQLite has rolled back already after some errors, a full disk among them.
@@ -141,11 +133,9 @@ function openWriter(): Writer {
   connection.pragma(`journal_size_limit = ${SQLITE_JOURNAL_BYTES}`);
   connection.pragma("wal_autocheckpoint = 0");
   prepareTables(connection);
-  const tables: TableWriter[] = [];
-  for (const bucket of BUCKETS) tables[BUCKET_IDS[bucket]] = openTableWriter(connection, bucket);
   return {
     connection,
-    tables,
+    write: openPackedWriter(connection),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),
     pageCount: connection.prepare("PRAGMA page_count").pluck(),

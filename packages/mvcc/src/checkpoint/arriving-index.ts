@@ -32,7 +32,8 @@ export class ArrivingIndex {
   }
 
   /**
-   * Once all records have come and are durable. @returns false when there is no checkpoint of such a
+   * Once all records have come; no start may use the store before they are durable.
+   * @returns false when there is no checkpoint of such a
    * store: it is small, or the files can't hold what a start must find out
    */
   async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {

@@ -3,6 +3,7 @@ import type { Backend, Engine } from "@kvorum/backends";
 import { type File, type FileSystem, hex16, type LogIndex } from "@kvorum/base";
 import type { DataDir } from "../storage/data-dir.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
+import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
 import { importBolt } from "../storage/snapshot/import-bolt.js";
 import { StorageError } from "../storage/storage-error.js";
 import { readPosition } from "./position.js";
@@ -107,39 +108,34 @@ export async function buildFromReceived(place: InstallPlace, index: LogIndex): P
   }
   const path = receivedDatabasePath(dataDir, index);
   if ((await fs.stat(path)) === undefined) throw missingDatabase(path);
-  return buildStore(place, directoryFor(dataDir, index), {
-    async fill(backend) {
-      const file = await fs.open(path, "read");
-      try {
-        await importBolt({ file, backend });
-      } finally {
-        await file.close();
-      }
-      checkPosition(backend, index);
-    },
-  });
+  const fill: Fill = async (backend) => {
+    const file = await fs.open(path, "read");
+    await importBolt({ file, backend }).finally(() => file.close());
+  };
+  const open = (directory: string) => fillStore(engine, { directory, fill });
+  return buildStore(place, directoryFor(dataDir, index), { index, open });
 }
 
 /** How a store gets its content. */
 export interface StoreContent {
-  /** Makes the files with which the engine is opened. */
-  readonly prepare?: (directory: string) => Promise<void>;
-  readonly fill: (backend: Backend, directory: string) => Promise<void>;
+  /** That it must stand for. */
+  readonly index: LogIndex;
+  /** Makes the store in a directory that isn't there yet. */
+  readonly open: (directory: string) => Promise<Backend>;
 }
 
 /** An engine in a new directory of that name, with that content; nothing is left if it fails. */
 export async function buildStore(
-  { fs, engine, dataDir }: InstallPlace,
+  { fs, dataDir }: InstallPlace,
   name: string,
-  { prepare, fill }: StoreContent,
+  { index, open }: StoreContent,
 ): Promise<BuiltStore> {
   const directory = join(dataDir.memberDirectory, name);
   await removeStore({ fs, directory });
   let backend: Backend | undefined;
   try {
-    await prepare?.(directory);
-    backend = await engine.open({ directory });
-    await fill(backend, directory);
+    backend = await open(directory);
+    checkPosition(backend, index);
     return { backend, directory };
   } catch (error) {
     // Of several errors the first says what is wrong. A half that stayed would fill the disk.
@@ -150,7 +146,7 @@ export async function buildStore(
 }
 
 /** @throws StorageError "CORRUPT" when the content is that of another position */
-export function checkPosition(backend: Backend, index: LogIndex): void {
+function checkPosition(backend: Backend, index: LogIndex): void {
   const found = readPosition((bucket, key) => backend.get(bucket, key));
   if (found.index === index) return;
   const what = `the leader's store stands for index ${found.index}`;

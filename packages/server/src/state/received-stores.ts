@@ -1,9 +1,10 @@
 import { basename } from "node:path";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import type { FileSystem, LogIndex } from "@kvorum/base";
+import type { LogIndex } from "@kvorum/base";
 import { ArrivingIndex } from "@kvorum/mvcc";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
+import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { saveFiles } from "../storage/snapshot/save-files.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
@@ -11,7 +12,6 @@ import { StorageError } from "../storage/storage-error.js";
 import {
   type BuiltStore,
   buildStore,
-  checkPosition,
   type InstallPlace,
   type StoreContent,
 } from "./install-snapshot.js";
@@ -47,8 +47,8 @@ export class ReceivedStores {
    */
   async receive(index: LogIndex, { form, source }: ArrivingStore): Promise<void> {
     const stoppable = new StoppableSource(source);
-    const contentOf = form === "files" ? contentOfFiles : contentOfRecords;
-    const arrival = this.#receive(index, contentOf(stoppable, { fs: this.#place.fs, index }));
+    const openerOf = form === "files" ? openerOfFiles : openerOfRecords;
+    const arrival = this.#receive({ index, open: openerOf(stoppable, this.#place) });
     this.#arriving.set(arrival, stoppable);
     try {
       await arrival;
@@ -93,7 +93,8 @@ export class ReceivedStores {
     for (const { backend } of stores) await backend.close();
   }
 
-  async #receive(index: LogIndex, content: StoreContent): Promise<void> {
+  async #receive(content: StoreContent): Promise<void> {
+    const { index } = content;
     const name = this.#nameFor(index);
     const store = await buildStore(this.#place, name, content);
     try {
@@ -130,29 +131,25 @@ export class ReceivedStores {
   }
 }
 
-interface Arrival {
-  readonly fs: FileSystem;
-  /** That the content must stand for. */
-  readonly index: LogIndex;
-}
+type OpenContent = StoreContent["open"];
 
-function contentOfRecords(source: ByteSource, { fs, index }: Arrival): StoreContent {
-  return {
-    async fill(backend, directory) {
+function openerOfRecords(source: ByteSource, { fs, engine }: InstallPlace): OpenContent {
+  return (directory) => {
+    const fill: Fill = async (store) => {
       // So that the store need not be read again when it is opened.
       const keys = new ArrivingIndex();
-      await importRecords(source, backend, (block) => keys.add(block.bucket, block));
-      checkPosition(backend, index);
+      await importRecords(source, store, (block) => keys.add(block.bucket, block));
       await keys.write({ fs, path: checkpointPath(directory) });
-    },
+    };
+    return fillStore(engine, { directory, fill });
   };
 }
 
 /** They bring the leader's checkpoint along. */
-function contentOfFiles(source: ByteSource, { fs, index }: Arrival): StoreContent {
-  return {
-    prepare: (directory) => saveFiles(source, { fs, directory }),
-    fill: async (backend) => checkPosition(backend, index),
+function openerOfFiles(source: ByteSource, { fs, engine }: InstallPlace): OpenContent {
+  return async (directory) => {
+    await saveFiles(source, { fs, directory });
+    return engine.open({ directory });
   };
 }
 

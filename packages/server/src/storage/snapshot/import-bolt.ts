@@ -1,4 +1,4 @@
-import { type Backend, BUCKETS, type Bucket } from "@kvorum/backends";
+import { BUCKETS, type Bucket, type FillingStore } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { Importer } from "./importer.js";
@@ -8,7 +8,7 @@ export interface ImportBoltOptions {
   /** A db file of etcd, or a snapshot; open for reading and left open. */
   readonly file: File;
   /** Should hold nothing: what it has stays, unless the file has the same key. */
-  readonly backend: Backend;
+  readonly backend: Pick<FillingStore, "commit">;
   /** Buckets to leave out. */
   readonly exclude?: readonly Bucket[];
   readonly onProgress?: SnapshotProgress;

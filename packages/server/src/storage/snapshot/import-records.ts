@@ -1,16 +1,16 @@
-import type { Backend } from "@kvorum/backends";
+import type { FillingStore } from "@kvorum/backends";
 import { type ByteSource, type RecordBlock, readBlocks } from "@kvorum/backends/recordstream";
 import { Importer } from "./importer.js";
 
 /**
  * Puts the records of another member's store into an engine as they arrive; resolves when all are
- * durable. When it rejects, the engine holds a part of them and should be discarded.
+ * committed. When it rejects, the engine holds a part of them and should be discarded.
  * @param onBlock sees each block before it is committed
  * @throws BackendError "FORMAT" when the stream is damaged; those of `Backend.commit` and the source
  */
 export async function importRecords(
   source: ByteSource,
-  backend: Backend,
+  backend: Pick<FillingStore, "commit">,
   onBlock: (block: RecordBlock) => void,
 ): Promise<void> {
   const importer = new Importer(backend, () => {});

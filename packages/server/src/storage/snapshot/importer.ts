@@ -1,4 +1,4 @@
-import type { Backend, Bucket, Op, ScanBatch } from "@kvorum/backends";
+import type { Bucket, FillingStore, Op, ScanBatch } from "@kvorum/backends";
 import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
 
 /**
@@ -6,7 +6,7 @@ import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
  * under way at a time, so that memory holds two commits whatever the size of the snapshot.
  */
 export class Importer {
-  readonly #backend: Backend;
+  readonly #backend: Pick<FillingStore, "commit">;
   readonly #onCommitted: (doneBytes: number) => void;
   #ops: Op[] = [];
   #opsBytes = 0;
@@ -14,7 +14,7 @@ export class Importer {
   #committing: Promise<void> = Promise.resolve();
   records = 0;
 
-  constructor(backend: Backend, onCommitted: (doneBytes: number) => void) {
+  constructor(backend: Pick<FillingStore, "commit">, onCommitted: (doneBytes: number) => void) {
     this.#backend = backend;
     this.#onCommitted = onCommitted;
   }
@@ -33,7 +33,7 @@ export class Importer {
     }
   }
 
-  /** Commits the rest; resolves when all is durable. */
+  /** Commits the rest; resolves when the last commit has. */
   async finish(): Promise<void> {
     if (this.#ops.length > 0) await this.#commit();
     await this.#committing;

@@ -10,6 +10,7 @@ import { SnapStore } from "../snap-files/snap-store.js";
 import { fromSystemError } from "../storage-error.js";
 import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
+import { type Fill, fillStore } from "./fill-store.js";
 import { type ImportReport, importBolt } from "./import-bolt.js";
 import { checkRestoreOptions, type NewCluster, type RestoreOptions } from "./restore-options.js";
 
@@ -89,19 +90,18 @@ async function restoreContent(
   options: RestoreOptions,
   into: { readonly source: File; readonly cluster: NewCluster; readonly directory: string },
 ): Promise<ImportReport> {
-  const backend = await options.engine.open({ directory: into.directory });
-  try {
-    const report = await importBolt({
+  let report!: ImportReport;
+  const fill: Fill = async (backend) => {
+    report = await importBolt({
       file: into.source,
       backend,
       exclude: ["members", "members_removed"],
       ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     });
     await backend.commit(foundingOps(options, into.cluster, report.latestRevision));
-    return report;
-  } finally {
-    await backend.close();
-  }
+  };
+  await (await fillStore(options.engine, { directory: into.directory, fill })).close();
+  return report;
 }
 
 /** What the new cluster's first entries would have written, and the revision's raise. */

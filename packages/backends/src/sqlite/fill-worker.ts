@@ -1,0 +1,27 @@
+import { parentPort, workerData } from "node:worker_threads";
+import { assert } from "@kvorum/base";
+import { serveCommits } from "../common/serve-commits.js";
+import { type Connection, openConnection } from "./connection.js";
+import { openPackedWriter, type PackedWriter } from "./table-writer.js";
+import { prepareTables } from "./tables.js";
+
+/** The thread that writes for a `SqliteFillingStore`, which sees to it that the pages are synced. */
+const port = parentPort;
+assert(port !== null, "this script runs in a worker thread");
+const file: string = workerData.file;
+
+let connection: Connection | undefined;
+let write: PackedWriter | undefined;
+
+serveCommits<"open", undefined>(port, file, {
+  work() {
+    connection = openConnection(file, { isDurable: false });
+    prepareTables(connection);
+    write = connection.transaction(openPackedWriter(connection));
+  },
+  commit(packed) {
+    assert(write !== undefined, "the store is opened before its first commit");
+    write(packed);
+  },
+  close: () => connection?.close(),
+});

@@ -1,0 +1,30 @@
+import type { Backend, FastEngine, FillingStore } from "@kvorum/backends";
+
+/** Commits the content of a new store; resolves when the last commit has. */
+export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
+
+/**
+ * A new store with all that `fill` has committed, durably. When it rejects, or the process ends before,
+ * the directory holds a part of that in any state and must be removed.
+ * @throws BackendError; errors of `fill`
+ */
+export async function fillStore(
+  engine: FastEngine,
+  { directory, fill }: { readonly directory: string; readonly fill: Fill },
+): Promise<Backend> {
+  if (engine.openToFill === undefined) return filled(await engine.open({ directory }), fill);
+  const store = await filled(await engine.openToFill({ directory }), fill);
+  await store.close();
+  return engine.open({ directory });
+}
+
+async function filled<Store extends FillingStore>(store: Store, fill: Fill): Promise<Store> {
+  try {
+    await fill(store);
+    return store;
+  } catch (error) {
+    // Of several errors the first says what is wrong.
+    await store.close().catch(() => {});
+    throw error;
+  }
+}
