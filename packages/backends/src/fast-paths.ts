@@ -34,6 +34,8 @@ export interface FastBackend extends Backend {
    *   answered, their thousands of objects would reach the collector's old generation.
    */
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
+  /** @param wishes `files` asks for a view that has them, where that takes more than another */
+  view(wishes?: { readonly files: boolean }): Promise<FastView>;
   /** What was read lately came from the disk. Cheap. */
   readonly isCold?: boolean;
   /**

@@ -30,6 +30,7 @@ export const engine = defineEngine({
   // The library writes both ends of a range into 4,096 bytes.
   keyBytesMax: 2_000,
   compactsDuringWrites: true,
+  fileForm: library.versions.rocksdb,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],
     ...{ cache: "32MB", writeBuffer: "32MB", threads: THREADS },
@@ -70,6 +71,8 @@ export const engine = defineEngine({
         transaction.getSync(Buffer.alloc(1));
         return { scan: scanOf(database, transaction), close: () => transaction.abort() };
       },
+
+      copy: (into) => database.key.createCheckpoint(into),
 
       stat: () => sizeOf(database),
 

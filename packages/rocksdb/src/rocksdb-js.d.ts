@@ -73,6 +73,8 @@ declare module "@harperfast/rocksdb-js" {
     syncWalSync(): void;
     /** Ends with an error when the database is closed. */
     compact(options: { readonly bottommost: boolean }): Promise<void>;
+    /** Writes what is in memory into tables, and links these in a new directory; of all families. */
+    createCheckpoint(directory: string): Promise<void>;
     /** A number that RocksDB knows under a name; none of a database that is being closed. */
     getDBIntProperty(name: string): number | undefined;
     /** The same for a text. */
@@ -85,6 +87,8 @@ declare module "@harperfast/rocksdb-js" {
     /** Closes the database with the last of its column families. */
     close(): void;
   }
+
+  export const versions: { readonly rocksdb: string };
 
   /** What is open in the process. */
   export function registryStatus(): readonly { readonly path: string }[];

@@ -6,6 +6,7 @@ import type { Verification } from "./verification.js";
 
 /** A view that a scanning thread holds. */
 export class ThreadView implements FastView {
+  readonly files?: NonNullable<FastView["files"]>;
   readonly #thread: ScanThread;
   readonly #number: number;
   readonly #health: Health;
@@ -20,8 +21,11 @@ export class ThreadView implements FastView {
     readonly health: Health;
     /** Of a store that is checked after it was opened. */
     readonly verification?: Verification;
+    /** The thread's view has `files`. */
+    readonly hasFiles?: boolean;
     readonly onClose?: (view: ThreadView) => void;
   }) {
+    if (options.hasFiles) this.files = (memory) => this.#files(memory);
     this.#thread = options.thread;
     this.#number = options.number;
     this.#health = options.health;
@@ -55,7 +59,7 @@ export class ThreadView implements FastView {
     await this.#allVerified();
   }
 
-  async *files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
+  async *#files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
     this.#check();
     yield* this.#thread.stream(this.#number, "files", memory);
   }

@@ -3,6 +3,7 @@ import { ConformanceContext, type ConformanceOptions } from "./context.js";
 import { testCorruption } from "./corruption.js";
 import { testDefragmentation } from "./defragmentation.js";
 import { testEventLoop } from "./event-loop.js";
+import { testFiles } from "./files.js";
 import { testFullDisk } from "./full-disk.js";
 import { testKill } from "./kill.js";
 import { testLifecycle } from "./lifecycle.js";
@@ -26,6 +27,7 @@ export function testEngine(options: ConformanceOptions): void {
   testLongScans(context);
   testDefragmentation(context);
   testLifecycle(context);
+  testFiles(context);
   testRandomOperations(context, () => beginKill());
   const beginKill = testKill(context);
   testFullDisk(context);

@@ -1,20 +1,21 @@
-import { asBuffer, bytesToLatin1 } from "@kvorum/base";
+import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { EstimatedSize, filesBytes } from "../common/estimated-size.js";
 import { Health } from "../common/health.js";
 import { yieldToEvents } from "../common/scan-batch.js";
-import type { ThreadView } from "../common/thread-view.js";
+import type { FastBackend } from "../fast-paths.js";
 import type {
-  Backend,
   BackendStat,
   Bucket,
   Capabilities,
   DefragmentProgress,
   Op,
+  OpenOptions,
   View,
 } from "../port.js";
+import { CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
 import { checkedValue } from "./stored-records.js";
 import { UnusedSpace } from "./unused-space.js";
@@ -30,6 +31,7 @@ export interface DefinedBackendOptions {
   readonly compactsDuringWrites: boolean;
   /** For an engine that keeps moments and has a module. */
   readonly viewThread: ViewThread | undefined;
+  readonly warn: OpenOptions["warn"];
 }
 
 /**
@@ -37,7 +39,7 @@ export interface DefinedBackendOptions {
  * checksums, frozen views, errors. Commits, new views and the compaction take turns; `get` and scans
  * come in between.
  */
-export class DefinedBackend implements Backend {
+export class DefinedBackend implements FastBackend {
   readonly capabilities: Capabilities;
   readonly #store: Store;
   readonly #writer: Writer;
@@ -51,7 +53,10 @@ export class DefinedBackend implements Backend {
   /** What the store says of its size, if it does. */
   #stat: BackendStat | undefined;
   readonly #views = new Set<DefinedView>();
-  readonly #threadViews = new Set<ThreadView>();
+  /** Those that need no old values. */
+  readonly #otherViews = new Set<View>();
+  readonly #warn: OpenOptions["warn"];
+  #copies = 0;
   #lastTurn: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
@@ -63,6 +68,7 @@ export class DefinedBackend implements Backend {
     this.#directory = directory;
     this.#compactsDuringWrites = options.compactsDuringWrites;
     this.#viewThread = options.viewThread;
+    this.#warn = options.warn;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
     this.#size = new EstimatedSize({ measure: () => filesBytes(directory) });
@@ -91,17 +97,16 @@ export class DefinedBackend implements Backend {
     });
   }
 
-  view(): Promise<View> {
+  view(wishes?: { readonly files: boolean }): Promise<View> {
     return this.#inTurn(async () => {
-      if (this.#viewThread !== undefined) return this.#viewInThread(this.#viewThread);
-      const view = new DefinedView({
-        source: (await this.#store.view?.()) ?? { scan: (...range) => this.#store.scan(...range) },
-        health: this.#health,
-        file: this.#directory,
-        onClose: (closed) => this.#views.delete(closed),
-      });
-      this.#views.add(view);
-      return view;
+      const view = await (this.#viewThread
+        ? this.#viewInThread(this.#viewThread)
+        : this.#viewHere());
+      const copy = wishes?.files ? await this.#copy() : undefined;
+      if (copy === undefined) return view;
+      const copied = new CopiedView(view, copy, (closed) => this.#otherViews.delete(closed));
+      this.#otherViews.add(copied);
+      return copied;
     });
   }
 
@@ -139,7 +144,7 @@ export class DefinedBackend implements Backend {
     if (!this.#compactsDuringWrites) await ended;
     await this.#lastTurn;
     this.#health.close();
-    for (const view of [...this.#views, ...this.#threadViews]) await view.close();
+    for (const view of [...this.#views, ...this.#otherViews]) await view.close();
     await this.#viewThread?.close();
     await this.#size.close();
     await this.#writer.close();
@@ -148,9 +153,34 @@ export class DefinedBackend implements Backend {
   }
 
   async #viewInThread(thread: ViewThread): Promise<View> {
-    const view = await thread.view(this.#health, (closed) => this.#threadViews.delete(closed));
-    this.#threadViews.add(view);
+    const view = await thread.view(this.#health, (closed) => this.#otherViews.delete(closed));
+    this.#otherViews.add(view);
     return view;
+  }
+
+  async #viewHere(): Promise<View> {
+    const view = new DefinedView({
+      source: (await this.#store.view?.()) ?? { scan: (...range) => this.#store.scan(...range) },
+      health: this.#health,
+      file: this.#directory,
+      onClose: (closed) => this.#views.delete(closed),
+    });
+    this.#views.add(view);
+    return view;
+  }
+
+  /** Undefined when the store makes none, or can't: its records travel then. */
+  async #copy(): Promise<StoreCopy | undefined> {
+    const copy = this.#store.copy?.bind(this.#store);
+    if (copy === undefined) return undefined;
+    const directory = this.#directory;
+    try {
+      return await makeCopy({ copy }, { directory, number: ++this.#copies });
+    } catch (error) {
+      const reason = messageOf(error);
+      this.#warn?.(`${directory}: can't copy its files, so a member gets its records: ${reason}`);
+      return undefined;
+    }
   }
 
   #compactWhenDue(writtenBytes: number): void {

@@ -1,7 +1,8 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import type { Backend, Capabilities, Engine } from "../port.js";
+import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
 import { DefinedBackend } from "./backend.js";
+import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
 import { readSettings, type SettingsDeclaration, type SettingValues } from "./settings.js";
@@ -10,6 +11,8 @@ import { type Writer, writerHere, writerInThread } from "./writer.js";
 
 /** An engine that `defineEngine` made. */
 export interface DefinedEngine extends Engine {
+  /** That of the definition. */
+  readonly fileForm?: string;
   /** For the thread that writes. */
   readonly definition: EngineDefinition<SettingsDeclaration>;
 }
@@ -45,20 +48,20 @@ function engineWith(
     name: definition.name,
     capabilities,
     definition,
+    ...(definition.fileForm !== undefined && { fileForm: definition.fileForm }),
     configure: (texts) => engineWith(definition, texts),
-    open: ({ directory }) => open(definition, { directory, settings, capabilities }),
+    open: (options) => open(definition, { ...options, settings, capabilities }),
   };
 }
 
-interface Opening {
-  readonly directory: string;
+interface Opening extends OpenOptions {
   readonly settings: SettingValues<SettingsDeclaration>;
   readonly capabilities: Capabilities;
 }
 
 async function open(
   definition: EngineDefinition<SettingsDeclaration>,
-  { directory, settings, capabilities }: Opening,
+  { directory, warn, settings, capabilities }: Opening,
 ): Promise<Backend> {
   const { name: engineName, module } = definition;
   let store: Store | undefined;
@@ -66,6 +69,7 @@ async function open(
   try {
     if (capabilities.persistent) await prepareDirectory(directory);
     store = withLongKeys(await definition.open({ directory, settings }), definition.keyBytesMax);
+    if (store.copy !== undefined) await removeCopies(directory);
     const workerData = module && { module, engineName, directory, settings };
     writer = workerData ? await writerInThread(workerData) : writerHere(store);
     // The names of files that were made.
@@ -73,7 +77,7 @@ async function open(
     const { compactsDuringWrites = false } = definition;
     const viewThread = workerData && store.view ? new ViewThread(workerData) : undefined;
     const backend = new DefinedBackend({
-      ...{ store, writer, directory, capabilities, compactsDuringWrites, viewThread },
+      ...{ store, writer, directory, capabilities, compactsDuringWrites, viewThread, warn },
     });
     await backend.measure();
     return backend;

@@ -56,6 +56,12 @@ export interface Store extends Scannable {
    */
   view?(): StoredMoment | Promise<StoredMoment>;
 
+  /**
+   * Makes `directory` and puts files into it, hard links if it can, that `open` takes for the store as
+   * it is now. Writes wait for it. Of engines with a `fileForm`; it is called here also with a `module`.
+   */
+  copy?(directory: string): unknown;
+
   /** Releases the files; what it returns is awaited. */
   close?(): unknown;
 }
@@ -97,6 +103,11 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
    * that is not in use, the store is compacted by itself. Default false: writes wait.
    */
   readonly compactsDuringWrites?: boolean;
+  /**
+   * Names the form of its files, such as the library's version, if its stores have `copy`. A member with
+   * the same engine and form then gets these files, and need not write every record anew.
+   */
+  readonly fileForm?: string;
   /** Opens the store, or creates it where there is none. */
   open(options: StoreOptions<Settings>): Store | Promise<Store>;
 }

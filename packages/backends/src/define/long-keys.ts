@@ -139,6 +139,7 @@ export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
         return { scan: scanOf(moment), close: () => moment.close?.() };
       },
     }),
+    ...(store.copy && { copy: (directory: string) => store.copy!(directory) }),
     ...(store.close && { close: () => store.close!() }),
   };
 }

@@ -149,6 +149,7 @@ export class LeveldbBackend implements FastBackend {
       thread,
       number: await thread.openView(undefined),
       health: this.#health,
+      hasFiles: true,
       onClose: (closed) => this.#views.delete(closed),
     });
     this.#views.add(view);

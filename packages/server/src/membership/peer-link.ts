@@ -186,7 +186,7 @@ export class PeerLink implements Peers {
 }
 
 function fileFormOf({ name, fileForm }: FastEngine): string | undefined {
-  return fileForm === undefined ? undefined : `${encodeURIComponent(name)}-${fileForm}`;
+  return fileForm === undefined ? undefined : encodeURIComponent(`${name}-${fileForm}`);
 }
 
 function isSnapshot(message: Message): boolean {

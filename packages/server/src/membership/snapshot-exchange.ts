@@ -178,9 +178,9 @@ export class SnapshotExchange {
       // buffered would make none and stand for less than the core asked for. What comes meanwhile is
       // left to the log: an etcd that joins waits for the entry with its name, and never serves when it
       // finds that in a snapshot above index 5,000 and no other entry behind.
-      takeView: () => buffered.flush().then(() => backend.view()),
+      takeView: () => buffered.flush().then(() => backend.view({ files: wantsFiles })),
     });
-    // A store that the library alone reads has no files to give.
+    // A store that the library alone reads has no files to give, nor one that failed to copy them.
     if (wantsFiles) return { held, form: held.view.files === undefined ? "records" : "files" };
     return { held, form: transport.snapshotForm(to) === "database" ? "database" : "records" };
   }

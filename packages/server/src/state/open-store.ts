@@ -1,5 +1,5 @@
 import type { HeaderEncoder } from "@kvorum/api";
-import type { Backend } from "@kvorum/backends";
+import type { Backend, FastBackend } from "@kvorum/backends";
 import { type LogIndex, type Term, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
@@ -28,7 +28,7 @@ const CLUSTER_VERSION_KEY = utf8("clusterVersion");
  * last four while the member runs: take them from here for each use, and never keep them.
  */
 export interface OpenedStore {
-  backend: Backend;
+  backend: FastBackend;
   /** Where its files stand; undefined for one that forgets. */
   engineDirectory: string | undefined;
   buffered: BufferedBackend;

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { appendFile, mkdir, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { ChunkMemory } from "../boltfile/chunk-memory.js";
+import type { FastBackend, FastEngine, FastView } from "../fast-paths.js";
+import { readPieces } from "../filestream/read-pieces.js";
+import { endMark } from "../filestream/write-pieces.js";
+import type { Op } from "../port.js";
+import { assertRecords } from "./assertions.js";
+import { type ConformanceContext, collect, collectNow } from "./context.js";
+import { revisionKey } from "./model.js";
+
+const NAME = "the files that another member gets are the store of one moment";
+
+/** Of engines that name a `fileForm`. */
+export function testFiles(context: ConformanceContext): void {
+  context.test(NAME, async (engine: FastEngine, directory) => {
+    if (engine.fileForm === undefined) return context.skip(NAME, "the engine has no fileForm");
+    const store: FastBackend = await engine.open({ directory });
+    const other = `${directory}-other`;
+    try {
+      await store.commit(generation(1));
+      await store.defragment(() => {});
+      await store.commit(generation(2).slice(100));
+      const view = await store.view({ files: true });
+      assert.ok(view.files !== undefined, "an engine with a fileForm has to copy its store");
+      await store.commit(generation(3));
+      await store.defragment(() => {});
+      await saveFiles(view, other);
+      const copy = await engine.open({ directory: other });
+      const found = await collectNow(copy, "key").finally(() => copy.close());
+      assertRecords(found, await collect(view, "key"), "a scan of the copy");
+      await view.close();
+    } finally {
+      await store.close();
+    }
+    const left = (await readdir(directory)).filter((name) => name.includes("copy"));
+    assert.deepEqual(left, [], "a copy is left in the store's directory");
+  });
+}
+
+async function saveFiles(view: FastView, directory: string): Promise<void> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of view.files!(new ChunkMemory())) chunks.push(chunk);
+  const stream = Buffer.concat([...chunks, endMark()]);
+  let at = 0;
+  const read = async (count: number): Promise<Buffer> => {
+    at += count;
+    return stream.subarray(at - count, at);
+  };
+  await mkdir(directory);
+  for await (const { name, payload } of readPieces({ read, end: async () => {} })) {
+    await appendFile(join(directory, name), payload);
+  }
+}
+
+/** Small values and large ones, which some engines keep apart. */
+function generation(number: number): Op[] {
+  return Array.from({ length: 500 }, (_, i) => {
+    const value = Buffer.alloc(i % 2 === 0 ? 50 : 5_000, `${number} ${i} `);
+    return { bucket: "key", key: revisionKey(i, 0), value };
+  });
+}

@@ -1,0 +1,95 @@
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { ChunkMemory } from "../boltfile/chunk-memory.js";
+import type { FastBackend, FastView } from "../fast-paths.js";
+import { defineEngine } from "./define-engine.js";
+
+let directory: string;
+let warnings: string[];
+let afterCopy: (into: string) => void;
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-copies-"));
+  warnings = [];
+  afterCopy = () => {};
+});
+afterEach(() => fs.rmSync(directory, { recursive: true }));
+
+const records = () => fs.readdirSync(directory).filter((name) => /^[0-9a-f]+$/.test(name));
+
+// Each record of bucket "key" is a file.
+const engine = defineEngine({
+  name: "linked",
+  fileForm: "1",
+  open: () => ({
+    get: () => undefined,
+    *scan(bucket, { start }) {
+      for (const name of bucket === "key" ? records().sort() : []) {
+        const key = Buffer.from(name, "hex");
+        if (key.compare(start) >= 0) yield [key, fs.readFileSync(join(directory, name))];
+      }
+    },
+    async write(ops) {
+      for (const { key, value } of ops) {
+        fs.writeFileSync(join(directory, Buffer.from(key).toString("hex")), value!);
+      }
+    },
+    copy(into) {
+      fs.mkdirSync(into);
+      for (const name of records()) fs.linkSync(join(directory, name), join(into, name));
+      afterCopy(into);
+    },
+  }),
+});
+
+async function open(): Promise<FastBackend> {
+  const store = await engine.open({ directory, warn: (message) => warnings.push(message) });
+  await store.commit([1, 2].map((i) => ({ bucket: "key", key: Buffer.of(i), value: VALUE })));
+  return store;
+}
+
+const VALUE = Buffer.alloc(700_000, "value");
+
+async function bytesOf(view: FastView): Promise<number> {
+  let bytes = 0;
+  for await (const chunk of view.files!(new ChunkMemory())) bytes += chunk.length;
+  return bytes;
+}
+
+test("a store is copied only for who asks, and the copy goes with the view or the store", async () => {
+  const store = await open();
+  expect((await store.view()).files).toBeUndefined();
+  const [first, second] = [await store.view({ files: true }), await store.view({ files: true })];
+  expect(await bytesOf(second)).toBeGreaterThan(2 * VALUE.length);
+  await first.close();
+  expect(fs.readdirSync(directory)).toEqual(["01", "02", "kvorum-copy-2"]);
+  await store.close();
+  expect(fs.readdirSync(directory)).toEqual(["01", "02"]);
+});
+
+test("files with a damaged record don't end in order", async () => {
+  const store = await open();
+  fs.writeFileSync(join(directory, "02"), "damage", { flag: "r+" });
+  const view = await store.view({ files: true });
+  await expect(bytesOf(view)).rejects.toMatchObject({ code: "CORRUPT" });
+  await store.close();
+});
+
+test("a copy that a killed process has left is removed by the next start", async () => {
+  fs.mkdirSync(join(directory, "kvorum-copy-1"));
+  await (await open()).close();
+  expect(fs.readdirSync(directory)).toEqual(["01", "02"]);
+});
+
+test.each([
+  ["no space left", () => fs.writeFileSync(join(directory, "no space left", "x"), "")],
+  ["is no file with a name", (into: string) => fs.mkdirSync(join(into, "inner"))],
+])("a copy that fails leaves a view for records, and a warning: %s", async (reason, fault) => {
+  afterCopy = fault;
+  const store = await open();
+  expect((await store.view({ files: true })).files).toBeUndefined();
+  expect(warnings).toEqual([expect.stringContaining(reason)]);
+  expect(fs.readdirSync(directory)).toEqual(["01", "02"]);
+  await store.close();
+});
