@@ -2,13 +2,13 @@ import { join } from "node:path";
 import { apiError } from "@kvorum/api";
 import type { DefragmentProgress } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
-import { TOMBSTONE_KEY_BYTES } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
 import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { readStorageVersion, writeStorageVersion } from "../state/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
 import { giveWay } from "../storage/snapshot/give-way.js";
+import { RecordBound } from "../storage/snapshot/record-bound.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 
 export interface StoreMaintenanceOptions {
@@ -25,11 +25,11 @@ export class StoreMaintenance {
   #progress: DefragmentProgress | undefined;
   #isStopping = false;
   #snapshotsOpened = 0;
-  /** The store's count of its records, which a snapshot was found to agree with so far. */
-  #trustsSizes = true;
+  readonly #bound: RecordBound;
 
   constructor(options: StoreMaintenanceOptions) {
     this.#options = options;
+    this.#bound = new RecordBound(options.member.logger);
   }
 
   get isDefragmenting(): boolean {
@@ -84,22 +84,11 @@ export class StoreMaintenance {
     this.#snapshotsOpened++;
     const path = join(snapDirectory, `tmp${this.#snapshotsOpened}`);
     const { buffered } = opened;
-    const removed = buffered.sizes.removed();
+    const bound = this.#bound.around(buffered.sizes);
     const view = await buffered.view();
-    const bounded = {
-      bucket: "key",
-      keyBytesMax: TOMBSTONE_KEY_BYTES,
-      classes: [{ atMostBytes: Number.POSITIVE_INFINITY, ...buffered.sizes.heldSince(removed) }],
-      onExceeded: () => {
-        this.#trustsSizes = false;
-        member.logger.warn(
-          "a snapshot was longer than counted; later ones are made in a file first",
-        );
-      },
-    } as const;
-    const spool = { fs: member.fs, path };
-    const clocked = this.#trustsSizes ? { bucket: bounded, clock: member.clock } : undefined;
-    return this.#paced(startMs, await saveSnapshot(view, spool, clocked));
+    const bucket = bound();
+    const bounded = bucket && { bucket, clock: member.clock };
+    return this.#paced(startMs, await saveSnapshot(view, { fs: member.fs, path }, bounded));
   }
 
   /** The same with rests for requests; the metrics are told when it is read to its end or given up. */

@@ -1,5 +1,7 @@
 import { createMemoryEngine, type Op } from "@kvorum/backends";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { BufferedBackend } from "@kvorum/mvcc";
 import { type Message, MessageType, type Progress } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import type { Consensus } from "../consensus/consensus.js";
@@ -22,7 +24,7 @@ interface Sent {
 }
 
 /** A leader whose store stands at `INDEX`; member 2 takes records, 3 the db file alone, 4 files. */
-async function leader({ hasFiles = false } = {}) {
+async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const backend = await createMemoryEngine().open({ directory: "leader" });
   const ops: Op[] = [];
   writePosition((bucket, key, value) => ops.push({ bucket, key, value }), {
@@ -30,9 +32,12 @@ async function leader({ hasFiles = false } = {}) {
     term: 3,
   });
   await backend.commit(ops);
+  const clock = new SimulatedClock();
+  const onFault = (error: unknown) => expect.unreachable(String(error));
+  const buffered = new BufferedBackend({ backend, clock: nodeClock, onFault });
+  for (let i = 1; i <= mebibytes; i++) buffered.putRecord(i, 0, Buffer.alloc(2 ** 20), false);
   const takeView = backend.view.bind(backend);
   if (hasFiles) backend.view = async () => Object.assign(await takeView(), { async *files() {} });
-  const clock = new SimulatedClock();
   const fs = new MemoryFileSystem();
   await fs.makeDirectory("/snap");
   const progress = new Map<bigint, Pick<Progress, "match">>();
@@ -44,7 +49,7 @@ async function leader({ hasFiles = false } = {}) {
       ...{ clock, logger: recordingLogger() },
       metrics: { histograms: { backendSnapshot: { observe() {} } } },
     } as unknown as MemberOptions,
-    opened: { backend, buffered: { flush: async () => {} } } as unknown as OpenedStore,
+    opened: { backend, buffered } as unknown as OpenedStore,
     place: { fs, dataDir: { snapDirectory: "/snap" } } as unknown as InstallPlace,
     received: {
       discard: async (index: number) => void discarded.push(index),
@@ -55,7 +60,7 @@ async function leader({ hasFiles = false } = {}) {
     },
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
   });
-  return { clock, progress, exchange, sent, discarded };
+  return { clock, fs, progress, exchange, sent, discarded };
 }
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
@@ -69,6 +74,29 @@ test("a store is sent as records to who takes them, and else as a db file", asyn
   expect(sent.map(({ content }) => content.form)).toEqual(["records", "database"]);
   expect(sent.map(({ message }) => message.snapshot?.metadata.index)).toEqual([INDEX, INDEX]);
   for (const { content } of sent) content.close();
+});
+
+test("a large db file is sent while it is made, and takes no space on the leader's disk", async () => {
+  const { exchange, sent, fs } = await leader({ mebibytes: 20 });
+  exchange.send(snapshotTo(3n));
+  await expect.poll(() => sent.length, { timeout: 20_000 }).toBe(1);
+  const { chunks, totalBytes } = sent[0]!.content;
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    expect(await fs.list("/snap")).toEqual([]);
+  }
+  expect(bytes).toBe(totalBytes);
+  expect(bytes).toBeGreaterThan(20 * 2 ** 20);
+});
+
+test("a db file that is given up before its first byte is removed", async () => {
+  const { exchange, sent, fs } = await leader();
+  exchange.send(snapshotTo(3n));
+  await expect.poll(() => sent.length).toBe(1);
+  expect(await fs.list("/snap")).toHaveLength(1);
+  sent[0]!.content.close();
+  await expect.poll(() => fs.list("/snap")).toEqual([]);
 });
 
 test("a store goes as files where both have them, and as records once that has failed", async () => {

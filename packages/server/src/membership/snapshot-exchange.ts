@@ -10,6 +10,8 @@ import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { endWith } from "../storage/snapshot/end-with.js";
 import { type HeldStore, holdStore } from "../storage/snapshot/hold-store.js";
+import { MEMBER_PATIENCE_MS } from "../storage/snapshot/limits.js";
+import { RecordBound } from "../storage/snapshot/record-bound.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
 import { type ArrivingStore, sendStore } from "../storage/snapshot/send-store.js";
 
@@ -47,6 +49,7 @@ interface Receiver {
 /** The store on its way to a follower that fell behind, and from a leader. */
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions;
+  readonly #bound: RecordBound;
   #sent = 0;
   #received = 0;
   #inFlight = 0;
@@ -58,6 +61,7 @@ export class SnapshotExchange {
 
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options;
+    this.#bound = new RecordBound(options.member.logger);
   }
 
   /** A receiver goes on from the log behind what it was sent. */
@@ -138,7 +142,10 @@ export class SnapshotExchange {
   async #send(message: Message): Promise<void> {
     const { opened, place, member, transport } = this.#options;
     const startMs = member.clock.nowMs();
+    const bound = this.#bound.around(opened.buffered.sizes);
     const { held, form } = await this.#hold(message.to);
+    const bucket = bound();
+    const bounded = bucket && { bucket, clock: member.clock, patienceMs: MEMBER_PATIENCE_MS };
     this.#sent = (this.#sent + 1) % SNAPSHOTS_SPOOLED_MAX;
     const path = `${place.dataDir.snapDirectory}/tmp-send-${this.#sent}`;
     const spool = { fs: place.fs, path };
@@ -151,7 +158,7 @@ export class SnapshotExchange {
     const { sizeInUseBytes: sizeBytes } = opened.backend.stat();
     const content =
       form === "database"
-        ? await saveDatabase(held.view, spool)
+        ? await saveDatabase(held.view, spool, bounded)
         : sendStore(held, { form, spool, clock: member.clock, sizeBytes });
     const { backendSnapshot } = member.metrics.histograms;
     const chunks = endWith(content.chunks, async () => {

@@ -18,6 +18,8 @@ import { createAnew, type SpoolPlace } from "./spool-place.js";
 export interface Bounded {
   readonly bucket: BoundedBucket;
   readonly clock: Clock;
+  /** As that of `runAhead`. */
+  readonly patienceMs?: number;
 }
 
 /** Bytes done of all bytes; the last report says all of them. */
@@ -60,10 +62,19 @@ export async function saveSnapshot(
 }
 
 /** The same without the hash, as members send it to each other: the bolt database alone. */
-export async function saveDatabase(view: View, spool: SpoolPlace): Promise<BoltStream> {
-  const { totalBytes, chunks, memory } = await saveSnapshot(view, spool);
+export async function saveDatabase(
+  view: View,
+  spool: SpoolPlace,
+  bounded?: Bounded,
+): Promise<BoltStream> {
+  const { totalBytes, chunks, memory } = await saveSnapshot(view, spool, bounded);
   const databaseBytes = totalBytes - SNAPSHOT_HASH_BYTES;
-  return { totalBytes: databaseBytes, chunks: firstBytes(chunks, databaseBytes), memory };
+  // A generator that never began doesn't end its source.
+  const database = endWith(
+    firstBytes(chunks, databaseBytes),
+    async () => void (await chunks.return()),
+  );
+  return { totalBytes: databaseBytes, chunks: database, memory };
 }
 
 async function* firstBytes(
@@ -92,7 +103,8 @@ async function saveThrough(
     throw error;
   }
   if (stream === undefined) return spoolSnapshot(view, spool);
-  return runAhead(stream, { spool, clock: bounded.clock, ended: () => view.close() });
+  const { bucket: _, ...pace } = bounded;
+  return runAhead(stream, { spool, ...pace, ended: () => view.close() });
 }
 
 async function spoolSnapshot(view: View, { fs, path }: SpoolPlace): Promise<BoltStream> {
