@@ -40,7 +40,7 @@ export default defineConfig({
         },
       },
     ],
-    setupFiles: ["tests/support/require-assertions.ts"],
+    setupFiles: ["tests/support/require-assertions.ts", "tests/support/end-children.ts"],
     sequence: { sequencer: SlowestFirst },
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
+import { owned } from "./children.js";
 import { Rpc } from "./rpc.js";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
@@ -90,7 +91,7 @@ export class ClusterMember {
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#log = (this.#log + text).slice(-LOG_CHARACTERS_MAX);
     });
-    this.#child = child;
+    this.#child = owned(child);
     this.#exited = new Promise((resolve) => {
       child.once("error", (error) => {
         this.#log += String(error);

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
 import { afterAll } from "vitest";
+import { owned } from "./children.js";
 import { lastingPort } from "./cluster-ports.js";
 import { Rpc } from "./rpc.js";
 
@@ -116,6 +117,7 @@ async function launchServer(path: string, options: StartOptions): Promise<Launch
     ],
     { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, ETCDCTL_API: "3" } },
   );
+  owned(child);
   let log = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => {
     log = (log + text).slice(-100_000);

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { endChildren } from "./children.js";
+import { kvorumOn, TestCluster } from "./cluster.js";
+import { startKvorum } from "./processes.js";
+
+test("servers that a test has left behind are ended", async () => {
+  const server = await startKvorum("memory");
+  const cluster = await TestCluster.start({ programs: [kvorumOn("memory")] });
+  await endChildren();
+  expect(server.process.signalCode).toBe("SIGKILL");
+  expect(cluster.running()).toEqual([]);
+  await cluster.stop();
+});
