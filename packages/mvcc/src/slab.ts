@@ -36,7 +36,7 @@ export class Slab {
 
 /**
  * From here on the C library asks the system for memory of its own, and gives it back as soon as it
- * is free. Of smaller pieces a load leaves holes, 30 MB after 100,000 puts. Source: the limit that
+ * is free. Of smaller pieces a load leaves holes in its heap. Source: the limit that
  * bin/kvorum.js sets.
  */
 export const MAPPED_BYTES = 1024 * 1024;

@@ -31,7 +31,9 @@ export class BatchWriter {
 
   /**
    * Resolves when the commit is synced. One at a time.
+   * @param packed borrowed until the call returns its promise
    * @param alsoDeleted a stored key
+   * @throws errors of LevelDB; the next call begins a new batch
    */
   async write(packed: Buffer, alsoDeleted: Buffer | undefined): Promise<void> {
     const batch = this.#batch ?? (this.#store.batch() as unknown as NativeBatch);
