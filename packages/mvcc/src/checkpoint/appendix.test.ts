@@ -1,11 +1,13 @@
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
+import { RecordSizes } from "../record-sizes.js";
 import { revisionKeyMain } from "../revision-key.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, putOf } from "../testing/requests.js";
 import { appendixFrameOf } from "./appendix-frame.js";
 import type { CheckpointOptions } from "./checkpointer.js";
+import { appendixPauseFactor } from "./due-work.js";
 import { readFrames } from "./frame-file.js";
 
 const PATH = "/checkpoint-db";
@@ -195,13 +197,29 @@ test("of a frame that begins before its checkpoint only the rest counts", async 
   await again.close();
 });
 
-test("an orderly stop extends it, and writes no checkpoint", async () => {
+test.each([
+  ["extends it by a little", 1, [22]],
+  ["writes a checkpoint when that is quicker than to catch up", 20, []],
+])("an orderly stop %s", async (_, puts, frames) => {
   const opened = await withCheckpoint({ sinceBytesMin: NEVER, stopSinceBytesMin: 1 });
-  for (let i = 0; i < 20; i++) opened.store.put(putOf(`k${i}`, LARGE));
+  for (let i = 0; i < puts; i++) opened.store.put(putOf(`k${i}`, "v".repeat(1_000)));
   await opened.store.beforeStop();
   await opened.close();
-  expect(hasLine("wrote a checkpoint")).toBe(false);
-  expect((await framesOfAppendix()).map(({ upTo }) => upTo)).toEqual([41]);
+  expect(hasLine("wrote a checkpoint")).toBe(frames.length === 0);
+  expect((await framesOfAppendix()).map(({ upTo }) => upTo)).toEqual(frames);
+});
+
+test("it pauses less when it is behind", () => {
+  const sizes = new RecordSizes();
+  const end = { position: 0, revision: 1, put: sizes.totalPut };
+  const standing = {
+    ...{ sizes, checkpointBytes: 1, checkpointPutBytes: 0, appendix: { end, sizeBytes: 0 } },
+    options: { appendixSinceBytesMin: 5_000 },
+  };
+  sizes.put(2, 0, 6_000);
+  expect(appendixPauseFactor(standing)).toBeGreaterThan(1);
+  sizes.put(3, 0, 6_000);
+  expect(appendixPauseFactor(standing)).toBeLessThan(1);
 });
 
 test("small records get none, since a start reads them as quickly", async () => {

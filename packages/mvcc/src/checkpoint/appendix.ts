@@ -7,7 +7,7 @@ import { type AppendixFrame, AppendixFrameWriter, appendixFrameOf } from "./appe
 import { type CheckpointPlace, INDEX_ENDING } from "./checkpoint-place.js";
 import { FrameWriter, readFrames } from "./frame-file.js";
 import { limits } from "./limits.js";
-import { pacedScan } from "./paced-scan.js";
+import { type PacedScanOptions, pacedScan } from "./paced-scan.js";
 
 /** How far a checkpoint's file reaches with its appendix. */
 export interface AppendixEnd {
@@ -19,11 +19,8 @@ export interface AppendixEnd {
   readonly put: RecordTotal;
 }
 
-export interface ExtendOptions {
-  readonly pauseFactor: number;
-  /** True ends it; the frames that are written count. */
-  readonly isStopped: () => boolean;
-}
+/** Of one that is stopped, the frames that are written count. */
+export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
 
 /**
  * The heads of the records that have come since a checkpoint, behind its end mark in the same file. A
@@ -64,18 +61,19 @@ export class Appendix {
     const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read-write");
     try {
       let main = this.#end.revision;
+      let { count, bytes } = this.#end.put;
       for await (const cursor of pacedScan({ records, clock, from: main + 1, upTo, ...options })) {
         for (let i = 0; i < cursor.count; i++) {
           cursor.moveTo(i);
           const isFull = cursor.main > main && frames.lengthBytes >= limits.frameBytes;
-          if (isFull) await this.#write(file, frames.take(main));
+          if (isFull) await this.#write(file, frames.take(main), { count, bytes });
           main = cursor.main;
+          count++;
+          bytes += cursor.bytes;
           frames.add(headOf(cursor, reader));
         }
       }
-      if (options.isStopped()) return;
-      await this.#write(file, frames.take(upTo));
-      this.#end = { ...this.#end, put };
+      if (!options.isStopped()) await this.#write(file, frames.take(upTo), put);
     } finally {
       await file.close();
     }
@@ -99,9 +97,9 @@ export class Appendix {
     }
   }
 
-  async #write(file: File, { upTo, payload }: AppendixFrame): Promise<void> {
+  async #write(file: File, { upTo, payload }: AppendixFrame, put: RecordTotal): Promise<void> {
     const writer = new FrameWriter(file, this.#end.position);
     await writer.write("heads", payload);
-    this.#end = { ...this.#end, position: writer.position, revision: upTo };
+    this.#end = { position: writer.position, revision: upTo, put };
   }
 }

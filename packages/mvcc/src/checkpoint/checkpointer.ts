@@ -12,6 +12,7 @@ import {
   removeIfPresent,
 } from "./checkpoint-place.js";
 import {
+  appendixPauseFactor,
   type DueOptions,
   isAppendixDue,
   isCheckpointDue,
@@ -80,7 +81,7 @@ export class Checkpointer {
   /** `RecordSizes.putBytes` at the last failure: as much must come again before the next try. */
   #failedAtPutBytes = 0;
   #isStopped = false;
-  /** The one under way is to end, since the stop has a better use for its time. */
+  /** What is under way is to end, since the stop has a better use for its time. */
   #isOutdated = false;
   /** Set before an orderly stop: until then one is written without pauses, and given up after it. */
   #hurryUntilMs: number | undefined;
@@ -138,8 +139,8 @@ export class Checkpointer {
     this.#isOutdated = false;
     const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
     if (this.#isStopped) return;
-    if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(this.#appendix!, 0);
-    else if (this.#isDueBeforeStop()) await this.#begin();
+    if (this.#isDueBeforeStop()) await this.#begin();
+    else if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
   }
 
   /** Ends what is under way, for which a compaction may wait. */
@@ -167,7 +168,7 @@ export class Checkpointer {
   async #checkRecords(upTo: number): Promise<void> {
     const { records, clock } = this.#state;
     const { fs, path, onDamage } = this.#options.place;
-    const pace = { pauseFactor: limits.pauseFactor, isStopped: () => this.#isStopped };
+    const pace = { pauseFactor: () => limits.pauseFactor, isStopped: () => this.#isStopped };
     try {
       for await (const _ of pacedScan({ records, clock, from: 0, upTo, ...pace }));
     } catch (error) {
@@ -186,7 +187,7 @@ export class Checkpointer {
     const standing = this.#standing();
     const mayExtend = this.#extending === undefined && !this.#isReplacing;
     if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
-      void this.#extend(this.#appendix!, limits.appendixPauseFactor);
+      void this.#extend(() => appendixPauseFactor(this.#standing()));
     }
     const mayBegin = this.#underWay === undefined && isPossible();
     if (mayBegin && isCheckpointDue(standing)) void this.#begin();
@@ -209,10 +210,9 @@ export class Checkpointer {
   }
 
   /** One that fails is given up: the next checkpoint then comes as early as without an appendix. */
-  #extend(appendix: Appendix, pauseFactor: number): Promise<void> {
-    const isStopped = () => this.#isStopped || this.#isReplacing || this.#isLate();
-    this.#extending = appendix
-      .extend(this.#state, { pauseFactor, isStopped })
+  #extend(pauseFactor: () => number): Promise<void> {
+    const isStopped = () => this.#isReplacing || this.#hasToEnd();
+    this.#extending = this.#appendix!.extend(this.#state, { pauseFactor, isStopped })
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#appendix = undefined;
@@ -237,7 +237,8 @@ export class Checkpointer {
     return isDueBeforeStop(this.#standing(), liveKeys) && this.#options.isPossible();
   }
 
-  #isLate(): boolean {
+  #hasToEnd(): boolean {
+    if (this.#isStopped || this.#isOutdated) return true;
     return this.#state.clock.nowMs() > (this.#hurryUntilMs ?? Number.POSITIVE_INFINITY);
   }
 
@@ -259,8 +260,7 @@ export class Checkpointer {
       if (this.#hurryUntilMs !== undefined) await turn(clock);
       else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
       sliceStartMs = clock.nowMs();
-      if (this.#isStopped || this.#isOutdated || this.#isLate()) return false;
-      return this.#state.compactRevision === compactRevision;
+      return !this.#hasToEnd() && this.#state.compactRevision === compactRevision;
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const appendix = () => this.#handOver(revision);

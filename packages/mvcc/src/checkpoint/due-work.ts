@@ -45,6 +45,13 @@ export function isAppendixDue(standing: Standing, sinceBytesMin: number): boolea
   return unreadOf(standing).bytes >= sinceBytesMin && hasLargeRecords(standing);
 }
 
+/** The pauses of an appendix that is being extended, in terms of its work. */
+export function appendixPauseFactor(standing: Standing): number {
+  const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = standing.options;
+  const isBehind = unreadOf(standing).bytes >= 2 * appendixSinceBytesMin;
+  return isBehind ? limits.appendixBehindPauseFactor : limits.appendixPauseFactor;
+}
+
 /**
  * Before an orderly stop: whether a checkpoint takes less time than the next start would without it.
  * @param keys that are alive

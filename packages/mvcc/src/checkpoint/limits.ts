@@ -24,8 +24,12 @@ export const limits = {
   appendixRecordBytesMin: 1_000,
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
-  /** Its pauses in terms of its work: it must keep up with a store under full load. */
+  /**
+   * Its pauses in terms of its work, and the same once it is twice as far behind. Source: with the first
+   * alone it fell gigabytes behind a full load on leveldb and rocksdb, on two cores.
+   */
   appendixPauseFactor: 2,
+  appendixBehindPauseFactor: 1 / 4,
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
   /** What writing one takes when nothing else is done. Source: as above. */

@@ -20,7 +20,7 @@ test("a paced scan leaves an engine without a view most of the time, however slo
     return opened.backend.view();
   });
   let isDone = false;
-  const options = { records, clock, from: 0, upTo: store.currentRevision, pauseFactor: 9 };
+  const options = { records, clock, from: 0, upTo: store.currentRevision, pauseFactor: () => 9 };
   const read = async () => {
     for await (const _ of pacedScan({ ...options, isStopped: () => false }));
   };

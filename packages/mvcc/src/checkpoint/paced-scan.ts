@@ -11,8 +11,8 @@ export interface PacedScanOptions {
   /** The first and the last main revision to read. */
   readonly from: number;
   readonly upTo: number;
-  /** Pauses are so many times as long as the reading before them. */
-  readonly pauseFactor: number;
+  /** Pauses are so many times as long as the reading before them; asked for each. */
+  readonly pauseFactor: () => number;
   /** True ends the scan early. */
   readonly isStopped: () => boolean;
 }
@@ -32,7 +32,7 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
     const next = yield* scanSome(options, start);
     if (next === undefined) return;
     start = next;
-    let leftMs = (clock.nowMs() - startMs) * pauseFactor;
+    let leftMs = (clock.nowMs() - startMs) * pauseFactor();
     for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
       await pause(clock, Math.min(leftMs, limits.pauseMsMax));
     }

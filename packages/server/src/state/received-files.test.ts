@@ -136,6 +136,16 @@ describe("a leader's files", () => {
     expect(await contentOf(member)).toEqual(expected);
   });
 
+  test("leave out what was appended to the checkpoint after their moment", async () => {
+    await leader.store.beforeStop();
+    const { currentRevision } = leader.store;
+    const held = await hold();
+    leader.store.put({ ...PUT, key: Buffer.from("later"), value: Buffer.alloc(4_000) });
+    await leader.store.beforeStop();
+    await transfer(held);
+    expect((await follower()).log()).toContain(`"checkpoint-rev":${currentRevision}`);
+  });
+
   test("are not sent when a table is damaged", async () => {
     const held = await hold();
     const tables = (await readdir(leader.engineDirectory!)).filter((name) => name.endsWith(".ldb"));
