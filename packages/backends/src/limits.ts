@@ -218,6 +218,12 @@ export const UNUSED_BYTES_MIN = 64 << 20;
  */
 export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;
 
+/**
+ * Time between two signs of life while a store's files are sent and their check is not over. Source:
+ * members give a transfer up that is silent for 30 s.
+ */
+export const WAIT_MARK_MS = 1_000;
+
 /** Scan batches that a scanning thread makes ahead of its reader: 3 MiB at most batch sizes. */
 export const SCAN_AHEAD_BATCHES = 3;
 

@@ -4,15 +4,19 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastBackend, FastView } from "../fast-paths.js";
+import { readPieces } from "../filestream/read-pieces.js";
+import { endMark, waitMark } from "../filestream/write-pieces.js";
 import { defineEngine } from "./define-engine.js";
 
 let directory: string;
 let warnings: string[];
+let beforeScan: Promise<void>;
 let afterCopy: (into: string) => void;
 beforeEach(() => {
   directory = fs.mkdtempSync(join(tmpdir(), "kvorum-copies-"));
   warnings = [];
   afterCopy = () => {};
+  beforeScan = Promise.resolve();
 });
 afterEach(() => fs.rmSync(directory, { recursive: true }));
 
@@ -24,7 +28,8 @@ const engine = defineEngine({
   fileForm: "1",
   open: () => ({
     get: () => undefined,
-    *scan(bucket, { start }) {
+    async *scan(bucket, { start }) {
+      await beforeScan;
       for (const name of bucket === "key" ? records().sort() : []) {
         const key = Buffer.from(name, "hex");
         if (key.compare(start) >= 0) yield [key, fs.readFileSync(join(directory, name))];
@@ -73,6 +78,30 @@ test("files with a damaged record don't end in order", async () => {
   fs.writeFileSync(join(directory, "02"), "damage", { flag: "r+" });
   const view = await store.view({ files: true });
   await expect(bytesOf(view)).rejects.toMatchObject({ code: "CORRUPT" });
+  await store.close();
+});
+
+test("a check that outlasts the files leaves the stream not silent", async () => {
+  const store = await open();
+  const view = await store.view({ files: true });
+  let goOn = () => {};
+  beforeScan = new Promise((resolve) => {
+    goOn = resolve;
+  });
+  const chunks: Buffer[] = [];
+  for await (const chunk of view.files!(new ChunkMemory())) {
+    chunks.push(chunk);
+    if (chunk.equals(waitMark())) goOn();
+  }
+  let rest = Buffer.concat([...chunks, endMark()]);
+  const read = async (count: number) => {
+    const bytes = rest.subarray(0, count);
+    rest = rest.subarray(count);
+    return bytes;
+  };
+  const names = new Set<string>();
+  for await (const { name } of readPieces({ read, end: async () => {} })) names.add(name);
+  expect([...names]).toEqual(["01", "02"]);
   await store.close();
 });
 

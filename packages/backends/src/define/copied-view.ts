@@ -1,10 +1,12 @@
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { nodeClock } from "@kvorum/base/node";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { toBackendError } from "../common/backend-errors.js";
 import type { FastBatch, FastView, PagesMemory } from "../fast-paths.js";
 import { FILE_NAME } from "../filestream/format.js";
-import { writePieces } from "../filestream/write-pieces.js";
+import { waitMark, writePieces } from "../filestream/write-pieces.js";
+import { WAIT_MARK_MS } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
 import type { Store } from "./definition.js";
 
@@ -83,7 +85,8 @@ export class CopiedView implements FastView {
         for (const spare of memory.takeSpare()) chunks.give(Buffer.from(spare));
       }
     }
-    await checked;
+    // Of a large store the check takes minutes longer than the files.
+    while (!(await isDoneWithin(checked, WAIT_MARK_MS))) yield waitMark();
   }
 
   close(): Promise<void> {
@@ -122,4 +125,12 @@ export class CopiedView implements FastView {
       throw toBackendError(error, path);
     }
   }
+}
+
+/** Rejects when the work does. */
+function isDoneWithin(work: Promise<void>, durationMs: number): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = nodeClock.after(durationMs, () => resolve(false));
+    work.then(() => resolve(true), reject).finally(() => timer.clear());
+  });
 }

@@ -9,7 +9,8 @@ import { damagedStream } from "../recordstream/format.js";
  *  0  bytes of the payload (4)
  *  4  its position in the file (6)
  * 10  bytes of the whole file (6)
- * 16  whose file it is (1): 1 the engine's, 2 of the index's checkpoint; 0 in the end mark
+ * 16  whose file it is (1): 1 the engine's, 2 of the index's checkpoint; 0 in the end mark,
+ *     3 in a wait mark, which only keeps the connection alive; members with `leveldb` send none
  * 17  bytes of the name (1)
  * 18  0 (2)
  * 20  CRC-32C (4) of the bytes before, the name and the payload
@@ -22,14 +23,14 @@ export interface PieceHeader {
   readonly position: number;
   readonly fileBytes: number;
   /** Undefined in the end mark. */
-  readonly owner: FileOwner | undefined;
+  readonly owner: FileOwner | "wait" | undefined;
   readonly nameBytes: number;
 }
 
 export type FileOwner = "engine" | "checkpoint";
 
 /** By their numbers. */
-const OWNERS = [undefined, "engine", "checkpoint"] as const;
+const OWNERS = [undefined, "engine", "checkpoint", "wait"] as const;
 
 export const PIECE_HEADER_BYTES = 24;
 const CHECKSUM_AT = 20;

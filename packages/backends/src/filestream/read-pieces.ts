@@ -21,6 +21,7 @@ export interface FilePiece {
 export async function* readPieces(source: ByteSource): AsyncGenerator<FilePiece, void, undefined> {
   let unfinished: FilePiece | undefined;
   for (let piece = await readPiece(source); piece !== undefined; piece = await readPiece(source)) {
+    if (piece === "wait") continue;
     if (!follows(piece, unfinished)) {
       throw damagedStream(`byte ${piece.position} of ${piece.name} comes out of order`);
     }
@@ -32,13 +33,13 @@ export async function* readPieces(source: ByteSource): AsyncGenerator<FilePiece,
 }
 
 /** Undefined for the end mark. */
-async function readPiece(source: ByteSource): Promise<FilePiece | undefined> {
+async function readPiece(source: ByteSource): Promise<FilePiece | "wait" | undefined> {
   const head = await source.read(PIECE_HEADER_BYTES);
   const { payloadBytes, position, fileBytes, owner, nameBytes } = readHeader(head);
   const restBytes = nameBytes + payloadBytes;
   const rest = restBytes === 0 ? Buffer.alloc(0) : await source.read(restBytes);
   if (!isWhole(head, rest)) throw damagedStream("a piece of a file has a wrong checksum");
-  if (owner === undefined) return undefined;
+  if (owner === undefined || owner === "wait") return owner;
   const name = rest.toString("latin1", 0, nameBytes);
   if (!FILE_NAME.test(name)) throw damagedStream(`no file is called ${JSON.stringify(name)}`);
   const isLast = position + payloadBytes === fileBytes;

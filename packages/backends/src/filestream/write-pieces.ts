@@ -37,8 +37,17 @@ export async function* writePieces(
 
 /** What follows the last piece. */
 export function endMark(): Buffer {
+  return markOf(undefined);
+}
+
+/** What a sender puts between files while it has nothing else: a silent transfer is given up. */
+export function waitMark(): Buffer {
+  return markOf("wait");
+}
+
+function markOf(owner: "wait" | undefined): Buffer {
   const mark = Buffer.alloc(PIECE_HEADER_BYTES);
-  sealPiece(mark, { payloadBytes: 0, position: 0, fileBytes: 0, owner: undefined, nameBytes: 0 });
+  sealPiece(mark, { payloadBytes: 0, position: 0, fileBytes: 0, owner, nameBytes: 0 });
   return mark;
 }
 
