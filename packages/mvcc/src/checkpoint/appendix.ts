@@ -28,7 +28,7 @@ export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
  *
  *     | checkpoint at 100 | end | heads (100, 180] | heads (180, 260] |        engine: 261 ...
  *
- * They are read back from the engine, which therefore has them durably, and no write pays for them.
+ * They are read back from the engine, which therefore has them durably, beside the path of a write.
  * The file is not synced: what a crash takes of it the start reads from the engine.
  */
 export class Appendix {
@@ -51,7 +51,10 @@ export class Appendix {
     return this.#end.position - this.#start;
   }
 
-  /** Up to the store's revision. One call at a time, and none while the file is replaced. */
+  /**
+   * Up to the store's revision. One call at a time, and none while the file is replaced.
+   * @throws errors of the engine and of the file; the frames before stay of use
+   */
   async extend(state: StoreState, options: ExtendOptions): Promise<void> {
     const { records, clock, currentRevision: upTo } = state;
     const put = records.sizes.totalPut;

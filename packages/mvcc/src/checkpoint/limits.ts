@@ -17,10 +17,10 @@ export const limits = {
   stopSinceOfCheckpoint: 10,
   /**
    * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
-   * Source: half a second from the disk.
+   * Source: an estimated half second from the disk.
    */
   appendixSinceBytesMin: 96 * 1024 ** 2,
-  /** The mean size of these records at least. Source: a start reads smaller ones as quickly as heads. */
+  /** Their mean size at least. Source: an estimate; a start reads smaller ones about as quickly. */
   appendixRecordBytesMin: 1_000,
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
