@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
@@ -96,25 +96,34 @@ test("closing the store ends it after the part under way", async () => {
 });
 
 test("commits reach to the last key as long as it goes on, and no longer", async () => {
-  const live = join(parent, "live");
+  const live = mkdtempSync(join(parent, "live-"));
   const backend = await engine.open({ directory: live });
   const commit = (key: string): Promise<void> => {
     return backend.commit([{ bucket: "lease", key: Buffer.from(key), value: Buffer.alloc(1) }]);
   };
+  // A commit may get into the log that the part's compaction removes, or into the next one.
+  const logs = new Map<string, number>();
+  const holdLogs = (): void => {
+    for (const file of readdirSync(live)) {
+      if (file.endsWith(".log") && !logs.has(file)) logs.set(file, openSync(join(live, file), "r"));
+    }
+  };
   const committed: Promise<void>[] = [];
-  await backend.defragment(() => committed.push(commit("during")));
+  await backend.defragment(() => {
+    holdLogs();
+    committed.push(commit("during"));
+  });
   await Promise.all(committed);
   await commit("after");
-  const logs = readdirSync(live).filter((name) => name.endsWith(".log"));
-  const versions = readLogs(
-    logs.map((file) => ({ file, bytes: readFileSync(join(live, file)) })),
-  ).sort((a, b) => a.sequence - b.sequence);
+  const versions = readLogs([...logs].map(([file, fd]) => ({ file, bytes: readFileSync(fd) })));
+  for (const fd of logs.values()) closeSync(fd);
   await backend.close();
-  const keys = versions.map(({ key }) => key.toString("latin1"));
-  // The last progress is told when it is over.
-  const [part, last, over, after] = keys.slice(-4);
-  expect([part, last]).toEqual(["\x07during", "\xff"]);
-  expect([over, after]).toEqual(["\x07during", "\x07after"]);
+  versions.sort((a, b) => a.sequence - b.sequence);
+  // Progress is told before the only part, and when it is over.
+  expect(versions.map(({ key }) => key.toString("latin1"))).toEqual([
+    ...["\x07during", "\xff"],
+    ...["\x07during", "\x07after"],
+  ]);
 });
 
 test("the space of deleted records is given back, where there is much of it", async () => {
