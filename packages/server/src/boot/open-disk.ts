@@ -15,6 +15,7 @@ import {
   buildFromReceived,
   hasReceived,
   type InstallPlace,
+  installPlace,
   missingDatabase,
   receivedDatabasePath,
   removeReceived,
@@ -71,10 +72,8 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
   let found: OpenedRaftLog | undefined;
   try {
     await removeLeftovers(fs, dataDir.snapDirectory);
-    backend = await engine.open({
-      directory: dataDir.engineDirectory,
-      warn: (message) => options.logger.warn(message),
-    });
+    const place = installPlace(options, dataDir);
+    backend = await engine.open({ directory: dataDir.engineDirectory, warn: place.warn });
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {
       refuseLostLog(dataDir, positionOf(backend));
@@ -85,7 +84,6 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     const stored = positionOf(backend);
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
     let { engineDirectory } = dataDir;
-    const place = { fs, engine, dataDir };
     const received = await receivedToTakeUp(place, { snapshots, position: stored });
     if (received !== undefined) {
       options.logger.info("Recovering from snapshot backend", { "snapshot-index": received });

@@ -22,6 +22,7 @@ import type { LocalClient } from "../rpc/local-client.js";
 import type { StatusFacts } from "../rpc/maintenance.js";
 import { OpenStreams } from "../rpc/open-streams.js";
 import { type WiredServices, wireServices } from "../rpc/services.js";
+import { installPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ReceivedStores } from "../state/received-stores.js";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
@@ -110,8 +111,7 @@ export class Member {
       opened,
       snapDirectory: disk.dataDir.snapDirectory,
     });
-    const { fs, engine } = options;
-    this.#received = new ReceivedStores({ fs, engine, dataDir: disk.dataDir });
+    this.#received = new ReceivedStores(installPlace(options, disk.dataDir));
     this.#peers = this.#wirePeers();
     this.#leadership = new Leadership({
       opened,
@@ -242,7 +242,7 @@ export class Member {
       id: this.id,
       cluster,
       opened,
-      place: { fs: options.fs, engine: options.engine, dataDir: disk.dataDir },
+      place: installPlace(options, disk.dataDir),
       received: this.#received,
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,

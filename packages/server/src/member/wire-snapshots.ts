@@ -4,6 +4,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import { LogCompactor } from "../consensus/log-compactor.js";
 import type { Peers } from "../consensus/peers.js";
 import { SnapshotTaker } from "../consensus/snapshot-taker.js";
+import { installPlace } from "../state/install-snapshot.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { timedSnapStore } from "../storage/snap-files/timed-snap-store.js";
 
@@ -25,7 +26,7 @@ export interface SnapshotParts {
 export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
   const { parts, consensus, applyLoop, peers, received } = wiring;
   const { options, disk, opened, opening, cluster, position } = parts;
-  const { fs, engine, logger } = options;
+  const { logger } = options;
   const { log, dataDir, backend } = disk;
   const compactor = new LogCompactor(
     {
@@ -47,7 +48,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     log.compacted.index,
   );
   const taker = new SnapshotTaker({
-    place: { fs, engine, dataDir },
+    place: installPlace(options, dataDir),
     received,
     opened,
     opening,

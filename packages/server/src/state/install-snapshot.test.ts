@@ -27,6 +27,7 @@ import {
   adopt,
   buildFromReceived,
   type InstallPlace,
+  installPlace,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
 import { writePosition } from "./position.js";
@@ -156,8 +157,8 @@ async function install(
   form: "database" | "records",
 ): Promise<void> {
   const member = world.options();
-  const { fs, engine, clock } = member;
-  const place: InstallPlace = { fs, engine, dataDir };
+  const { fs, clock } = member;
+  const place = installPlace(member, dataDir);
   const received = new ReceivedStores(place);
   if (form === "database") await receiveDatabase(place);
   else await received.receive(NEW_INDEX, recordsOf(await leaderView()));

@@ -1,6 +1,7 @@
 import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
 import { type File, type FileSystem, hex16, type LogIndex } from "@kvorum/base";
+import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
@@ -26,6 +27,15 @@ export interface InstallPlace {
   readonly fs: FileSystem;
   readonly engine: Engine;
   readonly dataDir: DataDir;
+  /** Takes the engine's lines for the log, as long as a store is open. */
+  readonly warn: (message: string) => void;
+}
+
+export function installPlace(
+  { fs, engine, logger }: Pick<InstallPlace, "fs" | "engine"> & { readonly logger: Logger },
+  dataDir: DataDir,
+): InstallPlace {
+  return { fs, engine, dataDir, warn: (message) => logger.warn(message) };
 }
 
 /** Where a database received from the leader waits. The name is etcd's. */
@@ -98,11 +108,11 @@ export async function hasReceived(place: InstallPlace, index: LogIndex): Promise
  *   damaged
  */
 export async function buildFromReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {
-  const { fs, engine, dataDir } = place;
+  const { fs, engine, dataDir, warn } = place;
   const mark = (await readReceivedMarks(place)).find((found) => found.index === index);
   if (mark !== undefined) {
     const directory = join(dataDir.memberDirectory, mark.name);
-    const backend = await engine.open({ directory });
+    const backend = await engine.open({ directory, warn });
     checkPosition(backend, index);
     return { backend, directory };
   }
@@ -112,7 +122,7 @@ export async function buildFromReceived(place: InstallPlace, index: LogIndex): P
     const file = await fs.open(path, "read");
     await importBolt({ file, backend }).finally(() => file.close());
   };
-  const open = (directory: string) => fillStore(engine, { directory, fill });
+  const open = (directory: string) => fillStore(engine, { directory, warn, fill });
   return buildStore(place, directoryFor(dataDir, index), { index, open });
 }
 

@@ -7,7 +7,7 @@ import { ChunkMemory } from "@kvorum/backends/boltfile";
 import { endMark, writePieces } from "@kvorum/backends/filestream";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeFileSystem as fs, nodeClock } from "@kvorum/base/node";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
 import { type HeldStore, holdStore } from "../storage/snapshot/hold-store.js";
@@ -34,7 +34,7 @@ const members: Member[] = [];
 beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), "kvorum-files-"));
   dataDir = await openDataDir({ fs, dataDir: join(path, "follower"), engine: engine.name });
-  received = new ReceivedStores({ fs, engine, dataDir });
+  received = new ReceivedStores({ fs, engine, dataDir, warn: expect.fail });
   const directory = join(path, "db");
   leader = await memberOn(await engine.open({ directory }), directory);
   await change(1);
@@ -117,6 +117,13 @@ describe("a leader's files", () => {
     await leader.backend.defragment(() => {});
     await transfer(held);
     expect(await contentOf(await follower())).toEqual(expected);
+  });
+
+  test("are opened with a way to the log", async () => {
+    const open = vi.spyOn(engine, "open");
+    onTestFinished(() => open.mockRestore());
+    await transfer(await hold());
+    expect(open).toHaveBeenCalledExactlyOnceWith(expect.objectContaining({ warn: expect.fail }));
   });
 
   test("bring the checkpoint along, with what was compacted since", async () => {

@@ -33,7 +33,7 @@ beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), "kvorum-received-"));
   const engine = await loadEngine("lmdb");
   dataDir = await openDataDir({ fs: nodeFileSystem, dataDir: path, engine: engine.name });
-  place = { fs: nodeFileSystem, engine, dataDir };
+  place = { fs: nodeFileSystem, engine, dataDir, warn: expect.fail };
   leader = await createMemoryEngine().open({ directory: "leader" });
 });
 afterEach(async () => {
@@ -64,6 +64,21 @@ async function leftovers(): Promise<string[]> {
   const marks = await readdir(dataDir.snapDirectory);
   return [...stores, ...marks].filter((name) => name.startsWith("db-"));
 }
+
+test("an engine can say something in the log about a store that came from a leader", async () => {
+  const lines: string[] = [];
+  const { engine } = place;
+  const open: typeof engine.open = (options) => {
+    options.warn?.("opened");
+    return engine.open(options);
+  };
+  place = { ...place, engine: { ...engine, open }, warn: (line) => lines.push(line) };
+  const stores = receiver();
+  await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
+  await stores.close();
+  await (await buildFromReceived(place, INDEX)).backend.close();
+  expect(lines).toEqual(["opened", "opened"]);
+});
 
 describe("a leader's records", () => {
   test("become a store at once, which this process takes and a later start finds", async () => {

@@ -133,7 +133,7 @@ export class ReceivedStores {
 
 type OpenContent = StoreContent["open"];
 
-function openerOfRecords(source: ByteSource, { fs, engine }: InstallPlace): OpenContent {
+function openerOfRecords(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
   return (directory) => {
     const fill: Fill = async (store) => {
       // So that the store need not be read again when it is opened.
@@ -141,15 +141,15 @@ function openerOfRecords(source: ByteSource, { fs, engine }: InstallPlace): Open
       await importRecords(source, store, (block) => keys.add(block.bucket, block));
       await keys.write({ fs, path: checkpointPath(directory) });
     };
-    return fillStore(engine, { directory, fill });
+    return fillStore(engine, { directory, warn, fill });
   };
 }
 
 /** They bring the leader's checkpoint along. */
-function openerOfFiles(source: ByteSource, { fs, engine }: InstallPlace): OpenContent {
+function openerOfFiles(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
   return async (directory) => {
     await saveFiles(source, { fs, directory });
-    return engine.open({ directory });
+    return engine.open({ directory, warn });
   };
 }
 

@@ -1,4 +1,4 @@
-import type { Backend, FastEngine, FillingStore } from "@kvorum/backends";
+import type { Backend, FastEngine, FillingStore, OpenOptions } from "@kvorum/backends";
 
 /** Commits the content of a new store; resolves when the last commit has. */
 export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
@@ -10,12 +10,12 @@ export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
  */
 export async function fillStore(
   engine: FastEngine,
-  { directory, fill }: { readonly directory: string; readonly fill: Fill },
+  { fill, ...options }: OpenOptions & { readonly fill: Fill },
 ): Promise<Backend> {
-  if (engine.openToFill === undefined) return filled(await engine.open({ directory }), fill);
-  const store = await filled(await engine.openToFill({ directory }), fill);
+  if (engine.openToFill === undefined) return filled(await engine.open(options), fill);
+  const store = await filled(await engine.openToFill(options), fill);
   await store.close();
-  return engine.open({ directory });
+  return engine.open(options);
 }
 
 async function filled<Store extends FillingStore>(store: Store, fill: Fill): Promise<Store> {
