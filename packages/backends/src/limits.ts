@@ -47,6 +47,18 @@ export const READ_AHEAD_KEYS_MAX = 10_000;
 /** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
 export const READ_AHEAD_PAGES_MAX = 8_192;
 
+/** Leaves of LMDB that are read in one go: 256 KiB at 4 KiB a page. */
+export const LMDB_RUN_PAGES_MAX = 64;
+
+/**
+ * Leaves are scattered when fewer stand side by side, on average. Source: an estimate; in longer runs
+ * the system reads ahead by itself.
+ */
+export const LMDB_SCATTERED_RUN_PAGES = 16;
+
+/** Pages of large values that a scan asks for at a time: 8 MiB at 4 KiB a page. Source: an estimate. */
+export const LMDB_VALUES_AHEAD_PAGES = 2_048;
+
 /** Reads of a store, of which one is watched for whether it goes to the disk, by two system calls. */
 export const COLD_READS_SAMPLE_PERIOD = 64;
 

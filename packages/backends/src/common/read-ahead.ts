@@ -8,10 +8,14 @@ import {
   READ_AHEAD_PAGES_MAX,
 } from "../limits.js";
 
-/** A B-tree in a file, as far as the way to a key goes. Pages are counted from 0. */
-export interface PagedTree<Key> {
+/** A file of pages, which are counted from 0. */
+export interface HintedFile {
   readonly descriptor: number;
   readonly pageBytes: number;
+}
+
+/** A B-tree in such a file, as far as the way to a key goes. */
+export interface PagedTree<Key> extends HintedFile {
   readonly root: number;
   /**
    * The pages that `page` leads to for `key`: first the one on its way, then others that will be read
@@ -51,12 +55,13 @@ export class ReadAhead {
     this.#advise = options.advise;
   }
 
-  /**
-   * Whether it pays for so many keys. Not while nothing has come from a disk since the last call: a
-   * store that is in memory would lose some microseconds a key.
-   */
+  /** Whether it pays for so many keys: a store that is in memory would lose some microseconds a key. */
   pays(keys: number): boolean {
-    if (keys < READ_AHEAD_KEYS_MIN) return false;
+    return keys >= READ_AHEAD_KEYS_MIN && this.isReadingDisk();
+  }
+
+  /** Whether something has come from a disk since the last call, and `isPossible`. */
+  isReadingDisk(): boolean {
     const before = this.#diskReads;
     this.#diskReads = this.diskReads();
     return this.#diskReads !== before && this.isPossible();
@@ -93,7 +98,7 @@ export class ReadAhead {
           for (const next of pages) advised.add(next);
         }
       }
-      this.#advisePages(tree, Float64Array.from(advised).sort());
+      this.advisePages(tree, Float64Array.from(advised).sort());
       ways = below;
     }
   }
@@ -103,11 +108,12 @@ export class ReadAhead {
     (this.#advise as Advise)(descriptor, position, bytes);
   }
 
-  /** Neighbours with one hint, which makes one request of the disk. */
-  #advisePages({ descriptor, pageBytes }: PagedTree<unknown>, ascending: Float64Array): void {
-    for (let from = 0, to = 1; from < ascending.length; from = to++) {
-      while (ascending[to] === ascending[to - 1]! + 1) to++;
-      this.advise(descriptor, ascending[from]! * pageBytes, (to - from) * pageBytes);
+  /** In their order; neighbours with one hint, which is one request of the disk. Needs `isPossible`. */
+  advisePages({ descriptor, pageBytes }: HintedFile, pages: ArrayLike<number>): void {
+    for (let from = 0, to = 1; from < pages.length; from = to++) {
+      while (pages[to] === pages[to - 1]! + 1) to++;
+      const position = pages[from]! * pageBytes;
+      if (isPosition(position)) this.advise(descriptor, position, (to - from) * pageBytes);
     }
   }
 }

@@ -58,8 +58,8 @@ export class Verification {
   }
 
   /**
-   * Checks a bucket now, if it isn't yet. Blocks for as long as that takes: a third of a second for
-   * a million records.
+   * Checks a bucket now, if it isn't yet. Blocks for as long as that takes: up to a second or two
+   * for a million records.
    * @throws BackendError "CORRUPT"
    */
   ensure(bucket: Bucket): void {

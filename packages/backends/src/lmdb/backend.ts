@@ -1,6 +1,7 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
+import type { CommitWarning } from "../common/commit-messages.js";
 import { CommitThread } from "../common/commit-thread.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
@@ -78,7 +79,8 @@ export class LmdbBackend implements FastBackend {
     const { file } = environment;
     this.#directory = directory;
     this.#warn = warn;
-    this.#coldReads = new ColdReads(new ReadAhead({ warn }));
+    const readAhead = new ReadAhead({ warn });
+    this.#coldReads = new ColdReads(readAhead);
     this.#environment = environment;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
@@ -86,7 +88,7 @@ export class LmdbBackend implements FastBackend {
       left: structure?.tables.map(({ name }) => name) ?? [],
       check: (bucket) => {
         const tables = structure!.tables.filter(({ name }) => name === bucket);
-        for (const _ of verifyTables(file, { meta: structure!.meta, tables }));
+        for (const _ of verifyTables(file, { meta: structure!.meta, tables }, readAhead));
       },
       onDamage: (error) => this.#health.fail(error),
     });
@@ -268,7 +270,11 @@ export class LmdbBackend implements FastBackend {
         : this.#threadData,
       reusesMemory: true,
       file: this.#directory,
-      onOther: (message) => this.#verification.receive(message as VerifyMessage),
+      onOther: (other) => {
+        const message = other as VerifyMessage | CommitWarning;
+        if ("warning" in message) this.#warn?.(message.warning);
+        else this.#verification.receive(message);
+      },
       onGone: (error) => this.#verification.fail(error),
     });
     return this.#startedThread;

@@ -4,6 +4,7 @@ import type { BatchMemory } from "../common/batch-memory.js";
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { CheckedBuilder } from "../common/checked-builder.js";
 import { damagedPage } from "../common/damaged-page.js";
+import type { ReadAhead } from "../common/read-ahead.js";
 import { CHECKSUM_BYTES, damagedRecord, RunChecksum } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { PackedRecords } from "../fast-paths.js";
@@ -38,8 +39,10 @@ export class FileView implements ServedView {
   readonly #pageBytes: number;
   readonly #trees: ReadonlyMap<string, Tree>;
   readonly #isVerified: boolean;
+  readonly #readAhead: ReadAhead | undefined;
 
-  constructor({ file, isVerified }: ViewParameters) {
+  constructor({ file, isVerified }: ViewParameters, readAhead?: ReadAhead) {
+    this.#readAhead = readAhead;
     this.#isVerified = isVerified;
     this.#file = file;
     this.#descriptor = openSync(file, "r");
@@ -69,6 +72,7 @@ export class FileView implements ServedView {
       path: this.#file,
       descriptor: this.#descriptor,
       pageBytes: this.#pageBytes,
+      readAhead: this.#readAhead,
     };
     // Other scans wait for the check of the whole table, see `Verification`.
     const isTail = range.start !== undefined && range.end === undefined;

@@ -1,8 +1,5 @@
 import { fstatSync, readSync } from "node:fs";
 
-const WINDOW_BYTES = 1 << 20;
-const WINDOWS_MAX = 32;
-
 /** Where a page stands in memory. */
 export interface PageAt {
   readonly bytes: Buffer;
@@ -11,45 +8,41 @@ export interface PageAt {
 }
 
 /**
- * Reads pages of a file through windows, of which the last used ones stay. A tree that grew at its
- * end is read almost in the order of the file.
+ * Reads pages of a file, and only those that are wanted.
+ *
+ * Rejected: windows of a mebibyte around them. Compactions scatter a tree's leaves, so that each took a
+ * window of its own: 32 s for a file of 870 MB that was in memory.
  */
 export class PageFile {
-  readonly #descriptor: number;
-  readonly #windows = new Map<number, Buffer>();
   readonly sizeBytes: number;
+  readonly #descriptor: number;
   readonly #pageBytes: number;
-  readonly #windowBytes: number;
+  #bytes = Buffer.alloc(0);
+  /** The pages in `#bytes`. */
+  #first = 0;
+  #end = 0;
 
-  /** @param windowBytes a multiple of the size of a page */
-  constructor(descriptor: number, pageBytes: number, windowBytes = WINDOW_BYTES) {
+  constructor(descriptor: number, pageBytes: number) {
     this.#descriptor = descriptor;
     this.sizeBytes = fstatSync(descriptor).size;
     this.#pageBytes = pageBytes;
-    this.#windowBytes = windowBytes;
   }
 
-  /** A page that lies within the file; valid until many other pages were read. */
-  page(number: number): PageAt {
-    const position = number * this.#pageBytes;
-    const index = Math.floor(position / this.#windowBytes);
-    return { bytes: this.#window(index), at: position - index * this.#windowBytes };
+  /**
+   * A page that lies within the file; valid until the next call.
+   * @param runEnd the pages before this one are wanted next, and are read with it
+   */
+  page(number: number, runEnd = number + 1): PageAt {
+    if (number < this.#first || number >= this.#end) this.#read(number, runEnd);
+    return { bytes: this.#bytes, at: (number - this.#first) * this.#pageBytes };
   }
 
-  #window(index: number): Buffer {
-    const known = this.#windows.get(index);
-    if (known !== undefined) return known;
-    let window: Buffer | undefined;
-    if (this.#windows.size >= WINDOWS_MAX) {
-      const [oldest] = this.#windows.keys();
-      window = this.#windows.get(oldest!);
-      this.#windows.delete(oldest!);
-    }
-    const bytes = this.#windowBytes;
-    window ??= Buffer.alloc(bytes);
-    const length = readSync(this.#descriptor, window, 0, bytes, index * bytes);
-    window.fill(0, length);
-    this.#windows.set(index, window);
-    return window;
+  #read(first: number, end: number): void {
+    const length = (end - first) * this.#pageBytes;
+    if (this.#bytes.length < length) this.#bytes = Buffer.allocUnsafe(length);
+    const read = readSync(this.#descriptor, this.#bytes, 0, length, first * this.#pageBytes);
+    this.#bytes.fill(0, read, length);
+    this.#first = first;
+    this.#end = end;
   }
 }

@@ -1,6 +1,8 @@
 import { readSync } from "node:fs";
 import { compareBytes } from "@kvorum/base";
 import { damagedPage } from "../common/damaged-page.js";
+import { LMDB_RUN_PAGES_MAX } from "../limits.js";
+import { type LeafFile, leafRuns } from "./leaf-runs.js";
 import {
   BIG_DATA,
   BRANCH,
@@ -12,11 +14,9 @@ import {
   type Tree,
 } from "./page-format.js";
 
-export interface TreeScanOptions {
+/** Its descriptor is open for reading as long as the scan lasts. */
+export interface TreeScanOptions extends LeafFile {
   readonly path: string;
-  /** Open for reading as long as the scan lasts. */
-  readonly descriptor: number;
-  readonly pageBytes: number;
 }
 
 export interface KeyRange {
@@ -49,6 +49,7 @@ export class TreeScan {
   readonly #options: TreeScanOptions;
   readonly #depth: number;
   readonly #root: number | undefined;
+  readonly #hasLargeValues: boolean;
   readonly #range: KeyRange;
   readonly #visitor: RecordVisitor;
   #leaves: Buffer;
@@ -61,6 +62,7 @@ export class TreeScan {
     this.#options = options;
     this.#depth = tree.depth;
     this.#root = tree.root;
+    this.#hasLargeValues = tree.overflowPages > 0;
     this.#range = range;
     this.#visitor = visitor;
     this.#leaves = visitor.window;
@@ -88,19 +90,8 @@ export class TreeScan {
       for (const child of children) yield* this.#branch(child.number, level + 1, child);
       return;
     }
-    for (let first = 0; first < children.length; ) {
-      const start = children[first]!.number;
-      let count = 1;
-      while (
-        count < RUN_PAGES_MAX &&
-        first + count < children.length &&
-        children[first + count]!.number === start + count
-      ) {
-        count++;
-      }
-      yield* this.#leafRun(children.slice(first, first + count));
-      first += count;
-    }
+    const wanted = this.#hasLargeValues ? "values" : "leaves";
+    for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
   }
 
   /** Of leaves that stand side by side. Their large values may come to gigabytes. */
@@ -284,13 +275,11 @@ interface Child extends Bounds {
 }
 
 const ORDER = "the order of keys";
-/** Leaf pages that are read in one go: 256 KiB at 4 KiB a page. */
-const RUN_PAGES_MAX = 64;
 const PAGE_NUMBER_MAX = 2 ** 40;
 
 /** What is read of leaf pages in one go. */
 export function leavesBytes(pageBytes: number): number {
-  return RUN_PAGES_MAX * pageBytes;
+  return LMDB_RUN_PAGES_MAX * pageBytes;
 }
 
 function viewOf(bytes: Buffer): DataView {

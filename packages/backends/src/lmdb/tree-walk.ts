@@ -1,5 +1,6 @@
 import { damagedPage } from "../common/damaged-page.js";
-import type { PageAt, PageFile } from "./page-file.js";
+import { leafRuns } from "./leaf-runs.js";
+import { type PageAt, PageFile } from "./page-file.js";
 import {
   BIG_DATA,
   BRANCH,
@@ -12,7 +13,7 @@ import {
   TREE_BYTES,
   type Tree,
 } from "./page-format.js";
-import type { KeyRange } from "./tree-scan.js";
+import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
 
 /** A table that a record of the main tree names. */
 export interface Table {
@@ -20,10 +21,7 @@ export interface Table {
   readonly tree: Tree;
 }
 
-export interface TreeWalkOptions {
-  readonly path: string;
-  readonly file: PageFile;
-  readonly pageBytes: number;
+export interface TreeWalkOptions extends TreeScanOptions {
   readonly lastPage: number;
 }
 
@@ -50,6 +48,7 @@ interface Child extends Bounds {
  */
 export class TreeWalk {
   readonly #options: TreeWalkOptions;
+  readonly #file: PageFile;
   readonly #seen: Uint8Array;
   #found = { branchPages: 0, leafPages: 0, overflowPages: 0, entries: 0 };
   #tables: Table[] = [];
@@ -62,9 +61,10 @@ export class TreeWalk {
 
   constructor(options: TreeWalkOptions) {
     this.#options = options;
-    const { file, pageBytes, lastPage } = options;
+    const { descriptor, pageBytes, lastPage } = options;
+    this.#file = new PageFile(descriptor, pageBytes);
     // A file may be shorter than its last page says, when its last pages are free.
-    const pages = Math.floor(file.sizeBytes / pageBytes);
+    const pages = Math.floor(this.#file.sizeBytes / pageBytes);
     if (lastPage > 2 ** 40) throw this.#damaged(0, "the number of pages");
     this.#seen = new Uint8Array(pages);
   }
@@ -101,7 +101,7 @@ export class TreeWalk {
     this.#hasIntegerKeys = options.hasIntegerKeys ?? false;
     if (tree.root !== undefined) {
       const root = { number: tree.root, low: undefined, high: undefined };
-      if (tree.depth === 1) this.#leafPage(root);
+      if (tree.depth === 1) this.#leafRun([root]);
       else yield* this.#branchPage(root, 1);
     }
     if (this.#range !== undefined) return this.#tables;
@@ -119,21 +119,27 @@ export class TreeWalk {
     const all = this.#branch(branch);
     const children = this.#range === undefined ? all : around(this.#range, all);
     if (level + 1 === this.#depth) {
-      for (const child of children) this.#leafPage(child);
+      for (const run of leafRuns(this.#options, children, "leaves")) this.#leafRun(run);
       yield;
       return;
     }
     for (const child of children) yield* this.#branchPage(child, level + 1);
   }
 
-  #leafPage(child: Child): void {
-    const { page, count } = this.#page(child.number, LEAF);
-    this.#leaf(child.number, page, count, child);
+  #leafRun(leaves: readonly Child[]): void {
+    const runEnd = leaves.at(-1)!.number + 1;
+    for (const leaf of leaves) {
+      const { page, count } = this.#page(leaf.number, { kind: LEAF, runEnd });
+      this.#leaf(leaf.number, page, count, leaf);
+    }
   }
 
-  #page(number: number, kind: number): { readonly page: PageAt; readonly count: number } {
+  #page(
+    number: number,
+    { kind, runEnd }: { readonly kind: number; readonly runEnd?: number },
+  ): { readonly page: PageAt; readonly count: number } {
     this.#visit(number, 1);
-    const page = this.#options.file.page(number);
+    const page = this.#file.page(number, runEnd);
     const { bytes, at } = page;
     const lower = bytes.readUInt16LE(at + 20);
     const upper = bytes.readUInt16LE(at + 22);
@@ -187,7 +193,7 @@ export class TreeWalk {
   }
 
   #branch({ number, ...bounds }: Child): Child[] {
-    const { page, count } = this.#page(number, BRANCH);
+    const { page, count } = this.#page(number, { kind: BRANCH });
     const { bytes, at } = page;
     this.#found.branchPages++;
     const end = at + this.#options.pageBytes;
@@ -201,7 +207,7 @@ export class TreeWalk {
       if (keyEnd > end) throw this.#damaged(number, "a branch");
       nodeBytes += even(keyEnd - node);
       numbers.push(bytes.readUInt32LE(node) + bytes.readUInt16LE(node + 4) * 2 ** 32);
-      // A copy, because the window may be used for other pages below.
+      // A copy, because the memory is used for other pages below.
       keys.push(Buffer.from(bytes.subarray(keyStart, keyEnd)));
     }
     if (count < 2) throw this.#damaged(number, "a branch");

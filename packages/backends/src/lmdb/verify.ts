@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync } from "node:fs";
-import { PageFile } from "./page-file.js";
+import type { ReadAhead } from "../common/read-ahead.js";
 import { type Meta, newestMeta, type Tree } from "./page-format.js";
 import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
 import { type Table, TreeWalk } from "./tree-walk.js";
@@ -24,8 +24,8 @@ export interface Structure {
  * @throws BackendError "CORRUPT"
  */
 export function verifyRoots(path: string): Structure | undefined {
-  return withFile(path, SMALL_WINDOW_BYTES, (file, meta) => {
-    const walk = new TreeWalk({ path, file, ...meta });
+  return withFile(path, (descriptor, meta) => {
+    const walk = new TreeWalk({ path, descriptor, ...meta });
     walk.tree(meta.free, { hasIntegerKeys: true });
     const tables = [...walk.tree(meta.main)];
     const large = tables.filter(({ tree }) => tree.leafPages > SMALL_TABLE_PAGES);
@@ -41,8 +41,7 @@ export function verifyRoots(path: string): Structure | undefined {
  */
 export function readTables(path: string, descriptor: number): Structure {
   const meta = newestMeta(path, descriptor);
-  const file = new PageFile(descriptor, meta.pageBytes, SMALL_WINDOW_BYTES);
-  const tables = new TreeWalk({ path, file, ...meta }).tree(meta.main);
+  const tables = new TreeWalk({ path, descriptor, ...meta }).tree(meta.main);
   return { meta, tables };
 }
 
@@ -54,11 +53,11 @@ export function readTables(path: string, descriptor: number): Structure {
 export function* verifyTables(
   path: string,
   { meta, tables }: Structure,
+  readAhead?: ReadAhead,
 ): Generator<string | undefined, void> {
   const descriptor = openSync(path, "r");
   try {
-    const file = new PageFile(descriptor, meta.pageBytes, windowFor(tables, meta.pageBytes));
-    const walk = new TreeWalk({ path, file, ...meta });
+    const walk = new TreeWalk({ path, descriptor, readAhead, ...meta });
     for (const { name, tree } of tables) {
       for (const _ of walk.steps(tree)) yield undefined;
       yield name;
@@ -74,48 +73,19 @@ export function* verifyTables(
  * @throws BackendError "CORRUPT"
  */
 export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
-  const { path, descriptor, pageBytes } = source;
-  const file = new PageFile(descriptor, pageBytes, pageBytes);
-  const options = { path, file, ...newestMeta(path, descriptor) };
+  const options = { ...source, ...newestMeta(source.path, source.descriptor) };
   if (!new TreeWalk(options).isWholeIn(tree, range)) new TreeWalk(options).tree(tree);
 }
 
 /** Tables of so many leaf pages are checked within a millisecond. */
 const SMALL_TABLE_PAGES = 64;
-/** The few pages that are wanted lie anywhere. */
-const SMALL_WINDOW_BYTES = 65_536;
 
-/**
- * Between the pages of the trees lie those of large values, which are not looked at: with many of
- * them, as in a store of large values, wide windows would read nearly the whole file.
- */
-function windowFor(tables: readonly Table[], pageBytes: number): number | undefined {
-  let treePages = 0;
-  let valuePages = 0;
-  for (const { tree } of tables) {
-    treePages += tree.leafPages + tree.branchPages;
-    valuePages += tree.overflowPages;
-  }
-  return valuePages > SPARSE_RATIO * treePages ? pageBytes : undefined;
-}
-
-/**
- * Above it one page a read is faster than a mebibyte. Source: measured with a file of 23 GB as 46 us a
- * page from the disk and 7 from memory, against 3 and 1.4 for each page of the file.
- */
-const SPARSE_RATIO = 8;
-
-function withFile<T>(
-  path: string,
-  windowBytes: number,
-  use: (file: PageFile, meta: Meta) => T,
-): T | undefined {
+function withFile<T>(path: string, use: (descriptor: number, meta: Meta) => T): T | undefined {
   const descriptor = openIfPresent(path);
   if (descriptor === undefined) return undefined;
   try {
     if (fstatSync(descriptor).size === 0) return undefined;
-    const meta = newestMeta(path, descriptor);
-    return use(new PageFile(descriptor, meta.pageBytes, windowBytes), meta);
+    return use(descriptor, newestMeta(path, descriptor));
   } finally {
     closeSync(descriptor);
   }

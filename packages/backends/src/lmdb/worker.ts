@@ -1,5 +1,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
+import { ReadAhead } from "../common/read-ahead.js";
+import { warnThrough } from "../common/serve-commits.js";
 import { serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
 import { FileView, type ViewParameters } from "./file-view.js";
@@ -16,7 +18,8 @@ export interface ScanThreadData {
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { file, structure } = workerData as ScanThreadData;
-serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters));
+const readAhead = new ReadAhead({ warn: warnThrough(port) });
+serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters, readAhead));
 if (structure !== undefined) {
-  serveVerification(port, file, { steps: verifyTables(file, structure) });
+  serveVerification(port, file, { steps: verifyTables(file, structure, readAhead) });
 }
