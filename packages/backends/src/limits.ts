@@ -56,8 +56,11 @@ export const LMDB_RUN_PAGES_MAX = 64;
  */
 export const LMDB_SCATTERED_RUN_PAGES = 16;
 
-/** Pages of large values that a scan asks for at a time: 8 MiB at 4 KiB a page. Source: an estimate. */
-export const LMDB_VALUES_AHEAD_PAGES = 2_048;
+/**
+ * A scan asks for the large values of so many leaves at a time as have these pages, a mebibyte at 4 KiB
+ * each; the log's writes may have to wait for them. Source: a scan was no quicker with eight times as many.
+ */
+export const LMDB_VALUES_AHEAD_PAGES = 256;
 
 /** Reads of a store, of which one is watched for whether it goes to the disk, by two system calls. */
 export const COLD_READS_SAMPLE_PERIOD = 64;

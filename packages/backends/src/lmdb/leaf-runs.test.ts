@@ -7,7 +7,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { BatchMemory } from "../common/batch-memory.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { noise, revisionKey } from "../conformance/model.js";
-import { LMDB_RUN_PAGES_MAX, LMDB_VALUES_AHEAD_PAGES } from "../limits.js";
+import { LMDB_RUN_PAGES_MAX, READ_AHEAD_PAGES_MAX } from "../limits.js";
 import type { Op } from "../port.js";
 import { dataFile } from "./data-file.js";
 import { engine } from "./engine.js";
@@ -150,5 +150,5 @@ test(`damaged leaves are no error here, and bring a bounded number of hints (see
   closeSync(file.descriptor);
   expect(runs).toBe(leaves.length);
   expect(mostPages).toBeGreaterThan(0);
-  expect(mostPages).toBeLessThanOrEqual(leaves.length + LMDB_VALUES_AHEAD_PAGES);
+  expect(mostPages).toBeLessThanOrEqual(leaves.length + READ_AHEAD_PAGES_MAX);
 });

@@ -4,6 +4,7 @@ import {
   LMDB_RUN_PAGES_MAX,
   LMDB_SCATTERED_RUN_PAGES,
   LMDB_VALUES_AHEAD_PAGES,
+  READ_AHEAD_PAGES_MAX,
 } from "../limits.js";
 import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
 
@@ -69,13 +70,13 @@ function isRead({ descriptor, pageBytes }: HintedFile, { number }: Leaf, into: B
 /** The leaf is not checked yet, and may hold any bytes. */
 function addLargeValues(leaf: Buffer, pages: number[]): void {
   const offsetsEnd = Math.min(HEADER_BYTES + leaf.readUInt16LE(20), leaf.length - 1);
-  for (let at = HEADER_BYTES; at < offsetsEnd && pages.length < LMDB_VALUES_AHEAD_PAGES; at += 2) {
+  for (let at = HEADER_BYTES; at < offsetsEnd && pages.length < READ_AHEAD_PAGES_MAX; at += 2) {
     const node = HEADER_BYTES + leaf.readUInt16LE(at);
     if (node + NODE_BYTES > leaf.length || leaf.readUInt16LE(node + 4) !== BIG_DATA) continue;
     const keyEnd = node + NODE_BYTES + leaf.readUInt16LE(node + 6);
     if (keyEnd + 8 > leaf.length) continue;
     const count = Math.ceil((HEADER_BYTES + leaf.readUInt32LE(node)) / leaf.length);
-    const room = LMDB_VALUES_AHEAD_PAGES - pages.length;
+    const room = READ_AHEAD_PAGES_MAX - pages.length;
     pages.push(...pagesFrom(leaf.readUIntLE(keyEnd, 6), Math.min(count, room)));
   }
 }
