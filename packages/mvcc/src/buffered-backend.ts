@@ -241,7 +241,7 @@ export class BufferedBackend implements RecordStore {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
     const { blindDeletes = false } = this.#backend.capabilities;
     if (blindDeletes || this.#sealed.length < 2) return Promise.resolve();
-    return new Promise((resolve, reject) => this.#sealed.at(-1)!.waiters.push({ resolve, reject }));
+    return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
 
   async view(): Promise<View> {

@@ -1,7 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { asBuffer, type Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "./restore.js";
 import { decodeMetaRevision } from "./revision-key.js";
@@ -364,4 +364,23 @@ test.each([false, true])("only blind deletions queue up: %s", async (blindDelete
   }
   expect(slow.store.counters.compactedRecords).toBe(5_000);
   expect(commitsMax > 2).toBe(blindDeletes);
+});
+
+test("deletions have a part in each commit, however many writes keep waiting", async () => {
+  const manual = await ManualBackend.open();
+  const { store, buffered, close } = await openStore({ buffer: { backend: manual.backend } });
+  for (let i = 0; i < 3; i++) {
+    store.put(putOf("a", "1".repeat(limits.commitBytesMax)));
+    await turns();
+  }
+  const room = vi.fn();
+  void buffered.roomForDeletions().then(room);
+  await turns();
+  expect(room).not.toHaveBeenCalled();
+  await manual.settle();
+  await turns();
+  expect([room.mock.calls.length, buffered.unsettled().length - 1]).toEqual([1, 2]);
+  const closed = close();
+  for (; manual.underWay > 0; await turns()) await manual.settle();
+  await closed;
 });

@@ -34,8 +34,9 @@ export interface RecordStore extends BufferedStore {
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
   /**
-   * Resolves when the commits that now wait for their turn have settled; at once if none waits,
-   * or if the engine deletes without reading.
+   * Resolves when the commit under way has settled; at once if no other waits for its turn, or if the
+   * engine deletes without reading. Not when all have: where writes keep many waiting, a compaction
+   * would get nowhere.
    * @throws MvccError "CLOSED" when the engine has failed
    */
   roomForDeletions(): Promise<void>;
