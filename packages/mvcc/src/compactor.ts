@@ -45,7 +45,8 @@ interface WaitingJob extends Compaction {
  * are done together, as the last of them:
  *
  *   schedule  compactRevision moves, meta/scheduledCompactRev is written
- *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any
+ *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any;
+ *             a new one that is overdue is written
  *   flush     so that every record at or below the revision is in the engine
  *   hash      where it is wanted: the only step that costs what lives, not what dies
  *   index     forgets the revisions that only older reads could see, and says which

@@ -115,8 +115,8 @@ export class Store implements WatchSource {
         : new Checkpointer(state, {
             place: options.checkpoints,
             loaded: restored.checkpoint,
-            isPossible: () =>
-              !this.#compactor.isRunning && state.strays.length === 0 && !restored.hasLostLeases,
+            isPossible: () => state.strays.length === 0 && !restored.hasLostLeases,
+            isCompacting: () => this.#compactor.isRunning,
             log: options.log,
           });
     this.#hasher = new Hasher(state);

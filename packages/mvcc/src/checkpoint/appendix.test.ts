@@ -209,6 +209,17 @@ test.each([
   expect((await framesOfAppendix()).map(({ upTo }) => upTo)).toEqual(frames);
 });
 
+test("an orderly stop writes a checkpoint in place of a long appendix", async () => {
+  const first = await withCheckpoint();
+  for (let i = 0; i < 100; i++) first.store.put(putOf("k0", LARGE));
+  await appended(first);
+  await first.close();
+  const opened = await open(first.disk, { sinceBytesMin: 1, lookIntervalMs: 1e6 });
+  await opened.store.beforeStop();
+  await opened.close();
+  expect([hasLine("wrote a checkpoint"), await framesOfAppendix()]).toEqual([true, []]);
+});
+
 test("it pauses less when it is behind", () => {
   const sizes = new RecordSizes();
   const end = { position: 0, revision: 1, put: sizes.totalPut };

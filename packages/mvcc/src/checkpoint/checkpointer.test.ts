@@ -64,6 +64,47 @@ test("a start reads what has come since", async () => {
   await opened.close();
 });
 
+/** One is due after each large put, and there is no moment between compactions to begin it. */
+const NO_TIME = { sinceBytesMin: 1, appendixRecordBytesMin: 1e6, lookIntervalMs: 1e6 };
+
+test("compactions that follow each other at once leave room for checkpoints", async () => {
+  const opened = await open(await withCheckpoint(), NO_TIME);
+  for (let round = 0; round < 5; round++) {
+    opened.store.deleteRange(deleteOf({ key: `k${round}` }));
+    opened.store.put(putOf("large", "1".repeat(10_000)));
+    await opened.store.compact(opened.store.currentRevision).done;
+  }
+  await opened.close();
+  const written = lines.filter(({ message }) => message.includes("wrote a checkpoint"));
+  expect(written.map(({ fields }) => fields.revision)).toEqual([25, 29]);
+  lines = [];
+  const again = await open(opened.disk, {});
+  expect(await line("kvstore restored")).toEqual({ "current-rev": 31, "checkpoint-rev": 29 });
+  expect(again.store.stat().keys).toBe(16);
+  await again.close();
+});
+
+test("a checkpoint that a compaction waits for is not ended by the next one", async () => {
+  const opened = await open(await withCheckpoint(), NO_TIME);
+  const compact = () => {
+    opened.store.put(putOf("large", "1".repeat(10_000)));
+    return opened.store.compact(opened.store.currentRevision).done;
+  };
+  await compact();
+  const fileOpen = fs.open.bind(fs);
+  let third: Promise<void> | undefined;
+  fs.open = (path, mode) => {
+    if (path.endsWith(".tmp")) third ??= compact();
+    return fileOpen(path, mode);
+  };
+  await compact();
+  await third;
+  await opened.close();
+  lines = [];
+  await (await open(opened.disk, {})).close();
+  expect(await line("kvstore restored")).toEqual({ "current-rev": 24, "checkpoint-rev": 23 });
+});
+
 describe("an orderly stop", () => {
   const atStop = { sinceBytesMin: Number.POSITIVE_INFINITY, stopSinceBytesMin: 1 };
   const restored = async () => (await line("kvstore restored"))["checkpoint-rev"];

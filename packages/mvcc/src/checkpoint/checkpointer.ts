@@ -48,8 +48,9 @@ export interface CheckpointerOptions {
   readonly place: CheckpointOptions;
   /** The one that the store was opened with. */
   readonly loaded: CurrentCheckpoint | undefined;
-  /** False while the store has what the files can't hold, such as half a compaction. */
+  /** False while the store has what the files can't hold, such as what half a compaction has left. */
   readonly isPossible: () => boolean;
+  readonly isCompacting: () => boolean;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
@@ -76,8 +77,8 @@ export class Checkpointer {
   #isReplacing = false;
   /** Of what the start has not read. */
   readonly #check: Promise<void> | undefined;
-  /** Those in a row that a compaction ended: the next one hurries more. */
-  #ended = 0;
+  /** Compactions that have begun while one was due: the next one hurries more, or goes first. */
+  #passedOver = 0;
   /** `RecordSizes.putBytes` at the last failure: as much must come again before the next try. */
   #failedAtPutBytes = 0;
   #isStopped = false;
@@ -102,27 +103,17 @@ export class Checkpointer {
    * Call it before a compaction changes the index or deletes anything; `compactRevision` has moved
    * before, which ends a checkpoint under way. At once, because a process that ends between the two
    * has to read the whole store when it starts again.
+   *
+   * Compactions that follow each other closely would leave no time for a checkpoint, and a start would
+   * go through all changes since the last one. So one that was passed over before is written now. It
+   * still has all that this compaction deletes, and needs no notes of it.
    */
   async compactionBegins(revision: number): Promise<void> {
     await this.#underWay;
-    const { index, clock } = this.#state;
-    const current = this.#current;
-    if (current === undefined) return;
-    const tombstones: Tombstone[] = [];
-    for (const some of index.deadTombstones({ above: current.header.revision, at: revision })) {
-      for (const tombstone of some) tombstones.push(tombstone);
-      await turn(clock);
-    }
-    try {
-      await current.notes.write(revision, tombstones);
-    } catch (error) {
-      rethrowInvariant(error);
-      // Without this link no start uses the checkpoint any more.
-      this.#current = undefined;
-      this.#appendix = undefined;
-      this.#failed("failed to note what a compaction deletes", error);
-      await current.notes.close().catch(() => {});
-    }
+    await this.#note(revision);
+    if (this.#isStopped || !this.#options.isPossible() || !isCheckpointDue(this.#standing()))
+      return;
+    if (++this.#passedOver > limits.passedOverMax) await this.#begin({ goesFirst: true });
   }
 
   /**
@@ -157,6 +148,27 @@ export class Checkpointer {
     await this.#current?.notes.close();
   }
 
+  async #note(revision: number): Promise<void> {
+    const { index, clock } = this.#state;
+    const current = this.#current;
+    if (current === undefined) return;
+    const tombstones: Tombstone[] = [];
+    for (const some of index.deadTombstones({ above: current.header.revision, at: revision })) {
+      for (const tombstone of some) tombstones.push(tombstone);
+      await turn(clock);
+    }
+    try {
+      await current.notes.write(revision, tombstones);
+    } catch (error) {
+      rethrowInvariant(error);
+      // Without this link no start uses the checkpoint any more.
+      this.#current = undefined;
+      this.#appendix = undefined;
+      this.#failed("failed to note what a compaction deletes", error);
+      await current.notes.close().catch(() => {});
+    }
+  }
+
   #use(checkpoint: CurrentCheckpoint): void {
     const { header, sizeBytes, tombstonesEnd, appendixEnd } = checkpoint;
     const { place } = this.#options;
@@ -182,19 +194,20 @@ export class Checkpointer {
 
   #look(): void {
     if (this.#isStopped) return;
-    const { place, isPossible } = this.#options;
+    const { place } = this.#options;
     const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = place;
     const standing = this.#standing();
     const mayExtend = this.#extending === undefined && !this.#isReplacing;
     if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
       void this.#extend(() => appendixPauseFactor(this.#standing()));
     }
-    const mayBegin = this.#underWay === undefined && isPossible();
+    const mayBegin = this.#underWay === undefined && this.#isFree();
     if (mayBegin && isCheckpointDue(standing)) void this.#begin();
   }
 
-  #begin(): Promise<void> {
-    this.#underWay = this.#write()
+  /** @param goesFirst a compaction waits for it, and none ends it */
+  #begin({ goesFirst = false } = {}): Promise<void> {
+    this.#underWay = this.#write({ goesFirst })
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#failedAtPutBytes = this.#state.records.sizes.putBytes;
@@ -234,7 +247,11 @@ export class Checkpointer {
 
   #isDueBeforeStop(): boolean {
     const { liveKeys } = this.#state.index;
-    return isDueBeforeStop(this.#standing(), liveKeys) && this.#options.isPossible();
+    return isDueBeforeStop(this.#standing(), liveKeys) && this.#isFree();
+  }
+
+  #isFree(): boolean {
+    return this.#options.isPossible() && !this.#options.isCompacting();
   }
 
   #hasToEnd(): boolean {
@@ -249,28 +266,25 @@ export class Checkpointer {
     yield* this.#appendix?.framesAbove(revision) ?? [];
   }
 
-  async #write(): Promise<void> {
+  async #write({ goesFirst }: { readonly goesFirst: boolean }): Promise<void> {
     const { index, records, currentRevision: revision, compactRevision, clock } = this.#state;
     const startMs = clock.nowMs();
     const put = records.sizes.totalPut;
     await records.flush();
-    const factor = limits.pauseFactor / 2 ** this.#ended;
+    const factor = goesFirst ? limits.firstPauseFactor : limits.pauseFactor / 2 ** this.#passedOver;
     let sliceStartMs = clock.nowMs();
     const goesOn = async (): Promise<boolean> => {
       if (this.#hurryUntilMs !== undefined) await turn(clock);
       else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
       sliceStartMs = clock.nowMs();
-      return !this.#hasToEnd() && this.#state.compactRevision === compactRevision;
+      return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const appendix = () => this.#handOver(revision);
     const source = { index, sizes: records.sizes, header, goesOn, appendix };
     const written = await writeCheckpoint(this.#options.place, source);
-    if (written === undefined) {
-      this.#ended++;
-      return;
-    }
-    this.#ended = 0;
+    if (written === undefined) return;
+    this.#passedOver = 0;
     await this.#current?.notes.close();
     const { sizeBytes, ...end } = written;
     const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };

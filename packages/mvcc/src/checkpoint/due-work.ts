@@ -57,11 +57,14 @@ export function appendixPauseFactor(standing: Standing): number {
  * @param keys that are alive
  */
 export function isDueBeforeStop(standing: Standing, keys: number): boolean {
-  const { stopSinceBytesMin = limits.stopSinceBytesMin } = standing.options;
+  const { checkpointBytes, appendix, options } = standing;
+  const { stopSinceBytesMin = limits.stopSinceBytesMin } = options;
   const sizeBytes = keys * limits.keyBytes;
-  const worthwhileBytes = (standing.checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
-  if (unreadOf(standing).bytes < Math.max(stopSinceBytesMin, worthwhileBytes)) return false;
-  return sizeBytes * limits.msOfByte < limits.stopMsMax;
+  if (sizeBytes * limits.msOfByte >= limits.stopMsMax) return false;
+  const isLong = (appendix?.sizeBytes ?? 0) > sizeBytes * limits.stopAppendixShareMax;
+  if (isLong && isCheckpointDue(standing)) return true;
+  const worthwhileBytes = (checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
+  return unreadOf(standing).bytes >= Math.max(stopSinceBytesMin, worthwhileBytes);
 }
 
 function hasLargeRecords(standing: Standing): boolean {

@@ -24,6 +24,8 @@ export const limits = {
   appendixRecordBytesMin: 1_000,
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
+  /** The same before an orderly stop. Source: a start took 130 ns a byte of it, twice `msOfByte`. */
+  stopAppendixShareMax: 1 / 2,
   /**
    * Its pauses in terms of its work, and the same once it is twice as far behind. Source: with the first
    * alone it fell gigabytes behind a full load on leveldb and rocksdb, on two cores.
@@ -42,6 +44,12 @@ export const limits = {
   sliceKeys: 2_000,
   /** Pauses are so many times as long as the work before them: one is never in a hurry. */
   pauseFactor: 9,
+  /**
+   * Compactions that may begin while a checkpoint is due; the next one waits for it, and that has these
+   * pauses. Source: with a compaction a minute, the second try is quick enough for two million keys.
+   */
+  passedOverMax: 1,
+  firstPauseFactor: 1,
   /** The longest pause: a compaction, and the end of the process, wait for one. */
   pauseMsMax: 200,
   /** Batches of about a mebibyte that a scan in the background reads between two pauses. */

@@ -20,8 +20,8 @@ export interface CheckpointSource {
   readonly sizes: RecordSizes;
   readonly header: CheckpointHeader;
   /**
-   * Awaited after each slice. False ends the checkpoint, without a trace: a compaction began, which
-   * alone changes what was known at or below the revision.
+   * Awaited after each slice. False ends the checkpoint, without a trace: a compaction is to begin,
+   * which alone changes what was known at or below the revision.
    */
   readonly goesOn: () => Promise<boolean>;
   /** What has come while it was written, asked for at the end. */
