@@ -9,9 +9,17 @@ export function consoleLine(
   message: string,
   fields?: Readonly<Record<string, ConsoleField>>,
 ): void {
-  const time = `${new Date(nodeClock.wallMs()).toISOString().slice(0, 19)}Z`;
   const tail = fields === undefined ? "" : `\t${spacedJson(fields)}`;
-  io.stderr.write(`${time}\tinfo\t${message}${tail}\n`);
+  io.stderr.write(`${timeNow()}\tinfo\t${message}${tail}\n`);
+}
+
+/** The same at the level of a warning. */
+export function consoleWarning(io: Io, message: string): void {
+  io.stderr.write(`${timeNow()}\twarn\t${message}\n`);
+}
+
+function timeNow(): string {
+  return `${new Date(nodeClock.wallMs()).toISOString().slice(0, 19)}Z`;
 }
 
 /** JSON with a space behind each colon and comma, as zap's console writes it. */

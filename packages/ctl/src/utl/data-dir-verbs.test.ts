@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { lockDirectory } from "@kvorum/backends";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { loadEngine, lockDirectory } from "@kvorum/backends";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { kvorumctl } from "../ctl/kvorumctl-tool.js";
 import { startTestNode, type TestNode } from "../test-node.js";
 import { type Ran, run } from "../test-support.js";
@@ -52,6 +52,18 @@ test("defrag works on the data of a member that does not run, whatever its engin
     /\tinfo\tfinished defragmenting directory\t.*"current-db-size-bytes-diff": -?\d+, /,
   );
   expect(ran.err.split(path).length).toBe(3);
+});
+
+test("defrag shows what the engine warns of", async () => {
+  const engine = await loadEngine("sqlite");
+  const { open } = engine;
+  const spy = vi.spyOn(engine, "open").mockImplementation((options) => {
+    options.warn?.("this takes longer");
+    return open(options);
+  });
+  const ran = await run(kvorumutl, ["defrag", "--data-dir", dataDir]);
+  spy.mockRestore();
+  expect(ran.err).toContain("Z\twarn\tthis takes longer\n");
 });
 
 test("defrag waits for the lock as long as it may, and says who has it", async () => {

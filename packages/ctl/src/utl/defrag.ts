@@ -6,7 +6,7 @@ import { CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { humanBytes } from "../output/go-text.js";
 import { ProgressBar } from "../output/progress-bar.js";
-import { type ConsoleField, consoleLine } from "./console-line.js";
+import { type ConsoleField, consoleLine, consoleWarning } from "./console-line.js";
 import { type UtlContext, utlVerb } from "./context.js";
 
 /** Between two tries to take the lock. Source: bbolt's flockRetryTimeout. */
@@ -51,6 +51,7 @@ async function defragment(
         consoleLine(io, "defragmenting", { path: opened.path, ...sizesOf(opened) });
       },
       onProgress: ({ doneBytes, totalBytes }) => bar.update(doneBytes, totalBytes),
+      warn: (message) => consoleWarning(io, message),
     });
   } finally {
     bar.stop();

@@ -13,6 +13,8 @@ export interface DefragmentDataDirOptions {
   /** The store is open and about to be defragmented. */
   readonly onOpened?: (store: OpenedToDefragment) => void;
   readonly onProgress?: (progress: DefragmentProgress) => void;
+  /** Takes what the engine has to say beside its work. */
+  readonly warn?: (message: string) => void;
 }
 
 export interface OpenedToDefragment extends BackendStat {
@@ -28,7 +30,7 @@ export interface OpenedToDefragment extends BackendStat {
  *   BackendError
  */
 export async function defragmentDataDir(options: DefragmentDataDirOptions): Promise<BackendStat> {
-  const { fs, dataDir, lock, onOpened, onProgress } = options;
+  const { fs, dataDir, lock, onOpened, onProgress, warn } = options;
   const owner = await engineOf(fs, dataDir);
   if (owner === undefined) {
     throw new StorageError("NOT_FOUND", `${dataDir} holds no data of a member`, { path: dataDir });
@@ -37,7 +39,7 @@ export async function defragmentDataDir(options: DefragmentDataDirOptions): Prom
   const place = { fs, dataDir, engine: engine.name, formatVersion: engine.formatVersion };
   const held = await openDataDir(lock === undefined ? place : { ...place, lock });
   try {
-    const backend = await engine.open({ directory: held.engineDirectory });
+    const backend = await engine.open({ directory: held.engineDirectory, warn });
     try {
       onOpened?.({ path: held.engineDirectory, ...backend.stat() });
       await backend.defragment((progress) => onProgress?.(progress));
