@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -6,6 +6,7 @@ import { collectNow } from "../conformance/context.js";
 import { Model, noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
+import { engine } from "./engine.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
 afterAll(() => rmSync(parent, { recursive: true }));
@@ -36,6 +37,17 @@ test("blocks take in several objects, and a store of any block size is read", as
   const small = await storedBytes("leveldb?block=4KiB");
   expect(await storedBytes("leveldb")).toBeLessThan(small / 2);
   expect(await storedBytes("leveldb?block=4MiB")).toBeLessThan(small / 2);
+});
+
+test("a store that is filled from a snapshot gets few tables", async () => {
+  const directory = mkdtempSync(join(parent, "filled-"));
+  const store = await engine.openToFill!({ directory });
+  // Ten times the usual buffer, and less than that of filling.
+  for (let i = 0; i < 20; i++) {
+    await store.commit([{ bucket: "key", key: revisionKey(i, 0), value: noise(1 << 20, i) }]);
+  }
+  await store.close();
+  expect(readdirSync(directory).filter((name) => name.endsWith(".ldb")).length).toBeLessThan(2);
 });
 
 test.each(["100B", "1GB", "large"])("a block of %s is refused", async (block) => {
