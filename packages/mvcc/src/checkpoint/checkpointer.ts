@@ -111,8 +111,8 @@ export class Checkpointer {
   async compactionBegins(revision: number): Promise<void> {
     await this.#underWay;
     await this.#note(revision);
-    if (this.#isStopped || !this.#options.isPossible() || !isCheckpointDue(this.#standing()))
-      return;
+    const isDue = this.#options.isPossible() && isCheckpointDue(this.#standing());
+    if (!isDue || this.#isStopped) return;
     if (++this.#passedOver > limits.passedOverMax) await this.#begin({ goesFirst: true });
   }
 

@@ -24,7 +24,7 @@ export const limits = {
   appendixRecordBytesMin: 1_000,
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
-  /** The same before an orderly stop. Source: a start took 130 ns a byte of it, twice `msOfByte`. */
+  /** The same before an orderly stop, by `keyBytes`. Source: a start took some 100 ns a byte of it. */
   stopAppendixShareMax: 1 / 2,
   /**
    * Its pauses in terms of its work, and the same once it is twice as far behind. Source: with the first
