@@ -24,6 +24,7 @@ interface Leaf {
  * longer that of the keys, and the system's own reading ahead is of no use. What comes next is then
  * asked for here, if it comes from the disk.
  * @param wanted what the caller reads: the leaves alone, or their large values as well
+ * @throws errors of reading the file; none for damage, which is the caller's to find
  */
 export function* leafRuns<Of extends Leaf>(
   file: LeafFile,

@@ -46,7 +46,7 @@ export const limits = {
   pauseFactor: 9,
   /**
    * Compactions that may begin while a checkpoint is due; the next one waits for it, and that has these
-   * pauses. Source: with a compaction a minute, the second try is quick enough for two million keys.
+   * pauses. Source: an estimate that, with a compaction a minute, a second try is quick enough.
    */
   passedOverMax: 1,
   firstPauseFactor: 1,

@@ -31,6 +31,7 @@ export interface InstallPlace {
   readonly warn: (message: string) => void;
 }
 
+/** That of a member, with its engine's warnings going to its log. */
 export function installPlace(
   { fs, engine, logger }: Pick<InstallPlace, "fs" | "engine"> & { readonly logger: Logger },
   dataDir: DataDir,
