@@ -1,4 +1,7 @@
 import { describe, expect, it } from "vitest";
+import { canNobodyLead } from "./testing/election-outlook.js";
+import { Environment } from "./testing/environment.js";
+import { runScript } from "./testing/script.js";
 import { Simulation, type SimulationOptions } from "./testing/simulation.js";
 
 /** KVORUM_SEED=<n> runs that seed alone. */
@@ -47,13 +50,25 @@ describe(`random runs from seed ${first}`, () => {
       simulate(first + i, { changesMembers: i % 2 === 0, loadedBytesMax: i % 20 });
     }
   });
+});
 
-  it("tells a group that nobody can lead any more from one that fails to elect", UNTIMED, () => {
-    // Rare: two of forty thousand runs. After a change of what runs are drawn from, search anew.
-    for (const seed of [1_200_034_062, 1_200_037_533]) {
-      const simulation = new Simulation({ seed, actions: 3_000, changesMembers: true });
-      simulation.run();
-      expect(simulation.heal(400), `KVORUM_SEED=${seed}`).toBe("leaderless");
-    }
+describe("a leader that applied its own removal, and lost touch before it told so", () => {
+  function hostsAfter(lastAct: string) {
+    const environment = new Environment();
+    const script = [
+      ...["add-nodes 2", "campaign 1", "stabilize"],
+      ...["propose-conf-change 1 r1", "process-ready 1", "stabilize 2", lastAct],
+      ...["stabilize 1", "deliver-msgs 2 drop", "restart 1", "stabilize 1"],
+    ];
+    runScript(script.join("\n"), environment);
+    return [...environment.hosts.values()];
+  }
+
+  it("leaves a group that nobody can lead, if its log is the longer one", () => {
+    expect(canNobodyLead(hostsAfter("propose 1 a"))).toBe(true);
+  });
+
+  it("else still gives its vote", () => {
+    expect(canNobodyLead(hostsAfter("status 1"))).toBe(false);
   });
 });

@@ -6,8 +6,7 @@ import { Environment } from "./environment.js";
  * Runs a script and returns its whole transcript. A line that begins with a space is output of a
  * former run and is left out; comments and blank lines stay; every other line is a command.
  */
-export function runScript(text: string): string {
-  const environment = new Environment();
+export function runScript(text: string, environment = new Environment()): string {
   const transcript: string[] = [];
   for (const line of text.split("\n")) {
     if (line.startsWith(" ")) continue;

@@ -34,6 +34,8 @@ export interface SimulationOptions {
 
 /** How many of the last actions are told when a guarantee is broken. */
 const TOLD_ACTIONS = 60;
+/** Twice the longest election time-out of `drawTuning`. */
+const OVERTHROW_ROUNDS = 12;
 
 /**
  * A group under random delivery, loss, repetition, reordering, partitions and crashes that lose
@@ -90,7 +92,7 @@ export class Simulation {
     const value = this.#nextText();
     const answered = this.invariants.answeredReads;
     for (let round = 1; round <= roundsMax; round++) {
-      this.#round(value);
+      this.#round(this.#members(), value);
       const members = this.#members();
       const isApplied = members.every((host) => host.state.includes(value));
       if (isApplied && this.invariants.answeredReads > answered) return round;
@@ -112,8 +114,10 @@ export class Simulation {
     return ["last actions:", ...this.#history, "members:", ...members].join("\n  ");
   }
 
-  #round(value: string): void {
-    const members = this.#members();
+  /** A tick in good weather, for these members. Messages from and to the others stay on their way. */
+  #round(members: readonly Host[], value: string): void {
+    const takesPart = (id: MemberId) => this.#isHealed || members.some((host) => host.id === id);
+    const moves = ({ from, to }: Message) => takesPart(from) && takesPart(to);
     for (const host of members) host.node.tick();
     const leader = members.find((host) => host.node.isLeader);
     if (leader !== undefined) {
@@ -132,8 +136,8 @@ export class Simulation {
           this.invariants.observe(host);
         }
       }
-      const messages = this.#network;
-      this.#network = [];
+      const messages = this.#network.filter(moves);
+      this.#network = this.#network.filter((message) => !moves(message));
       for (const message of messages) this.#arrive(message);
     }
   }
@@ -173,6 +177,7 @@ export class Simulation {
     else if (action === "read") this.#read(host);
     else if (action === "changeMembers") this.#changeMembers(host);
     else if (action === "partition") this.#partition();
+    else if (action === "overthrow") this.#overthrow();
     else if (action === "join") this.#sides.clear();
     else if (action === "crash") this.#crash(host);
     else if (action === "transfer") node.transferLeader(this.#pick(this.#hosts).id);
@@ -247,6 +252,20 @@ export class Simulation {
 
   #partition(): void {
     for (const host of this.#hosts) this.#sides.set(host.id, this.#prng.below(2));
+  }
+
+  /**
+   * A leader and some others stand still, while the rest may elect and commit; then all are read.
+   * Random events alone almost never lead there, and only there can a read be stale.
+   */
+  #overthrow(): void {
+    const others = this.#hosts.filter(({ node }) => !node.isLeader && this.#prng.below(4) !== 0);
+    const value = this.#nextText();
+    for (let round = 0; round < OVERTHROW_ROUNDS; round++) this.#round(others, value);
+    for (const host of this.#hosts) {
+      this.#sides.set(host.id, others.includes(host) ? 1 : 0);
+      this.#read(host);
+    }
   }
 
   /** Some Readys in flight may have reached the disk, the next one perhaps only in part. */

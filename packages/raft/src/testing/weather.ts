@@ -20,6 +20,7 @@ export type ActionName =
   | "read"
   | "changeMembers"
   | "partition"
+  | "overthrow"
   | "join"
   | "crash"
   | "transfer"
@@ -40,6 +41,7 @@ export function drawWeather(prng: Prng): Weather {
     read: pick([20, 60]),
     changeMembers: pick([10, 60]),
     partition: pick([0, 1, 4]),
+    overthrow: pick([0, 3]),
     join: pick([2, 6]),
     crash: pick([0, 3, 20]),
     transfer: pick([0, 2]),
