@@ -242,7 +242,8 @@ describe("a group of three", () => {
       expect(message.type).toBe(MessageType.ReadIndex);
       nodes[0]!.step(message);
     });
-    const heartbeats = nodes[0]!.ready().messages;
-    expect(heartbeats.map((message) => message.context.length)).toEqual([8, 8]);
+    expect(nodes[0]!.ready().messages).toMatchObject([
+      { type: MessageType.ReadIndexResp, to: 3n, index: 2 },
+    ]);
   });
 });

@@ -31,6 +31,8 @@ export class FollowerProgress {
   sentCommit: LogIndex = 0;
   /** A MsgApp is due even if it carries nothing new. */
   sendWanted = false;
+  /** No MsgApp was repeated since the last tick. Heartbeats for reads come far more often. */
+  mayRetry = true;
   /** Position of the newest read request confirmed by this member. */
   readAcknowledged = 0;
   readonly inflights: Inflights;
@@ -64,6 +66,7 @@ export class FollowerProgress {
     this.sentCommit = 0;
     this.recentActive = false;
     this.sendWanted = false;
+    this.mayRetry = true;
     this.readAcknowledged = 0;
   }
 

@@ -27,8 +27,12 @@ function handleAppend(core: Core, message: Message): void {
   }
   const matched = log.merge(message.index, message.logTerm, message.entries);
   if (matched !== undefined) {
-    log.commitTo(Math.min(message.commit, matched));
-    acknowledge(core, message.from, matched);
+    const commit = Math.min(message.commit, matched);
+    // It only tells the commit index: an answer would repeat that to the entries. If that one was
+    // lost, the leader asks again after a heartbeat, with a commit index that is known by then.
+    const isNotice = message.entries.length === 0 && commit > log.committed;
+    log.commitTo(commit);
+    if (!isNotice) acknowledge(core, message.from, matched);
     return;
   }
   core.trace?.(

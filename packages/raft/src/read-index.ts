@@ -9,6 +9,11 @@ import { type Message, MessageType } from "./types.js";
  * Linearizable reads without a log entry (Raft thesis, section 6.4). The leader notes its commit
  * index, makes sure by a round of heartbeats that it still leads, and answers with that index.
  *
+ * A follower that makes a quorum with the leader needs no round. It drops an answer of a term below
+ * its own (`admit` in step.ts; `Step` in etcd's raft). So an answer that it takes shows that neither
+ * of the two had voted in a later term when the read began, and no later leader was elected without
+ * them. That holds for this read alone: others may have begun after the follower asked.
+ *
  * The context of a heartbeat is the position of the newest read, 8 bytes, little-endian, as etcd
  * 3.7 sends it. Members echo it whatever it holds.
  */
@@ -85,13 +90,16 @@ export function handleReadResponse(core: Core, response: Message): void {
   core.readStates.push({ index: response.index, context: entry.data });
 }
 
-/** This member's own confirmation may be a quorum already; otherwise the others are asked. */
+/** This member and the one that asks may be a quorum already; otherwise the others are asked. */
 function register(core: Core, request: Message): void {
   const { log, reads, tracker } = core;
+  if (tracker.isQuorumWith(request.from)) {
+    answer(core, request, log.committed);
+    return;
+  }
   reads.add({ request, index: log.committed });
   if (tracker.own !== undefined) tracker.own.readAcknowledged = reads.issued;
-  answerConfirmedReads(core);
-  if (reads.hasWaiting) core.heartbeatWanted = true;
+  core.heartbeatWanted = true;
 }
 
 function answer(core: Core, request: Message, index: number): void {

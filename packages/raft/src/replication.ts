@@ -40,7 +40,10 @@ export function handleHeartbeatResponse(core: Core, response: Message): void {
   progress.recentActive = true;
   progress.resume();
   // With a full window the MsgApp is empty: it finds out whether all that filled it was lost.
-  if (progress.match < log.lastIndex || progress.state === "probe") want(core, progress);
+  if (progress.state === "probe" || (progress.match < log.lastIndex && progress.mayRetry)) {
+    progress.mayRetry = false;
+    want(core, progress);
+  }
   answerReads(core, progress, response.context);
 }
 

@@ -28,6 +28,7 @@ function tickLeader(core: Core): void {
   if (core.heartbeatElapsed >= heartbeatTicks) {
     core.heartbeatElapsed = 0;
     core.heartbeatWanted = true;
+    for (const progress of core.tracker.others) progress.mayRetry = true;
   }
 }
 

@@ -93,10 +93,12 @@ export class Tracker {
   }
 
   isQuorumActive(): boolean {
-    const active = (voter: FollowerProgress): boolean =>
-      voter.recentActive || voter.id === this.#self;
-    const incoming = majorityVote(this.#incoming, active);
-    return jointVote(incoming, majorityVote(this.#outgoing, active)) === "won";
+    return this.#isQuorum((voter) => voter.recentActive || voter.id === this.#self);
+  }
+
+  /** Whether this member and `other` are a quorum by themselves, as two of three voters are. */
+  isQuorumWith(other: MemberId): boolean {
+    return this.#isQuorum(({ id }) => id === this.#self || id === other);
   }
 
   resetVotes(): void {
@@ -126,6 +128,11 @@ export class Tracker {
     const entry = new FollowerProgress(id, { next: Math.max(lastIndex, 1), ...this.#bounds });
     entry.recentActive = true;
     return entry;
+  }
+
+  #isQuorum(counts: (voter: FollowerProgress) => boolean): boolean {
+    const incoming = majorityVote(this.#incoming, counts);
+    return jointVote(incoming, majorityVote(this.#outgoing, counts)) === "won";
   }
 
   #quorumOf(pick: (progress: FollowerProgress) => number): number {
