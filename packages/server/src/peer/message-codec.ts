@@ -18,6 +18,7 @@ import { PeerError } from "./peer-error.js";
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** Field 9, holding metadata that holds a conf state with auto_leave false; index 0, term 0. */
 const NO_SNAPSHOT = Buffer.from("4a0a12080a02280010001800", "hex");
+const NO_SNAPSHOT_CONTENT = NO_SNAPSHOT.subarray(2);
 /** The tags of type, to, from, term, logTerm, index, commit, reject and rejectHint, one byte each. */
 const SCALAR_TAGS_BYTES = 9;
 const ENCODED_IDS_MAX = 1024;
@@ -175,7 +176,9 @@ function encodeSnapshotField(snapshot: Snapshot | undefined): Buffer {
   return Buffer.concat([head, body]);
 }
 
-function decodeSnapshot(bytes: Uint8Array): Snapshot | undefined {
+function decodeSnapshot(bytes: Buffer): Snapshot | undefined {
+  // Nearly every message has this one.
+  if (bytes.equals(NO_SNAPSHOT_CONTENT)) return undefined;
   const { data, metadata } = raftpb.Snapshot.decode(bytes);
   const index = checkNumber(metadata?.index ?? 0);
   if (metadata === undefined || index === 0) return undefined;

@@ -1,5 +1,5 @@
 import { createServer as createHttpServer, type ServerResponse } from "node:http";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, Socket } from "node:net";
 import { equalBytes, hexId, SimulatedClock } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, describe, expect, it, vi } from "vitest";
@@ -97,12 +97,10 @@ describe("members", () => {
 
   it("get all messages of one call in one write", async () => {
     const [one, two] = (await startAll(2)) as [TestMember, TestMember];
-    const writes = vi.spyOn(
-      (await import("node:net")).Socket.prototype as unknown as { _writev: () => void },
-      "_writev",
-    );
+    const sockets = Socket.prototype as unknown as { _write(): void; _writev(): void };
+    const writes = [vi.spyOn(sockets, "_write"), vi.spyOn(sockets, "_writev")];
     one.transport.send(Array.from({ length: 20 }, (_, i) => beatTo(2n, { commit: i })));
-    expect(writes).toHaveBeenCalledTimes(1);
+    expect(writes.flatMap(({ mock }) => mock.calls)).toHaveLength(1);
     await expect.poll(() => two.host.stepped.length).toBe(20);
     expect(two.host.stepped.map(({ commit }) => commit)).toEqual([...Array(20).keys()]);
   });

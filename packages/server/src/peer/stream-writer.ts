@@ -10,6 +10,7 @@ import type { PeerCells } from "./peer-metrics.js";
 import type { PeerStatus } from "./peer-status.js";
 import { STREAM_NAMES, type StreamEncoder, type StreamKind } from "./stream-codec.js";
 import type { StreamTimeouts } from "./stream-timeouts.js";
+import { writeChunk } from "./write-chunk.js";
 
 export interface StreamWriterOptions {
   readonly kind: StreamKind;
@@ -40,13 +41,11 @@ interface Connection {
   progressMs: number;
 }
 
-const CRLF = Buffer.from("\r\n");
 const LAST_CHUNK = Buffer.from("0\r\n\r\n");
 
 /**
  * Sends on the stream that a peer has asked for; a newer one takes the place of an older one. All
- * messages of a turn leave in one HTTP chunk with one write. The chunks are framed here rather than
- * by node:http, which would make several writes of them.
+ * messages of a turn leave in one HTTP chunk with one write.
  */
 export class StreamWriter {
   readonly #options: StreamWriterOptions;
@@ -158,15 +157,11 @@ export class StreamWriter {
     connection.messagesPending += messages;
     connection.bytesPending += bytes;
     cells.sentBytes.value += bytes;
-    socket.cork();
-    socket.write(`${bytes.toString(16)}\r\n`, "latin1");
-    for (let i = 0; i < parts.length; i++) socket.write(parts[i]!);
-    socket.write(CRLF, () => {
+    writeChunk(socket, { parts, bytes }, () => {
       connection.messagesPending -= messages;
       connection.bytesPending -= bytes;
       connection.progressMs = clock.nowMs();
     });
-    socket.uncork();
   }
 
   #lose(connection: Connection, action: "write" | "heartbeat", reason: string): void {
