@@ -115,7 +115,8 @@ export class Consensus {
   applied(index: LogIndex): void {
     this.node.applied(index);
     this.reads.applied(index);
-    this.#loop.wake();
+    // That may make room for proposals, or for further entries to apply. Mostly it leaves nothing to do.
+    if (this.proposer.waitsForRoom || this.node.hasReady()) this.#loop.wake();
   }
 
   /** A member that is its cluster's only voter needs no election time-out to lead. */

@@ -131,6 +131,11 @@ export class Proposer {
     else for (const id of ids) this.#drop(id);
   }
 
+  /** Requests wait until proposals under way have been applied. */
+  get waitsForRoom(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /** Bytes waiting to be handed to the core. */
   get queuedBytes(): number {
     return this.#queuedBytes;

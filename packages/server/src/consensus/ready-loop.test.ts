@@ -128,15 +128,24 @@ test("of the acknowledgements of a batch the last of a row is sent, with the res
 
 test("the newest hard state of a batch is written; one that needn't be durable isn't synced", async () => {
   await turn(
-    readyWith({ hardState: hardState(1) }),
-    readyWith({ hardState: hardState(2) }),
-    readyWith({ hardState: hardState(3) }),
+    appending(1),
+    ...[1, 2, 3].map((commit) => readyWith({ hardState: hardState(commit) })),
   );
   await settle(writes[0]);
   expect(writes.map(({ commit, sync }) => [commit, sync])).toEqual([
-    [1, false],
+    [undefined, true],
     [3, false],
   ]);
+});
+
+test("nothing waits for a commit index to reach the log, but its failure ends the loop", async () => {
+  await turn(readyWith({ hardState: hardState(1) }), appending(2));
+  expect(writes.map(({ indexes }) => indexes)).toEqual([[], [2]]);
+  expect(node.savedReadies).toHaveLength(1);
+  for (const write of writes) write.reject(new Error("disk"));
+  await turn(appending(3));
+  expect(events).toEqual(["fault: Error: disk"]);
+  expect(writes).toHaveLength(2);
 });
 
 test("messages go at once, or after the sync when they promise something", async () => {

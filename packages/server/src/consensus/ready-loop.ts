@@ -15,7 +15,7 @@ import type { ReadIndexQueue } from "./read-index.js";
 
 /** The log on disk; `Wal` implements it. */
 export interface LogWriter {
-  /** Entries, then the hard state; when `sync`, durable once it resolves. One write a call. */
+  /** Entries, then the hard state; when `sync`, durable once it resolves. Calls keep their order. */
   append(
     hardState: HardState | undefined,
     entries: readonly Entry[],
@@ -69,6 +69,7 @@ export class ReadyLoop {
   #toSave: Ready[] = [];
   #scheduled = false;
   #stopped = false;
+  #hasFailed = false;
   #idle: (() => void) | undefined;
 
   constructor(options: ReadyLoopOptions) {
@@ -116,7 +117,8 @@ export class ReadyLoop {
     const batch = this.#takeBatch();
     const { readies } = batch;
     if (readies.length === 0) return;
-    if (!readies.some(needsSave)) {
+    if (!readies.some(needsSync)) {
+      this.#noteCommit(readies);
       this.#acknowledge(readies);
       this.#save();
       return;
@@ -126,12 +128,25 @@ export class ReadyLoop {
       () => this.#saved(batch),
       (error: unknown) => {
         this.#saving = false;
-        this.#stopped = true;
         this.#idle?.();
-        this.#options.onFault(error);
+        this.#fail(error);
       },
     );
   }
+
+  /** A commit index promises nothing, so nothing waits for it: the log keeps it for its next write. */
+  #noteCommit(readies: readonly Ready[]): void {
+    const hardState = newestHardState(readies);
+    if (hardState === undefined) return;
+    this.#options.log.append(hardState, [], { sync: false }).catch(this.#fail);
+  }
+
+  #fail = (error: unknown): void => {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    this.#stopped = true;
+    this.#options.onFault(error);
+  };
 
   /**
    * A Ready with a snapshot begins a batch of its own: what follows it starts from there. What came
@@ -153,8 +168,7 @@ export class ReadyLoop {
     if (snapshot !== undefined) await snapshots.save(snapshot);
     const single = batch.length === 1 ? first : undefined;
     const entries = single?.entries ?? batch.flatMap((ready) => ready.entries);
-    const hardState = batch.findLast((ready) => ready.hardState !== undefined)?.hardState;
-    await log.append(hardState, entries, { sync: batch.some((ready) => ready.mustSync) });
+    await log.append(newestHardState(batch), entries, { sync: true });
     if (snapshot !== undefined) await snapshots.install(snapshot);
   }
 
@@ -209,6 +223,10 @@ function isAcknowledgement(message: Message): boolean {
   return message.type === MessageType.AppResp && !message.reject;
 }
 
-function needsSave(ready: Ready): boolean {
-  return ready.entries.length > 0 || ready.hardState !== undefined || ready.snapshot !== undefined;
+function needsSync(ready: Ready): boolean {
+  return ready.mustSync;
+}
+
+function newestHardState(readies: readonly Ready[]): HardState | undefined {
+  return readies.findLast((ready) => ready.hardState !== undefined)?.hardState;
 }
