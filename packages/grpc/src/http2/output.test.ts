@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { type Duplex, PassThrough } from "node:stream";
+import { type Duplex, PassThrough, Writable } from "node:stream";
 import { describe, expect, it } from "vitest";
 import { ChunkPool, Output } from "./output.js";
 
@@ -45,4 +45,19 @@ describe("outputs of many connections", () => {
       expect([flushed(busy), flushed(other)]).toEqual(["ac", "b"]);
     }
   });
+});
+
+it.each([100, 4_200, 7_000, 16_393])("pieces of %i bytes go on using the same memory", (bytes) => {
+  const output = new Output(new ChunkPool(CHUNK_BYTES));
+  const socket = new Writable({ write: (_piece, _encoding, done) => done() });
+  const piece = Buffer.alloc(bytes);
+  const memories = new Set<ArrayBufferLike>();
+  for (let turn = 0; turn < 50; turn++) {
+    while (output.pendingBytes < 4 * CHUNK_BYTES) {
+      output.appendCopy(piece, 0, bytes);
+      memories.add(output.bytes.buffer);
+    }
+    output.flushTo(socket as Socket);
+  }
+  expect(memories.size).toBeLessThanOrEqual(7);
 });

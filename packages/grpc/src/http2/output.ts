@@ -51,8 +51,9 @@ export class ChunkPool {
     this.#nextPlace = (place + 1) % HELD_CHUNKS_MAX;
     this.#holders[place]?.passOn();
     this.#holders[place] = holder;
-    const idle = this.#idle.pop();
-    if (idle !== undefined) {
+    // The first is mostly the one that the holder has just left for lack of room.
+    while (bytesMin <= this.#chunkBytes && this.#idle.length > 0) {
+      const idle = this.#idle.pop()!;
       if (idle.bytes.length - idle.offset >= bytesMin) {
         idle.state = "held";
         idle.place = place;
