@@ -5,7 +5,11 @@ export {
   encodeMessage,
 } from "./codec/message.js";
 export { plainPutBytes } from "./codec/plain-put.js";
-export { PLAIN_RANGE_KEY_START, plainRangeKeyEnd } from "./codec/plain-range.js";
+export {
+  isPlainRangeSerializable,
+  PLAIN_RANGE_KEY_START,
+  plainRangeKeyEnd,
+} from "./codec/plain-range.js";
 export { NOT_PLAIN, plainTxnPutBytes } from "./codec/plain-txn.js";
 export {
   type DecodedProposal,

@@ -1,7 +1,11 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { RangeRequest } from "../gen/rpc.js";
-import { PLAIN_RANGE_KEY_START, plainRangeKeyEnd } from "./plain-range.js";
+import {
+  isPlainRangeSerializable,
+  PLAIN_RANGE_KEY_START,
+  plainRangeKeyEnd,
+} from "./plain-range.js";
 import { decodeRangeRequest } from "./requests.js";
 import { damaged } from "./testing/damage.js";
 
@@ -11,13 +15,13 @@ const encode = (request: Partial<RangeRequest>): Buffer =>
   Buffer.from(RangeRequest.encode(RangeRequest.create(request)).finish());
 const key = Buffer.from("some key");
 
-test("knows a key alone, linearizable or serializable", () => {
+test.each([0, 1, 0x38, 127])("knows a key with a limit of %i, serializable or not", (limit) => {
   for (const serializable of [false, true]) {
     for (const bytes of [key, Buffer.alloc(1), Buffer.alloc(127, 0x38)]) {
-      const message = encode({ key: bytes, serializable });
+      const message = encode({ key: bytes, limit, serializable });
       const end = plainRangeKeyEnd(message);
       expect(message.subarray(PLAIN_RANGE_KEY_START, end)).toEqual(bytes);
-      expect(message.length > end).toBe(serializable);
+      expect(isPlainRangeSerializable(message, end)).toBe(serializable);
     }
   }
 });
@@ -26,7 +30,14 @@ test("leaves every other message to the decoder", () => {
   const others: Partial<RangeRequest>[] = [
     { key: Buffer.alloc(128) },
     { key, rangeEnd: Buffer.from("z") },
-    ...[{ limit: 1 }, { revision: 1 }, { sortOrder: 1 }, { sortTarget: 1 }, { keysOnly: true }],
+    ...[
+      { limit: 128 },
+      { limit: -1 },
+      { revision: 1 },
+      { sortOrder: 1 },
+      { sortTarget: 1 },
+      { keysOnly: true },
+    ],
     ...[{ countOnly: true }, { minModRevision: 1 }, { maxCreateRevision: 1 }],
   ].map((request) => ("key" in request ? request : { ...request, key }));
   for (const request of others) {
@@ -47,15 +58,17 @@ test("never says of damaged bytes what the decoder does not say", () => {
   let found = 0;
   for (let i = 0; i < 20_000; i++) {
     const bytes = Buffer.alloc([1, 2, 9, 127][prng.below(4)]!, prng.below(256));
-    const message = damaged(encode({ key: bytes, serializable: prng.below(2) === 0 }), prng);
+    const request = { key: bytes, limit: prng.below(2), serializable: prng.below(2) === 0 };
+    const message = damaged(encode(request), prng);
     const end = plainRangeKeyEnd(message);
     if (end === 0) continue;
     found++;
-    const { key: read, serializable, rangeEnd, ...rest } = decodeRangeRequest(message);
-    const isPlain = rangeEnd.length === 0 && Object.values(rest).every((field) => !field);
+    const { key: read, serializable, rangeEnd, limit, ...rest } = decodeRangeRequest(message);
+    const isPlain =
+      rangeEnd.length === 0 && limit >= 0 && Object.values(rest).every((field) => !field);
     const isSame =
       message.subarray(PLAIN_RANGE_KEY_START, end).equals(read) &&
-      serializable === message.length > end;
+      serializable === isPlainRangeSerializable(message, end);
     if (!isPlain || !isSame) wrong.push(message.toString("hex"));
   }
   expect(wrong).toEqual([]);

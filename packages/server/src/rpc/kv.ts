@@ -8,6 +8,7 @@ import {
   decodeRangeRequest,
   decodeTxnRequest,
   etcdserverpb,
+  isPlainRangeSerializable,
   NOT_PLAIN,
   PLAIN_RANGE_KEY_START,
   ProposalField,
@@ -78,7 +79,7 @@ export class KvService {
     const keyEnd = plainRangeKeyEnd(message);
     if (keyEnd !== 0) {
       const read = new KeyRead(call, { message, keyEnd }, this.#options);
-      if (message.length > keyEnd) read.ready();
+      if (isPlainRangeSerializable(message, keyEnd)) read.ready();
       else this.#options.reads.wait(read);
       return;
     }
