@@ -102,6 +102,10 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
       const { user, system } = process.cpuUsage();
       return (user + system) / 1_000;
     },
+    served: () => {
+      const { ranges, currentRevision } = node.member.store.store.stat();
+      return ranges + currentRevision;
+    },
     release: () => {
       node.member.store.store.releaseCaches();
       collectSmallHeap();
