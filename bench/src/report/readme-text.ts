@@ -124,7 +124,7 @@ function clientText(report: Comparison): string[] {
 }
 
 const CLIENT_HEADLINES =
-  /^(create|update|update-watched|list|get): (rate|processor)|event: rate|^steady: [^:]*$/;
+  /^(create|update|update-watched|list|get): (rate|processor)|(event|list-stream): rate|^steady: [^:]*$/;
 
 function markdown({ targets }: Comparison, corner: string, lines: readonly FigureLine[]): string {
   const row = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
