@@ -28,8 +28,8 @@ function handleAppend(core: Core, message: Message): void {
   const matched = log.merge(message.index, message.logTerm, message.entries);
   if (matched !== undefined) {
     const commit = Math.min(message.commit, matched);
-    // It only tells the commit index: an answer would repeat that to the entries. If that one was
-    // lost, the leader asks again after a heartbeat, with a commit index that is known by then.
+    // A MsgApp that only raises the commit index needs no answer: the entries were acknowledged. If
+    // that was lost, the leader sends another after a heartbeat, which raises nothing and is answered.
     const isNotice = message.entries.length === 0 && commit > log.committed;
     log.commitTo(commit);
     if (!isNotice) acknowledge(core, message.from, matched);

@@ -58,6 +58,6 @@ export const peerLimits = {
   bodyStallMs: 30_000,
   /** An accepted connection on which nothing happens; as long as any answer may take. */
   connectionIdleTimeoutMs: 300_000,
-  /** Entry data or a chunk of at least this size is handed to the socket as it is; below, a copy is cheaper. */
+  /** Entry data or a chunk from this size on goes to the socket as it is; below, a copy is cheaper. */
   referencedDataBytesMin: 8 * 1024,
 } as const;
