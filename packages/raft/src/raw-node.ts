@@ -171,8 +171,9 @@ export interface RawNode {
   proposeConfChange(change: ConfChange | ConfChangeV2): ProposalResult;
   /**
    * Asks for a quorum-confirmed read index; answered in `Ready.readStates` with the same context.
-   * Many requests between two Readys cost one round of heartbeats. A change of leader drops them
-   * silently, so the host asks again after a while.
+   * Many requests between two Readys cost one round of heartbeats at most. A change of leader drops
+   * them silently, so the host asks again after a while.
+   * @param context never that of an earlier read, whose late answer would pass for this one's
    */
   readIndex(context: Uint8Array): ProposalResult;
   /**
