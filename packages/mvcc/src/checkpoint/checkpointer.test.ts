@@ -1,3 +1,4 @@
+import { setImmediate as turn } from "node:timers/promises";
 import {
   BackendError,
   createMemoryEngine,
@@ -9,7 +10,7 @@ import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { revisionKeyMain } from "../revision-key.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
+import { deleteOf, putOf, rangeOf } from "../testing/requests.js";
 import type { CheckpointOptions } from "./checkpointer.js";
 
 const PATH = "/checkpoint-db";
@@ -103,6 +104,31 @@ test("a checkpoint that a compaction waits for is not ended by the next one", as
   lines = [];
   await (await open(opened.disk, {})).close();
   expect(await line("kvstore restored")).toEqual({ "current-rev": 24, "checkpoint-rev": 23 });
+});
+
+test("a crash while a compaction waits for another one leaves the checkpoint of use", async () => {
+  const { store, buffered, disk } = await open(await withCheckpoint(), {});
+  // A list under way keeps the first one from ending.
+  store.rangeChunks(rangeOf({ key: "k", rangeEnd: "l" }), 1).next();
+  for (const key of ["k0", "k1", "k2"]) {
+    store.put(putOf("other", "1"));
+    store.deleteRange(deleteOf({ key }));
+    store.compact(store.currentRevision);
+    for (let turns = 0; turns < 50; turns++) await turn();
+  }
+  await buffered.flush();
+  fs = fs.crash("drop");
+  disk.crash();
+  lines = [];
+  const again = await open(disk, {});
+  expect(await line("kvstore restored")).toEqual({ "current-rev": 27, "checkpoint-rev": 21 });
+  await again.store.compactionsDone();
+  await again.close();
+  lines = [];
+  const last = await open(disk, {});
+  expect(await line("kvstore restored")).toHaveProperty("checkpoint-rev");
+  expect(last.store.stat().keys).toBe(18);
+  await last.close();
 });
 
 describe("an orderly stop", () => {

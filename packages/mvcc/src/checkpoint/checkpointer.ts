@@ -101,19 +101,46 @@ export class Checkpointer {
 
   /**
    * Call it before a compaction changes the index or deletes anything; `compactRevision` has moved
-   * before, which ends a checkpoint under way. At once, because a process that ends between the two
-   * has to read the whole store when it starts again.
+   * before, which ends a checkpoint under way.
    *
    * Compactions that follow each other closely would leave no time for a checkpoint, and a start would
    * go through all changes since the last one. So one that was passed over before is written now. It
    * still has all that this compaction deletes, and needs no notes of it.
    */
-  async compactionBegins(revision: number): Promise<void> {
-    await this.#underWay;
-    await this.#note(revision);
+  async compactionBegins(): Promise<void> {
+    await this.noteCompactions();
     const isDue = this.#options.isPossible() && isCheckpointDue(this.#standing());
     if (!isDue || this.#isStopped) return;
     if (++this.#passedOver > limits.passedOverMax) await this.#begin({ goesFirst: true });
+  }
+
+  /**
+   * Notes what all compactions that were asked for will delete. Call it soon after each: a process that
+   * ends between the two has to read the whole store when it starts again. One call at a time, and the
+   * index must not be compacted meanwhile.
+   */
+  async noteCompactions(): Promise<void> {
+    await this.#underWay;
+    const { index, clock, compactRevision } = this.#state;
+    const current = this.#current;
+    if (current === undefined || current.notes.revision === compactRevision) return;
+    // A compaction keeps the tombstones of its own revision.
+    const above = Math.max(current.header.revision, current.notes.revision - 1);
+    const tombstones: Tombstone[] = [];
+    for (const some of index.deadTombstones({ above, at: compactRevision })) {
+      for (const tombstone of some) tombstones.push(tombstone);
+      await turn(clock);
+    }
+    try {
+      await current.notes.write(compactRevision, tombstones);
+    } catch (error) {
+      rethrowInvariant(error);
+      // Without this link no start uses the checkpoint any more.
+      this.#current = undefined;
+      this.#appendix = undefined;
+      this.#failed("failed to note what a compaction deletes", error);
+      await current.notes.close().catch(() => {});
+    }
   }
 
   /**
@@ -146,27 +173,6 @@ export class Checkpointer {
   /** Once no compaction runs any more. */
   async close(): Promise<void> {
     await this.#current?.notes.close();
-  }
-
-  async #note(revision: number): Promise<void> {
-    const { index, clock } = this.#state;
-    const current = this.#current;
-    if (current === undefined) return;
-    const tombstones: Tombstone[] = [];
-    for (const some of index.deadTombstones({ above: current.header.revision, at: revision })) {
-      for (const tombstone of some) tombstones.push(tombstone);
-      await turn(clock);
-    }
-    try {
-      await current.notes.write(revision, tombstones);
-    } catch (error) {
-      rethrowInvariant(error);
-      // Without this link no start uses the checkpoint any more.
-      this.#current = undefined;
-      this.#appendix = undefined;
-      this.#failed("failed to note what a compaction deletes", error);
-      await current.notes.close().catch(() => {});
-    }
   }
 
   #use(checkpoint: CurrentCheckpoint): void {

@@ -17,6 +17,7 @@ import { PayloadWriter } from "./payload.js";
  * leaves no trace in the engine, so a start would take it for alive as the checkpoint has it.
  */
 export class TombstoneNotes {
+  #revision = -1;
   readonly #place: CheckpointPlace;
   readonly #header: CheckpointHeader;
   /** Where the next ones go; 0 while there is no file for this checkpoint. */
@@ -27,6 +28,11 @@ export class TombstoneNotes {
     this.#place = place;
     this.#header = header;
     this.#end = end;
+  }
+
+  /** Of the last compaction that this process has noted; -1 before the first. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Resolves when those of the compaction at `revision` are durable. */
@@ -48,6 +54,7 @@ export class TombstoneNotes {
     await this.#file.sync();
     if (isNew) await this.#place.fs.syncDirectory(dirname(this.#place.path));
     this.#end = frames.position;
+    this.#revision = revision;
   }
 
   async close(): Promise<void> {
