@@ -1,10 +1,13 @@
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { FAULTS } from "../support/cluster-faults.js";
+import { whyNotMixed } from "../support/etcd-release.js";
 import { matrixText, runFaultRounds } from "../support/fault-rounds.js";
+import { testUnless } from "../support/skip.js";
 
 /**
  * Clusters of real processes under load and faults. More rounds, and a seed that replays the draws:
- * `node scripts/faults.mjs --rounds 100 --seed 1 --backends lmdb,leveldb,sqlite`.
+ * `node scripts/faults.mjs --rounds 100 --seed 1 --backends lmdb,leveldb,sqlite`. With `etcd` among
+ * these a real one is a member.
  */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
@@ -12,6 +15,8 @@ const kinds = Object.keys(FAULTS).length;
 const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? kinds);
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const SECONDS_PER_ROUND_MAX = 300;
+
+const test = testUnless(engines.includes("etcd") ? whyNotMixed() : undefined);
 
 test(
   `${rounds} faults on ${engines.join(", ")} lose nothing acknowledged (seed ${seed})`,

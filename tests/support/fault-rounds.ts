@@ -2,8 +2,10 @@ import { createPrng, type Prng } from "@kvorum/base";
 import { kvorumOn, TestCluster } from "./cluster.js";
 import { COMPACTION_ARGS, FAULTS, type FaultName } from "./cluster-faults.js";
 import { RecordedLoad, sleep } from "./cluster-load.js";
+import type { Program } from "./cluster-member.js";
 import { PeerNetwork } from "./cluster-network.js";
 import { checkLinearizability } from "./linearizability.js";
+import { findEtcd } from "./processes.js";
 import { kv, range } from "./rpc.js";
 
 const HEARTBEAT_MS = 50;
@@ -15,7 +17,7 @@ const AFTER_FAULT_WRITES = 20;
 const AFTER_FAULT_WITHIN_MS = 60_000;
 
 export interface FaultRoundsOptions {
-  /** The engine of each member. */
+  /** The engine of each member; "etcd" stands for a real one. */
   readonly engines: readonly string[];
   readonly rounds: number;
   readonly seed: number;
@@ -46,7 +48,7 @@ export async function runFaultRounds(options: FaultRoundsOptions): Promise<void>
   const prng = createPrng(seed);
   const network = new PeerNetwork();
   const cluster = await TestCluster.start({
-    programs: engines.map(kvorumOn),
+    programs: engines.map(programOf),
     network,
     args: [
       ...["--heartbeat-interval", String(HEARTBEAT_MS)],
@@ -68,6 +70,10 @@ export async function runFaultRounds(options: FaultRoundsOptions): Promise<void>
   } finally {
     await cluster.stop("SIGKILL");
   }
+}
+
+function programOf(engine: string): Program {
+  return engine === "etcd" ? { kind: "etcd", path: findEtcd()! } : kvorumOn(engine);
 }
 
 /** The one that needs a leader which has sent no snapshot lately. */
