@@ -40,6 +40,7 @@ export {
   type MemoryFileSystemOptions,
 } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
+export { syncNames, syncPath } from "./sync-names.js";
 export { hasTypographicQuotes, withPlainDashes } from "./typography.js";
 export {
   VARINT_BYTES_MAX,

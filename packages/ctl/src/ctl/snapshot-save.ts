@@ -1,4 +1,4 @@
-import { goDuration } from "@kvorum/base";
+import { goDuration, syncPath } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
@@ -51,6 +51,7 @@ async function save(context: CtlContext, path: string): Promise<string> {
       const why = `rename ${partial} ${path}: ${systemText(cause)}`;
       throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
     });
+    await syncPath(nodeFileSystem, path);
     logLine(context.io, "info", "saved", { path });
     return version;
   } catch (cause) {

@@ -1,6 +1,6 @@
 import { basename, dirname, join } from "node:path";
 import { type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
-import { decodeText, type FileSystem } from "@kvorum/base";
+import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
 import {
   CHECKPOINT_PREFIX,
   checkpointPath,
@@ -11,7 +11,6 @@ import {
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { readReceivedMarks } from "./received-marks.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
-import { syncNames } from "./sync-names.js";
 import { hasWal } from "./wal/read-wal.js";
 
 /** A data directory in the hands of this process. */

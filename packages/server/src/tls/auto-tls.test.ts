@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ConnectionOptions, connect } from "node:tls";
-import { SimulatedClock } from "@kvorum/base";
+import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { TlsConfig } from "../config/config.js";
@@ -80,6 +80,12 @@ async function shake(config: TlsConfig, options: ConnectionOptions): Promise<str
 }
 
 describe("a generated certificate", () => {
+  it("is still there after a power loss", async () => {
+    const fs = new MemoryFileSystem({ hasJournal: false });
+    await settle(AUTO, URLS, { fs, dataDir: "/data" });
+    expect(await fs.crash("drop").list("/data/fixtures/client")).toEqual(["cert.pem", "key.pem"]);
+  });
+
   it("names the listeners, lives as long as asked and vouches for itself", async () => {
     const clock = new SimulatedClock(Date.UTC(2026, 0, 2, 3, 4, 5));
     const config = await settle(AUTO, URLS, { clock });

@@ -1,5 +1,5 @@
 import { join, resolve } from "node:path";
-import type { Clock, FileSystem } from "@kvorum/base";
+import { type Clock, type FileSystem, syncPath } from "@kvorum/base";
 import type { TlsConfig } from "../config/config.js";
 import type { ListenUrl } from "../config/listen-url.js";
 import type { Logger } from "../observe/logger.js";
@@ -91,6 +91,7 @@ async function place(fs: FileSystem, path: string, bytes: Buffer): Promise<void>
   const temporary = `${path}.tmp`;
   await fs.writeFile(temporary, bytes);
   await fs.rename(temporary, path);
+  await syncPath(fs, path);
 }
 
 /** A Unix socket has no host; a certificate for it alone names this machine's usual one. */

@@ -1,7 +1,7 @@
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import type { Op } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
-import { bigintToBytes, type File, hexId, type LogIndex, utf8 } from "@kvorum/base";
+import { bigintToBytes, type File, hexId, type LogIndex, syncNames, utf8 } from "@kvorum/base";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../cluster/cluster-member.js";
 import { openDataDir } from "../data-dir.js";
@@ -76,8 +76,7 @@ async function restoreVerified(
     }
     await fs.rename(held.memberDirectory, dataDirPaths(dataDir).memberDirectory);
     await fs.remove(building, { recursive: true });
-    await fs.syncDirectory(dataDir);
-    await fs.syncDirectory(dirname(dataDir));
+    await syncNames(fs, dataDir);
     return report;
   } catch (cause) {
     const made = walDir === undefined ? [building] : [building, walDir];

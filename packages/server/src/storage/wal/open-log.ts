@@ -1,9 +1,8 @@
 import { dirname, join } from "node:path";
-import type { Clock, File, FileSystem, LogIndex } from "@kvorum/base";
+import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
-import { syncNames } from "../sync-names.js";
 import type { LoadingBound } from "./loaded-entries.js";
 import { collectWal, hasWal, type WalContent, type WalStart } from "./read-wal.js";
 import { RecordEncoder } from "./record-encoder.js";

@@ -1,7 +1,6 @@
 import { join } from "node:path";
-import type { File, FileSystem } from "@kvorum/base";
+import { type File, type FileSystem, syncNames } from "@kvorum/base";
 import { fromSystemError } from "../storage-error.js";
-import { syncNames } from "../sync-names.js";
 import { copySegment } from "./copy-segment.js";
 import { listSegments } from "./read-wal.js";
 

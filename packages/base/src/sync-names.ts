@@ -1,0 +1,29 @@
+import { dirname } from "node:path";
+import type { FileSystem } from "./file-system.js";
+
+/** Makes durable the names in `directory`, and its path. */
+export async function syncNames(fs: FileSystem, directory: string): Promise<void> {
+  await fs.syncDirectory(directory);
+  await syncPath(fs, directory);
+}
+
+/**
+ * Makes durable the name of a file or directory, and those of the directories above it: any of them
+ * may have been made just now, or by a process that ended before it had synced them.
+ */
+export async function syncPath(fs: FileSystem, path: string): Promise<void> {
+  for (let at = path; dirname(at) !== at; at = dirname(at)) {
+    try {
+      await fs.syncDirectory(dirname(at));
+    } catch (error) {
+      // What this user can't read, or its file system can't sync, was there before.
+      if (!isForeign(error)) throw error;
+      return;
+    }
+  }
+}
+
+function isForeign(error: unknown): boolean {
+  const { code } = error as { readonly code?: unknown };
+  return code === "EACCES" || code === "EPERM" || code === "EINVAL";
+}
