@@ -3,6 +3,7 @@ import { eventually, kvorumOn, TestCluster } from "./cluster.js";
 import { COMPACTION_ARGS } from "./cluster-faults.js";
 import { sleep } from "./cluster-load.js";
 import type { ClusterMember } from "./cluster-member.js";
+import { canCutPower, PowerDisk } from "./power-disk.js";
 import { deleteRange, kv, put } from "./rpc.js";
 
 const KEYS = 6_000;
@@ -43,13 +44,15 @@ export interface InstallReport {
   resumed: number;
   lastInstallMs: number;
   acknowledged: number;
+  powerLosses: number;
   readonly kills: Record<Moment, number>;
 }
 
 /**
  * A follower is away while the log is compacted, comes back, and takes the leader's snapshot under
  * load; it is killed at random moments of that, started again, and at the end must hold what the
- * others hold: at once, and after one more start.
+ * others hold: at once, and after one more start. Where the machine allows it, most kills take the
+ * disk's power along.
  * @throws Error with engine, seed and round; its cause says what was wrong
  */
 export async function runInstallRounds(options: InstallRoundsOptions): Promise<InstallReport> {
@@ -57,20 +60,31 @@ export async function runInstallRounds(options: InstallRoundsOptions): Promise<I
   const prng = createPrng(seed);
   const kills = Object.fromEntries(Object.keys(MOMENTS).map((moment) => [moment, 0]));
   const report: InstallReport = {
-    ...{ begun: 0, installs: 0, resumed: 0, lastInstallMs: 0, acknowledged: 0 },
+    ...{ begun: 0, installs: 0, resumed: 0, lastInstallMs: 0, acknowledged: 0, powerLosses: 0 },
     kills: kills as Record<Moment, number>,
   };
-  const cluster = await TestCluster.start({
+  const cluster = await TestCluster.create({
     programs: [engine, engine, engine].map(kvorumOn),
     args: COMPACTION_ARGS,
   });
   const load = new ScatteredLoad(cluster, prng);
+  const disks = new Map<ClusterMember, PowerDisk>();
+  const kill = async (member: ClusterMember): Promise<void> => {
+    await member.stop("SIGKILL");
+    if (prng.below(3) === 0 || !disks.has(member)) return;
+    disks.get(member)!.cutPower(prng);
+    report.powerLosses++;
+  };
   try {
+    for (const member of canCutPower() ? cluster.members : []) {
+      disks.set(member, new PowerDisk(member.spec.dataDir));
+    }
+    await cluster.launchAll();
     await load.fill();
     for (let round = 0; round < rounds; round++) {
       const start = Date.now();
       try {
-        await oneRound({ cluster, load, prng, report }, round);
+        await oneRound({ cluster, load, prng, report, kill }, round);
       } catch (cause) {
         const logs = cluster.members.map(({ name, log }) => `${name}:\n${log.slice(-12_000)}`);
         throw new Error(`${engine}, seed ${seed}, round ${round}\n${logs.join("\n")}`, { cause });
@@ -83,6 +97,7 @@ export async function runInstallRounds(options: InstallRoundsOptions): Promise<I
   } finally {
     await load.stop();
     await cluster.stop("SIGKILL");
+    for (const disk of disks.values()) disk.remove();
   }
   report.acknowledged = load.acknowledged;
   return report;
@@ -93,16 +108,18 @@ interface Rounds {
   readonly load: ScatteredLoad;
   readonly prng: Prng;
   readonly report: InstallReport;
+  readonly kill: (member: ClusterMember) => Promise<void>;
 }
 
-async function oneRound({ cluster, load, prng, report }: Rounds, round: number): Promise<void> {
+async function oneRound(rounds: Rounds, round: number): Promise<void> {
+  const { cluster, load, prng, report, kill } = rounds;
   const victim = cluster.at(round % cluster.members.length);
   const others = cluster.members.filter((member) => member !== victim);
-  await victim.stop(prng.below(3) === 0 ? "SIGTERM" : "SIGKILL");
+  await (prng.below(3) === 0 ? victim.stop("SIGTERM") : kill(victim));
   for (const other of others) {
     if (!other.log.includes("sent database snapshot")) continue;
     if (Date.now() - report.lastInstallMs > LOG_HELD_MS) continue;
-    await other.stop("SIGKILL");
+    await kill(other);
     other.launch();
     await other.serving();
   }
@@ -111,7 +128,7 @@ async function oneRound({ cluster, load, prng, report }: Rounds, round: number):
 
   victim.launch();
   for (let left = 1 + prng.below(INTERRUPTIONS_MAX); left > 0; left--) {
-    await killIn(pickMoment(prng), { victim, prng, report });
+    await killIn(pickMoment(prng), victim, rounds);
     if (prng.below(2) === 0) await load.progress(ENTRIES_BEYOND_LOG / 2);
     victim.launch();
   }
@@ -120,7 +137,7 @@ async function oneRound({ cluster, load, prng, report }: Rounds, round: number):
   await load.stop();
   await cluster.equalHash(CAUGHT_UP_WITHIN_MS);
 
-  await victim.stop("SIGKILL");
+  await kill(victim);
   victim.launch();
   await victim.serving(CAUGHT_UP_WITHIN_MS);
   await cluster.equalHash(CAUGHT_UP_WITHIN_MS);
@@ -128,7 +145,8 @@ async function oneRound({ cluster, load, prng, report }: Rounds, round: number):
 
 async function killIn(
   moment: Moment,
-  { victim, prng, report }: Pick<Rounds, "prng" | "report"> & { readonly victim: ClusterMember },
+  victim: ClusterMember,
+  { prng, report, kill }: Rounds,
 ): Promise<void> {
   const { line, delayMsMax } = MOMENTS[moment];
   const deadline = Date.now() + PHASE_WITHIN_MS;
@@ -142,7 +160,7 @@ async function killIn(
   if (!victim.isRunning) throw new Error(`${victim.name} ended by itself`);
   countInstall(victim, report);
   report.kills[moment]++;
-  await victim.stop("SIGKILL");
+  await kill(victim);
 }
 
 function countInstall({ log }: ClusterMember, report: InstallReport): void {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
 import { KillLoad } from "./kill-load.js";
+import { canCutPower, PowerDisk } from "./power-disk.js";
 import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.js";
 import { kv, maintenance, Rpc } from "./rpc.js";
 import { type CheckedStore, checkStore } from "./store-check.js";
@@ -40,40 +41,49 @@ export interface KillRoundsReport {
   /** Writes that the kill left unanswered and that were found to be made. */
   survived: number;
   compactions: number;
+  powerLosses: number;
   readonly moments: Record<Moment, number>;
 }
 
 /**
  * Kills a node again and again, at random moments of a load, and checks after each restart that the
- * store holds what was acknowledged, whole, in order, and nothing that nobody asked for.
+ * store holds what was acknowledged, whole, in order, and nothing that nobody asked for. Where the
+ * machine allows it, most kills take the disk's power along.
  * @throws Error with engine, seed and round; its cause says what was lost
  */
 export async function runKillRounds(options: KillRoundsOptions): Promise<KillRoundsReport> {
   const moments = Object.fromEntries(MOMENTS.map((moment) => [moment, 0]));
   const report: KillRoundsReport = {
-    ...{ acknowledged: 0, survived: 0, compactions: 0 },
+    ...{ acknowledged: 0, survived: 0, compactions: 0, powerLosses: 0 },
     moments: moments as Record<Moment, number>,
   };
   const prng = createPrng(options.seed);
-  let directory: KilledDirectory | undefined;
-  for (let round = 0; round < options.rounds; round++) {
-    const isNew = round % ROUNDS_PER_DIRECTORY === 0;
-    if (directory === undefined || isNew) {
-      await directory?.finish(report);
-      directory = new KilledDirectory(options, prng);
-    }
-    const moment = isNew && prng.below(2) === 0 ? "start" : drawMoment(prng);
-    report.moments[moment]++;
+  const hasPowerLosses = canCutPower();
+  for (let first = 0; first < options.rounds; first += ROUNDS_PER_DIRECTORY) {
+    const path = scratchDirectory("kill");
+    const disk = hasPowerLosses ? new PowerDisk(path) : undefined;
+    const directory = new KilledDirectory(options, prng, join(path, "data"));
+    const end = Math.min(options.rounds, first + ROUNDS_PER_DIRECTORY);
+    let last = "";
     try {
-      await directory.round(round, moment);
-    } catch (error) {
-      throw new Error(`${options.engine}, seed ${options.seed}, round ${round} (${moment})`, {
-        cause: error,
-      });
+      for (let round = first; round < end; round++) {
+        const moment = round === first && prng.below(2) === 0 ? "start" : drawMoment(prng);
+        last = `round ${round} (${moment})`;
+        report.moments[moment]++;
+        await directory.round(round, moment);
+        options.onRound?.(`${options.engine} round ${round}: killed in ${moment}`);
+        // What a kill alone has left in the system's cache may go with a later loss.
+        if (prng.below(3) === 0 || disk === undefined) continue;
+        disk.cutPower(prng);
+        report.powerLosses++;
+      }
+      await directory.finish(report);
+    } catch (cause) {
+      throw new Error(`${options.engine}, seed ${options.seed}, ${last}`, { cause });
+    } finally {
+      disk?.remove();
     }
-    options.onRound?.(`${options.engine} round ${round}: killed in ${moment}`);
   }
-  await directory?.finish(report);
   return report;
 }
 
@@ -86,13 +96,14 @@ class KilledDirectory {
   readonly #engine: string;
   readonly #largeBytes: number;
   readonly #prng: Prng;
-  readonly #dataDir = join(scratchDirectory("kill"), "data");
+  readonly #dataDir: string;
   readonly #history = new WriteHistory();
   #checked: CheckedStore | undefined;
   #compactions = 0;
 
-  constructor({ engine, rounds }: KillRoundsOptions, prng: Prng) {
+  constructor({ engine, rounds }: KillRoundsOptions, prng: Prng, dataDir: string) {
     this.#engine = engine;
+    this.#dataDir = dataDir;
     this.#largeBytes = rounds >= LONG_RUN_ROUNDS ? LARGER_VALUE_BYTES : LARGE_VALUE_BYTES;
     this.#prng = prng;
   }

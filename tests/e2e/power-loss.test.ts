@@ -1,0 +1,114 @@
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { createPrng } from "@kvorum/base";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { promoted } from "../support/cluster-faults.js";
+import { canCutPower, PowerDisk } from "../support/power-disk.js";
+import { scratchDirectory, startKvorum } from "../support/processes.js";
+import { kv, maintenance, put, Rpc } from "../support/rpc.js";
+
+/** What was reported as done is there after a power loss that comes right behind the report. */
+
+const needsPowerDisk = test.runIf(canCutPower());
+const PUTS = 60;
+const VALUE_BYTES = 100_000;
+/** More engines than the usual ones: KVORUM_POWER_BACKENDS=rocksdb. */
+const ENGINES = (process.env.KVORUM_POWER_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
+
+function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
+  const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));
+  return promisify(execFile)(path, args);
+}
+
+function diskAt(directory: string): PowerDisk {
+  const disk = new PowerDisk(directory);
+  onTestFinished(() => disk.remove());
+  return disk;
+}
+
+/** @returns the hash of the store */
+async function fill(rpc: Rpc): Promise<number> {
+  const prng = createPrng(1);
+  for (let i = 0; i < PUTS; i++) {
+    const value = Buffer.from(Uint8Array.from({ length: VALUE_BYTES }, () => prng.below(256)));
+    await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
+  }
+  return hashOf(rpc);
+}
+
+async function hashOf(rpc: Rpc): Promise<number> {
+  return (await rpc.call(maintenance.hashKV, { revision: 0 })).hash;
+}
+
+describe.each(ENGINES)("on %s a power loss", (engine) => {
+  /** Starts a node, and kills it behind `use`. */
+  async function withNode<Result>(
+    dataDir: string,
+    use: (rpc: Rpc, endpoint: string) => Promise<Result>,
+  ): Promise<Result> {
+    const node = await startKvorum(engine, { dataDir });
+    const rpc = new Rpc(node.endpoint);
+    try {
+      return await use(rpc, node.endpoint);
+    } finally {
+      rpc.close();
+      await node.stop("SIGKILL");
+    }
+  }
+
+  needsPowerDisk("keeps a snapshot that was saved, restored and defragmented", async () => {
+    const directory = scratchDirectory("power");
+    const disk = diskAt(directory);
+    const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored", "data")];
+    const hash = await withNode(scratchDirectory("source"), async (rpc, endpoint) => {
+      const filled = await fill(rpc);
+      await run("kvorumctl", "--endpoints", endpoint, "snapshot", "save", file);
+      return filled;
+    });
+    disk.cutPower();
+    expect(readdirSync(directory)).toContain("saved.db");
+
+    await run("kvorumutl", "snapshot", "restore", file, "--backend", engine, "--data-dir", dataDir);
+    disk.cutPower();
+    expect(await withNode(dataDir, hashOf), "restored").toBe(hash);
+
+    await run("kvorumutl", "defrag", "--data-dir", dataDir);
+    disk.cutPower();
+    await withNode(dataDir, async (rpc) => {
+      expect(await hashOf(rpc), "defragmented by the tool").toBe(hash);
+      await rpc.call(maintenance.defragment, {});
+    });
+    disk.cutPower();
+    expect(await withNode(dataDir, hashOf), "defragmented by the member").toBe(hash);
+  });
+
+  // Some engines send their files to their like; records come from any other.
+  for (const from of new Set([engine, "lmdb"])) {
+    needsPowerDisk(`keeps the store that a leader on ${from} has sent`, async () => {
+      const cluster = await TestCluster.start({
+        programs: [kvorumOn(from)],
+        args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+      });
+      try {
+        const via = cluster.at(0);
+        const hash = await fill(via.rpc);
+        const learner = await cluster.make(kvorumOn(engine));
+        const disk = diskAt(learner.spec.dataDir);
+        await cluster.admit(learner, { via, isLearner: true });
+        await expect.poll(() => learner.log, { timeout: 50_000 }).toContain("applied snapshot");
+        await learner.stop("SIGKILL");
+        disk.cutPower();
+        learner.launch();
+        await promoted(learner, via);
+        expect(await cluster.equalHash()).toBe(hash);
+        expect(learner.log).not.toContain("applied snapshot");
+      } finally {
+        await cluster.stop("SIGKILL");
+      }
+    });
+  }
+});

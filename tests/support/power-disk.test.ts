@@ -1,0 +1,29 @@
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createPrng } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { canCutPower, PowerDisk } from "./power-disk.js";
+import { scratchDirectory } from "./processes.js";
+
+const CUTS = 8;
+
+test.runIf(canCutPower())("a cut keeps what was synced, and loses much of the rest", () => {
+  const directory = scratchDirectory("power");
+  const disk = new PowerDisk(directory);
+  const prng = createPrng(1);
+  const textOf = (path: string) => (existsSync(path) ? readFileSync(path, "utf8") : "");
+  let lost = 0;
+  try {
+    for (let cut = 0; cut < CUTS; cut++) {
+      const [synced, cached] = [join(directory, `s${cut}`), join(directory, `c${cut}`)];
+      writeFileSync(synced, "synced", { flush: true });
+      writeFileSync(cached, "cached");
+      disk.cutPower(prng);
+      expect(textOf(synced)).toBe("synced");
+      if (textOf(cached) !== "cached") lost++;
+    }
+  } finally {
+    disk.remove();
+  }
+  expect(lost).toBeGreaterThanOrEqual(CUTS / 2);
+});
