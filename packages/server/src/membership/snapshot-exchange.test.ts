@@ -44,10 +44,13 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const node = { status: () => ({ progress }), reportSnapshot() {}, pendingSnapshotIndex: INDEX };
   const sent: Sent[] = [];
   const discarded: number[] = [];
+  const unseen = { observe() {} };
   const exchange = new SnapshotExchange({
     member: {
       ...{ clock, logger: recordingLogger() },
-      metrics: { histograms: { backendSnapshot: { observe() {} } } },
+      metrics: {
+        histograms: { backendSnapshot: unseen, snapshotDbSave: unseen, snapshotDbSync: unseen },
+      },
     } as unknown as MemberOptions,
     opened: { backend, buffered } as unknown as OpenedStore,
     place: { fs, dataDir: { snapDirectory: "/snap" } } as unknown as InstallPlace,
@@ -74,6 +77,16 @@ test("a store is sent as records to who takes them, and else as a db file", asyn
   expect(sent.map(({ content }) => content.form)).toEqual(["records", "database"]);
   expect(sent.map(({ message }) => message.snapshot?.metadata.index)).toEqual([INDEX, INDEX]);
   for (const { content } of sent) content.close();
+});
+
+test("a db file that was received survives a power loss", async () => {
+  const { exchange, sent, fs } = await leader();
+  exchange.send(snapshotTo(3n));
+  await expect.poll(() => sent.length).toBe(1);
+  const { message, content } = sent[0]!;
+  await exchange.receiveDatabase(message, content.chunks);
+  const found = await fs.crash("drop").stat("/snap/0000000000000032.snap.db");
+  expect(found?.sizeBytes).toBe(content.totalBytes);
 });
 
 test("a large db file is sent while it is made, and takes no space on the leader's disk", async () => {

@@ -30,7 +30,7 @@ import {
   installPlace,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
-import { writePosition } from "./position.js";
+import { readPosition, writePosition } from "./position.js";
 import { ReceivedStores } from "./received-stores.js";
 import { removeStore } from "./remove-store.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";
@@ -57,8 +57,8 @@ class World {
 
   constructor(prng: Prng) {
     this.prng = prng;
-    const seedOfDisk = prng.below(2 ** 32);
-    this.fs = new MemoryFileSystem({ seed: seedOfDisk, clock: this.clock, latencyMsMax: 4 });
+    const timing = { clock: this.clock, latencyMsMax: 4 };
+    this.fs = new MemoryFileSystem({ ...timing, seed: prng.below(2 ** 32), hasJournal: false });
   }
 
   options(): MemberOptions {
@@ -250,6 +250,16 @@ test.each(["database", "records"] as const)(
     expect(Math.min(found.old, found.new), JSON.stringify(found)).toBeGreaterThan(2);
   },
 );
+
+test("a database that was received is there after a power loss", async () => {
+  const world = new World(createPrng(seed));
+  const { dataDir } = await oldMember(world);
+  await world.waitFor(receiveDatabase(installPlace(world.options(), dataDir)));
+  world.crash("drop");
+  const place = installPlace(world.options(), dataDir);
+  const { backend } = await world.waitFor(buildFromReceived(place, NEW_INDEX));
+  expect(readPosition((bucket, key) => backend.get(bucket, key)).index).toBe(NEW_INDEX);
+});
 
 test("nothing stays of a database that breaks off while it arrives", async () => {
   const world = new World(createPrng(seed));

@@ -185,7 +185,7 @@ describe("files that arrive", () => {
   }
 
   test("survive a power loss once they are saved", async () => {
-    const disk = new MemoryFileSystem();
+    const disk = new MemoryFileSystem({ hasJournal: false });
     await saveFiles(arriving(chunks()), { fs: disk, directory: "/db" });
     await disk.syncDirectory("/");
     const after = disk.crash("drop");

@@ -142,6 +142,11 @@ describe("a restored data dir", () => {
     expect(lines).toContain(`meta ${key} ${revision}`);
   });
 
+  test("is in its place after a power loss", async () => {
+    await restoreSnapshot(options);
+    expect(await fs.crash("drop").list("/data")).toEqual(["member"]);
+  });
+
   test("may be an empty directory before", async () => {
     await fs.makeDirectory("/data");
     await restoreSnapshot(options);

@@ -5,13 +5,14 @@ import { StorageError } from "../storage-error.js";
 import { hasWal } from "./read-wal.js";
 import {
   createWal,
+  METADATA,
   makeEntries,
   newFileSystem,
   openWal,
   texts,
   WAL_DIRECTORY,
 } from "./test-support.js";
-import type { Wal } from "./wal.js";
+import { Wal } from "./wal.js";
 
 const SYNC = { sync: true };
 /** More often with the power than without. */
@@ -106,6 +107,18 @@ function check(found: Entry[], state: HardState, model: Model, name: string): vo
 function ignoreShutdown(error: unknown): void {
   if (!(error instanceof StorageError) || error.code !== "IO") throw error;
 }
+
+test("a start makes durable what a run without syncs has left", async () => {
+  const fs = await newFileSystem();
+  const segmentBytes = 16 * 1024;
+  const place = { fs, directory: WAL_DIRECTORY, segmentBytes };
+  const wal = await Wal.create({ ...place, metadata: METADATA, isDurable: false });
+  for (let i = 0; i < 10; i++) await wal.append(undefined, makeEntries(1 + i * 100, 100), SYNC);
+  const next = fs.crash("keep");
+  expect((await next.list(WAL_DIRECTORY)).length).toBeGreaterThan(2);
+  await openWal(next, { segmentBytes });
+  expect((await openWal(next.crash("drop"), { segmentBytes })).entries).toHaveLength(1_000);
+});
 
 describe("power loss during a start", () => {
   /** Lets `turns` promise jobs pass, then cuts the power. */

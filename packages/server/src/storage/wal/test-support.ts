@@ -21,7 +21,7 @@ export function hardState(commit: number, term = 1): HardState {
 }
 
 export async function newFileSystem(seed = 1): Promise<MemoryFileSystem> {
-  const fs = new MemoryFileSystem({ seed });
+  const fs = new MemoryFileSystem({ seed, hasJournal: false });
   await fs.makeDirectory("/data/member");
   await fs.syncDirectory("/data");
   await fs.syncDirectory("/");
