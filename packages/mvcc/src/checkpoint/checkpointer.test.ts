@@ -106,6 +106,20 @@ test("a checkpoint that a compaction waits for is not ended by the next one", as
   expect(await line("kvstore restored")).toEqual({ "current-rev": 24, "checkpoint-rev": 23 });
 });
 
+test("a key stays deleted whose tombstone one compaction has kept for the next", async () => {
+  const { store, disk, close } = await open(await withCheckpoint(), {});
+  for (const key of ["k0", "k1"]) {
+    store.deleteRange(deleteOf({ key }));
+    await store.compact(store.currentRevision).done;
+  }
+  await close();
+  lines = [];
+  const again = await open(disk, {});
+  expect(await line("kvstore restored")).toHaveProperty("checkpoint-rev");
+  expect(again.store.stat().keys).toBe(18);
+  await again.close();
+});
+
 test("a crash while a compaction waits for another one leaves the checkpoint of use", async () => {
   const { store, buffered, disk } = await open(await withCheckpoint(), {});
   // A list under way keeps the first one from ending.
