@@ -34,3 +34,13 @@ export function openConnection(file: string, { isDurable = true } = {}): Connect
   }
   return connection;
 }
+
+/**
+ * For single records, whose checksums tell of damage. SQLite would look at all cells of a mapped page
+ * each time that it passes it, in a quarter of a read's time.
+ */
+export function openReadingConnection(file: string): Connection {
+  const connection = openConnection(file);
+  connection.pragma("cell_size_check = OFF");
+  return connection;
+}

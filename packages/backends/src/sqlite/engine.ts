@@ -9,7 +9,7 @@ import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
-import { type Connection, openConnection } from "./connection.js";
+import { type Connection, openReadingConnection } from "./connection.js";
 import { SqliteFillingStore } from "./filling-store.js";
 import type { Committer } from "./messages.js";
 import { settleFile } from "./settle-file.js";
@@ -52,7 +52,7 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     const stat = await committer.ask("open");
     await syncDirectory(directory);
     descriptor = openSync(file, "r");
-    connection = openConnection(file);
+    connection = openReadingConnection(file);
     const threads = { committer, scans, startScans };
     return new SqliteBackend({ file, descriptor, ...threads, stat, connection, warn });
   } catch (error) {
