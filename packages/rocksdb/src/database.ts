@@ -40,7 +40,8 @@ export async function openDatabase(
     const message = (error as Error).message;
     // The file OPTIONS-…, which has no checksum.
     if (!/persisted .*options/.test(message)) throw error;
-    throw new BackendError("CORRUPT", `${directory}: ${message}`, { cause: error });
+    const text = `${directory}: ${message}; restore from a snapshot or from the peers`;
+    throw new BackendError("CORRUPT", text, { cause: error });
   }
 }
 
