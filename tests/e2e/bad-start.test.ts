@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { kv, put, Rpc, range } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
@@ -155,6 +155,57 @@ test.each(["lmdb", "memory"])(
     }
   },
 );
+
+test.each(["within a record", "where a record begins"])(
+  "zeros %s are no torn end when the engine has more, and the log is left as it is",
+  async (where) => {
+    const node = await startKvorum("lmdb");
+    for (let i = 0; i < 20; i++) await write(node, `k${i}`, "x".repeat(4 * SECTOR_BYTES));
+    await node.stop();
+    const segment = segmentOf(node.dataDir);
+    const bytes = readFileSync(segment);
+    const value = bytes.indexOf("k3\x12");
+    const sector = Math.ceil(value / SECTOR_BYTES) * SECTOR_BYTES;
+    const at = where === "within a record" ? sector : recordAfter(bytes, value);
+    writeFileSync(segment, bytes.fill(0, at, at + SECTOR_BYTES));
+    const log = await refusal("lmdb", node.dataDir);
+    expect(log).toContain(`${segment} at offset`);
+    expect(log).toContain("remove this member and add it again");
+    expect(readFileSync(segment).equals(bytes)).toBe(true);
+  },
+);
+
+/** Each has eight bytes before it: its length, and in the last one its padding. */
+function recordAfter(segment: Buffer, offset: number): number {
+  let at = 0;
+  while (at < offset) at += 8 + segment.readUInt32LE(at) + (segment[at + 7]! & 7);
+  return at;
+}
+
+describe.each(["lmdb", "sqlite"])("in %s, which checks no keys,", (engine) => {
+  test.each([
+    ["auth", "authRevision"],
+    ["cluster", "clusterVersion"],
+    ["meta", "consistent_index"],
+  ])("a damaged one of bucket %s is not taken for an absent one", async (bucket, key) => {
+    const node = await startKvorum(engine);
+    await expect.poll(() => clusterVersionOf(node)).not.toBe("not_decided");
+    await node.stop();
+    const directory = join(node.dataDir, "member", "db");
+    for (const name of readdirSync(directory)) {
+      const text = readFileSync(join(directory, name), "latin1");
+      writeFileSync(join(directory, name), text.replaceAll(key, `${key.slice(0, -1)}~`), "latin1");
+    }
+    const refused = await launchKvorum(engine, { dataDir: node.dataDir });
+    onTestFinished(() => refused.stop("SIGKILL"));
+    await expect(refused.serving()).rejects.toThrow(`of bucket \\"${bucket}\\" is damaged`);
+  });
+});
+
+async function clusterVersionOf({ endpoint }: ServerProcess): Promise<string> {
+  const answer = await fetch(`http://${endpoint}/version`);
+  return ((await answer.json()) as { readonly etcdcluster: string }).etcdcluster;
+}
 
 test("a log whose last write is torn is repaired, with a line that says so", async () => {
   const node = await startKvorum("memory");

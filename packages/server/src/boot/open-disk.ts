@@ -28,6 +28,7 @@ import { readValidSnapshots, readWal } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { secureLog } from "../storage/wal/secure-log.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
+import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
@@ -74,6 +75,7 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     await removeLeftovers(fs, dataDir.snapDirectory);
     const place = installPlace(options, dataDir);
     backend = await engine.open({ directory: dataDir.engineDirectory, warn: place.warn });
+    if (dataDir.hasWal) await checkBuckets(backend);
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {
       refuseLostLog(dataDir, positionOf(backend));

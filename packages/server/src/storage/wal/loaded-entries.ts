@@ -3,6 +3,7 @@ import { type Entry, EntryType } from "@kvorum/raft";
 
 /** Which entries are read without their data: the oldest that are committed, when there are many. */
 export interface LoadingBound {
+  /** The engine has the entries up to here. */
   readonly applied: LogIndex;
   /** Of the data that stay. */
   readonly bytesMax: number;

@@ -4,7 +4,13 @@ import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
 import type { LoadingBound } from "./loaded-entries.js";
-import { collectWal, hasWal, type WalContent, type WalStart } from "./read-wal.js";
+import {
+  type CollectedWal,
+  collectWal,
+  hasWal,
+  type WalContent,
+  type WalStart,
+} from "./read-wal.js";
 import { RecordEncoder } from "./record-encoder.js";
 import {
   EMPTY_HARD_STATE,
@@ -15,6 +21,7 @@ import {
   type WalMetadata,
 } from "./records.js";
 import { type Repair, repairTornTail } from "./repair.js";
+import { damagedLog } from "./scan.js";
 import { createSegmentFile, fillWithZeros } from "./segment-file.js";
 import { type SegmentName, segmentName } from "./segment-name.js";
 
@@ -134,6 +141,7 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   const { fs, directory } = options;
   let repair: Repair | undefined;
   let collected = await collectWal(options);
+  requireApplied(collected, options);
   if (collected.end.torn !== undefined) {
     repair = await repairTornTail(fs, collected.end.torn);
     collected = await collectWal(options);
@@ -163,6 +171,20 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   } catch (cause) {
     throw fromSystemError(cause, "open the log in", directory);
   }
+}
+
+/**
+ * A sector of zeros looks like the end of the log, or like a torn one, and all behind it would be
+ * wiped. But what the engine has was durable in the log before.
+ */
+function requireApplied(
+  { lastIndex, segments, end }: CollectedWal,
+  { directory, loading }: OpenWalOptions,
+): void {
+  if (loading === undefined || lastIndex >= loading.applied) return;
+  const what = `it ends with entry ${lastIndex}, though the engine has those up to ${loading.applied}`;
+  const path = join(directory, segments.at(-1)!.name);
+  throw damagedLog(what, { path, offsetBytes: end.offsetBytes });
 }
 
 /** Segments that were being prepared when the process ended. */

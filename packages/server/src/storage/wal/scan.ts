@@ -57,6 +57,17 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   return end;
 }
 
+export function damagedLog(
+  what: string,
+  place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
+): StorageError {
+  const advice =
+    "the log is damaged in a place that power loss does not explain; " +
+    "remove this member and add it again, or restore it from a snapshot";
+  const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}`;
+  return new StorageError("CORRUPT", message, place);
+}
+
 class SegmentScan {
   readonly #reader: FrameReader;
   readonly #isLast: boolean;
@@ -156,11 +167,7 @@ class SegmentScan {
 
   #corrupt(what: string, cause?: unknown): StorageError {
     const { path, position } = this.#reader;
-    const advice =
-      "the log is damaged in a place that power loss does not explain; " +
-      "remove this member and add it again, or restore it from a snapshot";
-    const message = `${path} at offset ${position}: ${what}; ${advice}`;
-    return new StorageError("CORRUPT", message, { path, offsetBytes: position, cause });
+    return damagedLog(what, { path, offsetBytes: position, cause });
   }
 
   #place(error: StorageError): StorageError {
