@@ -10,7 +10,7 @@ import {
   scratchDirectory,
   startKvorum,
 } from "../support/processes.js";
-import { kv, put, Rpc } from "../support/rpc.js";
+import { kv, maintenance, put, Rpc } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 
 /** How the executables stand to what started them: the shell, the terminal, systemd. */
@@ -93,6 +93,16 @@ test.each([
     expect(last.error).toContain("no medium");
   },
 );
+
+test("a node tells its status though its engine only estimates its size", async () => {
+  const node = await startKvorum(
+    fileURLToPath(new URL("../support/estimating-engine.mjs", import.meta.url)),
+  );
+  nodes.push(node);
+  const rpc = new Rpc(node.endpoint);
+  const status = await rpc.call(maintenance.status, {}).finally(() => rpc.close());
+  expect(status).toMatchObject({ dbSize: 4096, dbSizeInUse: 1001 });
+});
 
 const busybox = findOnPath("busybox");
 testUnless(busybox === undefined ? "there is no busybox on PATH" : undefined)(

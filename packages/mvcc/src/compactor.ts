@@ -23,7 +23,7 @@ export interface CompactorOptions {
   /** Whether to hash what was stored up to the revision, for which all of it is read. */
   readonly isHashWanted: () => boolean;
   /** Notes what is deleted, for a start that doesn't read all records. */
-  readonly checkpoints: Pick<Checkpointer, "compactionBegins" | "noteCompactions"> | undefined;
+  readonly checkpoints: Pick<Checkpointer, "compactionBegins"> | undefined;
   readonly onHash: (hash: RevisionHash) => void;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
@@ -45,8 +45,8 @@ interface WaitingJob extends Compaction {
  * are done together, as the last of them:
  *
  *   schedule  compactRevision moves, meta/scheduledCompactRev is written
- *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any,
- *             also while the compaction waits; a new checkpoint that is overdue is written
+ *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any;
+ *             a new one that is overdue is written
  *   flush     so that every record at or below the revision is in the engine
  *   hash      where it is wanted: the only step that costs what lives, not what dies
  *   index     forgets the revisions that only older reads could see, and says which
@@ -62,9 +62,6 @@ export class Compactor {
   readonly #options: CompactorOptions;
   #tail: Promise<void> = Promise.resolve();
   #waiting: WaitingJob | undefined;
-  /** Of the steps that go through the index's history, which no other may change meanwhile. */
-  #lastHistoryStep: Promise<unknown> = Promise.resolve();
-  #isNoteWaiting = false;
   #unfinished = 0;
   #isStopped = false;
 
@@ -85,7 +82,6 @@ export class Compactor {
     const previousRevision = this.#state.compactRevision;
     this.#state.compactRevision = revision;
     records.put("meta", SCHEDULED_COMPACT_KEY, encodeRevisionKey(revision, 0));
-    if (this.isRunning) void this.#noteEarly();
     return this.#enqueue({
       revision,
       previousRevision,
@@ -106,22 +102,6 @@ export class Compactor {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#tail;
-  }
-
-  /** The compaction under way may last minutes. Rejects with a broken invariant only. */
-  async #noteEarly(): Promise<void> {
-    if (this.#isNoteWaiting) return;
-    this.#isNoteWaiting = true;
-    await this.#historyStep(async () => {
-      this.#isNoteWaiting = false;
-      await this.#options.checkpoints?.noteCompactions();
-    });
-  }
-
-  #historyStep<Result>(step: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastHistoryStep.then(step);
-    this.#lastHistoryStep = Promise.allSettled([result]);
-    return result;
   }
 
   #enqueue(job: Job): Compaction {
@@ -152,12 +132,12 @@ export class Compactor {
   async #run(job: Job): Promise<void> {
     const { records, pins, clock, counters, timings } = this.#state;
     const startMs = clock.nowMs();
-    await this.#historyStep(async () => this.#options.checkpoints?.compactionBegins());
+    await this.#options.checkpoints?.compactionBegins(job.revision);
     await records.flush();
     await pins.released(job.revision);
     const pace = new CompactionPace(this.#state, job.revision);
     const hash = await this.#hash(job, pace);
-    const dead = await this.#historyStep(() => this.#compactIndex(job.revision, pace));
+    const dead = await this.#compactIndex(job.revision, pace);
     await this.#deleteRecords(dead, pace);
     records.put("meta", FINISHED_COMPACT_KEY, encodeRevisionKey(job.revision, 0));
     await records.flush();

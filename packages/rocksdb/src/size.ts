@@ -10,7 +10,7 @@ export function sizeOf(database: Database): BackendStat {
   for (const family of Object.values(database)) {
     for (const name of SIZES) sizeBytes += numberOf(family, name);
   }
-  return { sizeBytes, sizeInUseBytes: sizeBytes - unusedOf(database.key) };
+  return { sizeBytes, sizeInUseBytes: sizeBytes - Math.round(unusedOf(database.key)) };
 }
 
 /**

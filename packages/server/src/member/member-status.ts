@@ -21,7 +21,8 @@ export function statusFacts(from: {
   const { node, applyLoop, alarms, cluster, quota, size } = from;
   return {
     version: etcdVersion,
-    dbSize: size.sizeBytes,
+    // An engine may estimate its sizes, and the message has no place for a fraction.
+    dbSize: Math.round(size.sizeBytes),
     leader: node.leader,
     raftIndex: node.committedIndex,
     raftTerm: applyLoop.appliedTerm,
@@ -32,7 +33,7 @@ export function statusFacts(from: {
         .list()
         .map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarmName(alarm)}`),
     ],
-    dbSizeInUse: size.sizeInUseBytes,
+    dbSizeInUse: Math.round(size.sizeInUseBytes),
     isLearner: node.isLearner,
     storageVersion: from.storageVersion,
     dbSizeQuota: quota.quotaBytes,
