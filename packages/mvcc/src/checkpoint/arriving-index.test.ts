@@ -1,6 +1,8 @@
 import { BUCKETS, MemoryDisk } from "@kvorum/backends";
 import { bigintToBytes, MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
+import { SCHEDULED_COMPACT_KEY } from "../restore.js";
+import { encodeRevisionKey } from "../revision-key.js";
 import { FakeLeases, openStore } from "../testing/open-store.js";
 import { deleteOf, putOf } from "../testing/requests.js";
 import { ArrivingIndex } from "./arriving-index.js";
@@ -8,7 +10,7 @@ import { ArrivingIndex } from "./arriving-index.js";
 const LEASE = 7n;
 
 /** The disk of a store with a lease, and the index of its records as they come past. */
-async function arrived(leases: readonly bigint[]) {
+async function arrived(leases: readonly bigint[], { isCompacting = false } = {}) {
   const disk = new MemoryDisk();
   const known = new FakeLeases();
   known.grant(LEASE);
@@ -16,6 +18,7 @@ async function arrived(leases: readonly bigint[]) {
   for (const lease of leases) buffered.put("lease", bigintToBytes(lease), Buffer.alloc(1));
   for (let i = 0; i < 20; i++) store.put(putOf(`k${i}`, "1", i === 3 ? { lease: LEASE } : {}));
   store.deleteRange(deleteOf({ key: "k5" }));
+  if (isCompacting) buffered.put("meta", SCHEDULED_COMPACT_KEY, encodeRevisionKey(22, 0));
   await buffered.flush();
   const view = await backend.view();
   const index = new ArrivingIndex();
@@ -40,6 +43,19 @@ test("records that came past need not be read again to open their store", async 
   expect(lines).toEqual([{ "current-rev": 22, "checkpoint-rev": 22 }]);
   expect(store.stat().keys).toBe(19);
   expect(leases.keys.get(LEASE)).toEqual(new Set(["k3"]));
+  await close();
+});
+
+test("nor need those of a store whose compaction is under way", async () => {
+  const place = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
+  const { disk, index } = await arrived([LEASE], { isCompacting: true });
+  expect(await index.write(place, 1)).toBe(true);
+  const lines: unknown[] = [];
+  const log = (_: string, fields: unknown) => void lines.push(fields);
+  const { store, close } = await openStore({ disk, store: { log, checkpoints: place } });
+  await store.compactionsDone();
+  expect(lines).toContainEqual({ "current-rev": 22, "checkpoint-rev": 22 });
+  expect(lines).toContainEqual(expect.objectContaining({ "number-of-keys-compacted": 1 }));
   await close();
 });
 

@@ -1,7 +1,7 @@
 import type { Bucket, ScanBatch } from "@kvorum/backends";
 import { asBuffer, type LeaseId } from "@kvorum/base";
 import { RecordSizes } from "../record-sizes.js";
-import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../restore.js";
+import { SCHEDULED_COMPACT_KEY } from "../restore.js";
 import { Restorer } from "../restorer.js";
 import { decodeMetaRevision } from "../revision-key.js";
 import { type CheckpointPlace, FORMAT_VERSION } from "./checkpoint-place.js";
@@ -38,9 +38,9 @@ export class ArrivingIndex {
    */
   async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
     this.#restorer.end();
-    const scheduled = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
-    const compactRevision = decodeMetaRevision(this.#meta.get(textOf(FINISHED_COMPACT_KEY)));
-    if (this.#sizes.heldBytes < heldBytesMin || scheduled !== compactRevision) return false;
+    if (this.#sizes.heldBytes < heldBytesMin) return false;
+    // Of a compaction under way the index has all that is left to delete, so it needs no notes.
+    const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
     const { index, lastMain, strays } = this.#restorer;
     this.#restorer.attachLeases({
       has: (lease) => this.#leases.has(lease),

@@ -1,6 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { BUCKETS, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import {
+  bigintToBytes,
   type Clock,
   type CrashMode,
   createPrng,
@@ -14,14 +15,16 @@ import { Store } from "../store.js";
 import { FakeLeases } from "../testing/open-store.js";
 import { RandomRequests } from "../testing/random-requests.js";
 import { plain, rangeOf } from "../testing/requests.js";
+import { ArrivingIndex } from "./arriving-index.js";
+import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-place.js";
 
-const RUNS = 4;
-/** Now and then no start of the first runs finds a checkpoint; more are made until one does. */
-const RUNS_MAX = 40;
+const RUNS = 30;
 const LIVES = 6;
 const STEPS = 120;
 const MODES: readonly CrashMode[] = ["drop", "tear", "keep"];
 const ENGINE_MS_MAX = 3;
+const LEASES = [1n, -2n];
+const PATH = "/member/checkpoint-db";
 
 /** One life of a process; its clock stops when it ends. */
 interface Life {
@@ -41,8 +44,7 @@ test("a start from a checkpoint equals one that reads the whole store", async ()
   const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
   console.log(`KVORUM_SEED=${first}`);
   let used = 0;
-  const runs = () => (used > 0 ? RUNS : RUNS_MAX);
-  for (let seed = first; seed < first + (given === undefined ? runs() : 1); seed++) {
+  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
     try {
       used += await new Run(seed).all();
     } catch (error) {
@@ -72,6 +74,7 @@ class Run {
     let used = 0;
     for (let life = 0; life < LIVES; life++) {
       const copy = await this.#settled(copyOf(this.#disk));
+      if (this.#prng.below(4) === 0) await this.#settled(this.#indexAsReceived());
       // A release that knows nothing of checkpoints may have run in between.
       const opened = await this.#settled(this.#open(this.#disk, this.#prng.below(6) > 0));
       const whole = await this.#settled(this.#open(copy, false));
@@ -81,6 +84,21 @@ class Run {
       await this.#live(opened);
     }
     return used;
+  }
+
+  /** As if the store came from a leader, who may be amid a compaction. */
+  async #indexAsReceived(): Promise<void> {
+    const backend = await createMemoryEngine({ disk: this.#disk }).open({ directory: "/db" });
+    const view = await backend.view();
+    const index = new ArrivingIndex();
+    for (const bucket of BUCKETS) {
+      for await (const batch of view.scan(bucket)) index.add(bucket, batch);
+    }
+    await view.close();
+    await backend.close();
+    index.add("lease", { keys: LEASES.map(bigintToBytes), values: [] });
+    await removeIfPresent(this.#fs, PATH + TOMBSTONES_ENDING);
+    await index.write({ fs: this.#fs, path: PATH }, 0);
   }
 
   async #live({ store, buffered, end }: Life): Promise<void> {
@@ -139,8 +157,8 @@ class Run {
       },
     });
     const leases = new FakeLeases();
-    for (const lease of [1n, -2n]) leases.grant(lease);
-    const place = { fs: this.#fs, path: "/member/checkpoint-db" };
+    for (const lease of LEASES) leases.grant(lease);
+    const place = { fs: this.#fs, path: PATH };
     // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
     const often = {
       ...{ sinceBytesMin: this.#random.pick([1, 1, 1_500]), lookIntervalMs: 3 },
