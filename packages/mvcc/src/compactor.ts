@@ -23,7 +23,7 @@ export interface CompactorOptions {
   /** Whether to hash what was stored up to the revision, for which all of it is read. */
   readonly isHashWanted: () => boolean;
   /** Notes what is deleted, for a start that doesn't read all records. */
-  readonly checkpoints: Pick<Checkpointer, "compactionBegins"> | undefined;
+  readonly checkpoints: Pick<Checkpointer, "compactionBegins" | "noteCompactions"> | undefined;
   readonly onHash: (hash: RevisionHash) => void;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
@@ -45,8 +45,8 @@ interface WaitingJob extends Compaction {
  * are done together, as the last of them:
  *
  *   schedule  compactRevision moves, meta/scheduledCompactRev is written
- *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any;
- *             a new one that is overdue is written
+ *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any,
+ *             also while the compaction waits; a new checkpoint that is overdue is written
  *   flush     so that every record at or below the revision is in the engine
  *   hash      where it is wanted: the only step that costs what lives, not what dies
  *   index     forgets the revisions that only older reads could see, and says which
@@ -82,6 +82,8 @@ export class Compactor {
     const previousRevision = this.#state.compactRevision;
     this.#state.compactRevision = revision;
     records.put("meta", SCHEDULED_COMPACT_KEY, encodeRevisionKey(revision, 0));
+    // When the compaction begins it waits for this, and meets its failure.
+    void this.#options.checkpoints?.noteCompactions();
     return this.#enqueue({
       revision,
       previousRevision,
@@ -132,7 +134,7 @@ export class Compactor {
   async #run(job: Job): Promise<void> {
     const { records, pins, clock, counters, timings } = this.#state;
     const startMs = clock.nowMs();
-    await this.#options.checkpoints?.compactionBegins(job.revision);
+    await this.#options.checkpoints?.compactionBegins();
     await records.flush();
     await pins.released(job.revision);
     const pace = new CompactionPace(this.#state, job.revision);

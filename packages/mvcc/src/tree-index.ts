@@ -240,19 +240,18 @@ export class TreeIndex {
 
   /**
    * The tombstones above `above` that a compaction at `at` will forget, before it does. Yields after
-   * each thousand keys or so; no compaction may run meanwhile.
+   * some thousand keys. An earlier compaction may go on meanwhile; then some may be told twice.
    */
   *deadTombstones(range: {
     readonly above: number;
     readonly at: number;
   }): Generator<readonly Tombstone[], void, void> {
     const entries = this.#withHistory;
-    const end = entries.length;
-    for (let from = 0; from < end; from += TOMBSTONE_STEP_KEYS) {
+    // From the end, because a compaction moves the entries that it keeps towards the beginning.
+    for (let end = entries.length; end > 0; end -= TOMBSTONE_STEP_KEYS) {
       const found: Tombstone[] = [];
-      const to = Math.min(end, from + TOMBSTONE_STEP_KEYS);
-      for (let i = from; i < to; i++) {
-        entries[i]!.visitDeadTombstones(range, (tombstone) => found.push(tombstone));
+      for (const entry of entries.slice(Math.max(0, end - TOMBSTONE_STEP_KEYS), end)) {
+        entry.visitDeadTombstones(range, (tombstone) => found.push(tombstone));
       }
       yield found;
     }

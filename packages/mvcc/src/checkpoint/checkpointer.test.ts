@@ -145,6 +145,39 @@ test("a crash while a compaction waits for another one leaves the checkpoint of 
   await last.close();
 });
 
+test.each(["while", "after"])(
+  "a crash %s a compaction waits for a checkpoint leaves one of use for the next, too",
+  async (when) => {
+    const { store, buffered, disk } = await open(await withCheckpoint(), NO_TIME);
+    const compact = (key: string) => {
+      store.deleteRange(deleteOf({ key }));
+      store.put(putOf("large", "1".repeat(10_000)));
+      return store.compact(store.currentRevision).done;
+    };
+    await compact("k0");
+    store.rangeChunks(rangeOf({ key: "k", rangeEnd: "l" }), 1).next();
+    const fileOpen = fs.open.bind(fs);
+    fs.open = async (path, mode) => {
+      if (!path.endsWith(".tmp")) return fileOpen(path, mode);
+      void compact("k2");
+      for (let turns = 0; turns < 50; turns++) await turn();
+      await buffered.flush();
+      lines.push({ message: "while", fields: {} });
+      return when === "while" ? new Promise(() => {}) : fileOpen(path, mode);
+    };
+    void compact("k1");
+    await line(when === "while" ? "while" : "wrote a checkpoint");
+    fs = fs.crash("drop");
+    disk.crash();
+    lines = [];
+    const again = await open(disk, {});
+    const checkpoint = when === "while" ? 21 : 25;
+    expect(await line("restored")).toEqual({ "current-rev": 27, "checkpoint-rev": checkpoint });
+    expect(again.store.stat().keys).toBe(18);
+    await again.close();
+  },
+);
+
 describe("an orderly stop", () => {
   const atStop = { sinceBytesMin: Number.POSITIVE_INFINITY, stopSinceBytesMin: 1 };
   const restored = async () => (await line("kvstore restored"))["checkpoint-rev"];

@@ -71,6 +71,8 @@ export class Checkpointer {
   readonly #timer: Timer;
   #current: (CurrentCheckpoint & { readonly notes: TombstoneNotes }) | undefined;
   #underWay: Promise<void> | undefined;
+  /** Notes are written one after the other. */
+  #noting: Promise<unknown> = Promise.resolve();
   #appendix: Appendix | undefined;
   #extending: Promise<void> | undefined;
   /** A new checkpoint is about to take the file's place, so nothing may be appended. */
@@ -108,6 +110,7 @@ export class Checkpointer {
    * still has all that this compaction deletes, and needs no notes of it.
    */
   async compactionBegins(): Promise<void> {
+    await this.#underWay;
     await this.noteCompactions();
     const isDue = this.#options.isPossible() && isCheckpointDue(this.#standing());
     if (!isDue || this.#isStopped) return;
@@ -115,32 +118,13 @@ export class Checkpointer {
   }
 
   /**
-   * Notes what all compactions that were asked for will delete. Call it soon after each: a process that
-   * ends between the two has to read the whole store when it starts again. One call at a time, and the
-   * index must not be compacted meanwhile.
+   * Notes what the compactions that were asked for will delete. Call it at once, since the engine learns
+   * of them with its next commit: a process that ends between the two has to read the whole store.
    */
-  async noteCompactions(): Promise<void> {
-    await this.#underWay;
-    const { index, clock, compactRevision } = this.#state;
-    const current = this.#current;
-    if (current === undefined || current.notes.revision === compactRevision) return;
-    // A compaction keeps the tombstones of its own revision.
-    const above = Math.max(current.header.revision, current.notes.revision - 1);
-    const tombstones: Tombstone[] = [];
-    for (const some of index.deadTombstones({ above, at: compactRevision })) {
-      for (const tombstone of some) tombstones.push(tombstone);
-      await turn(clock);
-    }
-    try {
-      await current.notes.write(compactRevision, tombstones);
-    } catch (error) {
-      rethrowInvariant(error);
-      // Without this link no start uses the checkpoint any more.
-      this.#current = undefined;
-      this.#appendix = undefined;
-      this.#failed("failed to note what a compaction deletes", error);
-      await current.notes.close().catch(() => {});
-    }
+  noteCompactions(): Promise<void> {
+    const noted = this.#noting.then(() => this.#note());
+    this.#noting = Promise.allSettled([noted]);
+    return noted;
   }
 
   /**
@@ -173,6 +157,29 @@ export class Checkpointer {
   /** Once no compaction runs any more. */
   async close(): Promise<void> {
     await this.#current?.notes.close();
+  }
+
+  async #note(): Promise<void> {
+    const { index, clock, compactRevision } = this.#state;
+    const current = this.#current;
+    if (current === undefined || current.notes.revision >= compactRevision) return;
+    // A compaction keeps the tombstones of its own revision.
+    const above = Math.max(current.header.revision, current.notes.revision - 1);
+    const tombstones: Tombstone[] = [];
+    for (const some of index.deadTombstones({ above, at: compactRevision })) {
+      for (const tombstone of some) tombstones.push(tombstone);
+      await turn(clock);
+    }
+    try {
+      await current.notes.write(compactRevision, tombstones);
+    } catch (error) {
+      rethrowInvariant(error);
+      // Without this link no start uses the checkpoint any more.
+      this.#current = undefined;
+      this.#appendix = undefined;
+      this.#failed("failed to note what a compaction deletes", error);
+      await current.notes.close().catch(() => {});
+    }
   }
 
   #use(checkpoint: CurrentCheckpoint): void {
@@ -291,10 +298,13 @@ export class Checkpointer {
     const written = await writeCheckpoint(this.#options.place, source);
     if (written === undefined) return;
     this.#passedOver = 0;
-    await this.#current?.notes.close();
+    const replaced = this.#current;
     const { sizeBytes, ...end } = written;
     const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
     this.#use({ header, sizeBytes, putBytes: put.bytes, tombstonesEnd: 0, appendixEnd });
+    // Compactions that were asked for meanwhile stand in the notes of the old one.
+    await this.noteCompactions();
+    await replaced?.notes.close();
     this.#options.log?.("wrote a checkpoint of the index", {
       revision,
       "size-bytes": sizeBytes,

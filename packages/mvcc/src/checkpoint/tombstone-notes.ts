@@ -17,20 +17,21 @@ import { PayloadWriter } from "./payload.js";
  * leaves no trace in the engine, so a start would take it for alive as the checkpoint has it.
  */
 export class TombstoneNotes {
-  #revision = -1;
   readonly #place: CheckpointPlace;
   readonly #header: CheckpointHeader;
   /** Where the next ones go; 0 while there is no file for this checkpoint. */
   #end: number;
   #file: File | undefined;
+  #revision: number;
 
   constructor(place: CheckpointPlace, header: CheckpointHeader, end: number) {
     this.#place = place;
     this.#header = header;
     this.#end = end;
+    this.#revision = header.compactRevision;
   }
 
-  /** Of the last compaction that this process has noted; -1 before the first. */
+  /** Compactions up to here need no more notes. */
   get revision(): number {
     return this.#revision;
   }
