@@ -11,10 +11,9 @@ import type { RecordStore } from "./record-store.js";
 import {
   encodeRevisionKey,
   isTombstoneKey,
-  REVISION_KEY_BYTES,
   revisionKeyMain,
   revisionKeySub,
-  TOMBSTONE_KEY_BYTES,
+  storedBytes,
 } from "./revision-key.js";
 import type { Revision } from "./types.js";
 import { WriteGeneration } from "./write-generation.js";
@@ -87,6 +86,7 @@ export class BufferedBackend implements RecordStore {
   #isNew: boolean;
   #isSealScheduled = false;
   #waiters: FlushWaiter[] = [];
+  #onCommitted: ((generation: WriteGeneration) => void) | undefined;
   #onSettled: ((generation: WriteGeneration) => void) | undefined;
   #fault: { readonly error: unknown } | undefined;
   #isClosed = false;
@@ -167,7 +167,7 @@ export class BufferedBackend implements RecordStore {
 
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordPlace {
     const place = this.#active.addRecord(main, sub, length, isTombstone);
-    this.sizes.put(main, sub, (isTombstone ? TOMBSTONE_KEY_BYTES : REVISION_KEY_BYTES) + length);
+    this.sizes.put(main, sub, storedBytes(length, isTombstone));
     this.#written();
     return place;
   }
@@ -199,6 +199,10 @@ export class BufferedBackend implements RecordStore {
 
   unsettled(): WriteGeneration[] {
     return [...this.#sealed.map(({ generation }) => generation), this.#active];
+  }
+
+  onCommitted(listener: (generation: WriteGeneration) => void): void {
+    this.#onCommitted = listener;
   }
 
   onSettled(listener: (generation: WriteGeneration) => void): void {
@@ -347,6 +351,7 @@ export class BufferedBackend implements RecordStore {
 
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
+    this.#onCommitted?.(generation);
     generation.settle();
     this.#onSettled?.(generation);
     for (const waiter of waiters) waiter.resolve();

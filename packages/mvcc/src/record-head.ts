@@ -1,4 +1,3 @@
-import type { BatchCursor } from "./batch-cursor.js";
 import type { KeyValueReader } from "./key-value.js";
 
 /** What a start needs of a record of bucket "key": all but its value. */
@@ -15,9 +14,16 @@ export interface RecordHead {
   readonly bytes: number;
 }
 
-/** Of the record at which the cursor stands. @throws MvccError "CORRUPT" */
-export function headOf(cursor: BatchCursor, reader: KeyValueReader): RecordHead {
-  const { main, sub, isTombstone, bytes, recordBytes, recordStart, recordEnd } = cursor;
+/** A record where it lies in memory, as a `BatchCursor` shows it. */
+export interface StoredRecord extends Pick<RecordHead, "main" | "sub" | "isTombstone" | "bytes"> {
+  readonly recordBytes: Uint8Array;
+  readonly recordStart: number;
+  readonly recordEnd: number;
+}
+
+/** @throws MvccError "CORRUPT" */
+export function headOf(stored: StoredRecord, reader: KeyValueReader): RecordHead {
+  const { main, sub, isTombstone, bytes, recordBytes, recordStart, recordEnd } = stored;
   const { createRevision, version, lease } = reader.readAt(recordBytes, recordStart, recordEnd);
   const key = reader.keyText();
   return { main, sub, isTombstone, key, created: createRevision, version, lease, bytes };

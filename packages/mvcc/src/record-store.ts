@@ -42,6 +42,8 @@ export interface RecordStore extends BufferedStore {
   roomForDeletions(): Promise<void>;
   /** Gives back the memory that waits for the next records. */
   releaseSpareMemory(): void;
+  /** `listener` may look at each generation that the engine has committed. At most one listener. */
+  onCommitted(listener: (generation: WriteGeneration) => void): void;
   /**
    * `listener` gets each generation whose commit has settled, and releases it in the end. At most
    * one listener.

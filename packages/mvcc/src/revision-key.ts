@@ -15,6 +15,11 @@ export function encodeRevisionKey(main: number, sub: number, isTombstone = false
   return bytes;
 }
 
+/** What a record of this length takes in the engine, with its key. */
+export function storedBytes(length: number, isTombstone: boolean): number {
+  return (isTombstone ? TOMBSTONE_KEY_BYTES : REVISION_KEY_BYTES) + length;
+}
+
 /** Overwrites the first 17 bytes of `into`. */
 export function writeRevisionKey(into: Buffer, main: number, sub: number): void {
   into.writeUInt32BE(Math.floor(main / WORD), 0);

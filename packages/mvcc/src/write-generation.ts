@@ -4,7 +4,8 @@ import type { CommitOps } from "./commit-ops.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 import { limits } from "./limits.js";
 import { RecordArena, type RecordPlace, type SlabPool } from "./record-arena.js";
-import { isTombstoneKey, revisionKeyMain, revisionKeySub } from "./revision-key.js";
+import type { StoredRecord } from "./record-head.js";
+import { isTombstoneKey, revisionKeyMain, revisionKeySub, storedBytes } from "./revision-key.js";
 
 /** A change of a bucket other than "key". */
 interface BufferedChange {
@@ -50,6 +51,10 @@ export class WriteGeneration {
   /** Operations that the commit of this generation makes. */
   get ops(): number {
     return this.#addresses.length + this.#deletedRecords.length / 2 + this.#changeCount;
+  }
+
+  get recordCount(): number {
+    return this.#addresses.length;
   }
 
   /** Bytes that it keeps from the garbage collector, about. */
@@ -116,6 +121,15 @@ export class WriteGeneration {
       this.#copies[at] = copy;
     }
     return copy;
+  }
+
+  /** A record that it has, in its own memory. */
+  storedAt(main: number, sub: number): StoredRecord {
+    const at = this.#starts[main - this.#firstMain]! + sub;
+    const isTombstone = this.#isTombstoneAt(at);
+    const { bytes: recordBytes, start, end } = this.#arena.place(this.#addressAt(at));
+    const bytes = storedBytes(end - start, isTombstone);
+    return { main, sub, isTombstone, bytes, recordBytes, recordStart: start, recordEnd: end };
   }
 
   /** Records of one main revision; 0 when it has none here. */

@@ -9,6 +9,7 @@ import { appendixFrameOf } from "./appendix-frame.js";
 import type { CheckpointOptions } from "./checkpointer.js";
 import { appendixPauseFactor } from "./due-work.js";
 import { readFrames } from "./frame-file.js";
+import { limits } from "./limits.js";
 
 const PATH = "/checkpoint-db";
 const INDEX = `${PATH}.index`;
@@ -28,12 +29,12 @@ async function open(disk: MemoryDisk, options: Partial<CheckpointOptions>) {
   lines = [];
   const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
   const view = backend.view.bind(backend);
-  let readFrom: number | undefined;
+  const scans: number[] = [];
   backend.view = async () => {
     const whole = await view();
     return {
       scan(bucket, range) {
-        if (bucket === "key") readFrom ??= revisionKeyMain(range!.start!);
+        if (bucket === "key") scans.push(revisionKeyMain(range!.start!));
         return whole.scan(bucket, range);
       },
       close: () => whole.close(),
@@ -42,7 +43,7 @@ async function open(disk: MemoryDisk, options: Partial<CheckpointOptions>) {
   const log = (message: string, fields: object) => void lines.push({ message, ...fields });
   const checkpoints = { fs, path: PATH, lookIntervalMs: 1, ...options };
   const opened = await openStore({ disk, buffer: { backend }, store: { log, checkpoints } });
-  return Object.assign(opened, { readFrom });
+  return Object.assign(opened, { readFrom: scans[0], scans });
 }
 
 async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
@@ -86,6 +87,47 @@ test("a start reads no value that the appendix knows of", async () => {
   expect(again.store.stat().keys).toBe(29);
   expect(again.buffered.sizes.heldBytes).toBe(heldBytes);
   await again.close();
+});
+
+test("nothing is read back from the engine that this process has written", async () => {
+  const opened = await withCheckpoint();
+  for (const key of ["a", "b", "c"]) {
+    opened.store.put(putOf(key, LARGE));
+    await appended(opened);
+  }
+  expect(opened.scans.filter((from) => from > 21)).toEqual([]);
+  await opened.close();
+});
+
+test("what came before a start, or in a commit of many small records, is read back", async () => {
+  const first = await withCheckpoint({ sinceBytesMin: NEVER });
+  first.store.put(putOf("before", LARGE));
+  await first.close();
+  const often = { ...APPENDS, appendixSinceBytesMin: 1e6, appendixRecordBytesMin: 0 };
+  const opened = await open(first.disk, often);
+  opened.store.put(putOf("a", "v".repeat(1e6)));
+  await appended(opened);
+  opened.store.put(putOf("b", LARGE));
+  await opened.buffered.flush();
+  for (let i = 0; i <= limits.settledSmallRecordsMax; i++) opened.store.put(putOf(`s${i}`, "1"));
+  await opened.buffered.flush();
+  opened.store.put(putOf("c", "v".repeat(1e6)));
+  await appended(opened);
+  expect(opened.scans.filter((from) => from > 21)).toEqual([22, 24]);
+  const { currentRevision, keys } = opened.store.stat();
+  await opened.close();
+  const again = await open(opened.disk, APPENDS);
+  expect([again.readFrom, again.store.stat().keys]).toEqual([currentRevision, keys]);
+  await again.close();
+});
+
+test("a power loss takes nothing of an extension that has ended", async () => {
+  const opened = await withCheckpoint({ sinceBytesMin: NEVER, stopSinceBytesMin: 1 });
+  opened.store.put(putOf("a", "v".repeat(1_000)));
+  await opened.store.beforeStop();
+  await opened.close();
+  fs = fs.crash("drop");
+  expect(await framesOfAppendix()).toHaveLength(1);
 });
 
 test("a frame ends with a whole revision, and a start goes on behind the last whole one", async () => {

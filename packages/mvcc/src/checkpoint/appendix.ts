@@ -8,6 +8,7 @@ import { type CheckpointPlace, INDEX_ENDING } from "./checkpoint-place.js";
 import { FrameWriter, readFrames } from "./frame-file.js";
 import { limits } from "./limits.js";
 import { type PacedScanOptions, pacedScan } from "./paced-scan.js";
+import type { SettledHeads } from "./settled-heads.js";
 
 /** How far a checkpoint's file reaches with its appendix. */
 export interface AppendixEnd {
@@ -28,8 +29,8 @@ export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
  *
  *     | checkpoint at 100 | end | heads (100, 180] | heads (180, 260] |        engine: 261 ...
  *
- * They are read back from the engine, which therefore has them durably, beside the path of a write.
- * The file is not synced: what a crash takes of it the start reads from the engine.
+ * The engine has these records durably. Most heads are at hand from its commits; others, such as those
+ * from before a start, are read back from it. What a crash takes of the file a start reads there, too.
  */
 export class Appendix {
   readonly #place: CheckpointPlace;
@@ -55,28 +56,21 @@ export class Appendix {
    * Up to the store's revision. One call at a time, and none while the file is replaced.
    * @throws errors of the engine and of the file; the frames before stay of use
    */
-  async extend(state: StoreState, options: ExtendOptions): Promise<void> {
-    const { records, clock, currentRevision: upTo } = state;
+  async extend(state: StoreState, settled: SettledHeads, options: ExtendOptions): Promise<void> {
+    const { records, currentRevision } = state;
     const put = records.sizes.totalPut;
-    const frames = new AppendixFrameWriter(this.#end.revision);
-    const reader = new KeyValueReader();
     await records.flush();
+    const atHand = settled.take();
     const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read-write");
     try {
-      let main = this.#end.revision;
-      let { count, bytes } = this.#end.put;
-      for await (const cursor of pacedScan({ records, clock, from: main + 1, upTo, ...options })) {
-        for (let i = 0; i < cursor.count; i++) {
-          cursor.moveTo(i);
-          const isFull = cursor.main > main && frames.lengthBytes >= limits.frameBytes;
-          if (isFull) await this.#write(file, frames.take(main), { count, bytes });
-          main = cursor.main;
-          count++;
-          bytes += cursor.bytes;
-          frames.add(headOf(cursor, reader));
-        }
+      const upTo = atHand[0]?.after ?? currentRevision;
+      if (upTo > this.#end.revision) await this.#readBack(file, state, { ...options, upTo });
+      if (upTo > this.#end.revision) return;
+      for (const frame of atHand) {
+        if (frame.upTo > this.#end.revision) await this.#write(file, frame, this.#end.put);
       }
-      if (!options.isStopped()) await this.#write(file, frames.take(upTo), put);
+      this.#end = { ...this.#end, put };
+      await file.sync();
     } finally {
       await file.close();
     }
@@ -98,6 +92,29 @@ export class Appendix {
     } finally {
       await file.close();
     }
+  }
+
+  async #readBack(
+    file: File,
+    { records, clock }: StoreState,
+    options: ExtendOptions & { readonly upTo: number },
+  ): Promise<void> {
+    const frames = new AppendixFrameWriter(this.#end.revision);
+    const reader = new KeyValueReader();
+    let main = this.#end.revision;
+    let { count, bytes } = this.#end.put;
+    for await (const cursor of pacedScan({ records, clock, from: main + 1, ...options })) {
+      for (let i = 0; i < cursor.count; i++) {
+        cursor.moveTo(i);
+        const isFull = cursor.main > main && frames.lengthBytes >= limits.frameBytes;
+        if (isFull) await this.#write(file, frames.take(main), { count, bytes });
+        main = cursor.main;
+        count++;
+        bytes += cursor.bytes;
+        frames.add(headOf(cursor, reader));
+      }
+    }
+    if (!options.isStopped()) await this.#write(file, frames.take(options.upTo), { count, bytes });
   }
 
   async #write(file: File, { upTo, payload }: AppendixFrame, put: RecordTotal): Promise<void> {

@@ -21,6 +21,7 @@ import {
 } from "./due-work.js";
 import { limits, pauseAfter } from "./limits.js";
 import { pacedScan } from "./paced-scan.js";
+import { SettledHeads } from "./settled-heads.js";
 import { TombstoneNotes } from "./tombstone-notes.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
@@ -74,6 +75,7 @@ export class Checkpointer {
   /** Notes are written one after the other. */
   #noting: Promise<unknown> = Promise.resolve();
   #appendix: Appendix | undefined;
+  readonly #settled = new SettledHeads();
   #extending: Promise<void> | undefined;
   /** A new checkpoint is about to take the file's place, so nothing may be appended. */
   #isReplacing = false;
@@ -97,6 +99,10 @@ export class Checkpointer {
       this.#use(loaded);
       this.#check = this.#checkRecords(loaded.appendixEnd.revision);
     }
+    state.records.onCommitted((generation) => {
+      if (this.#appendix === undefined && this.#underWay === undefined) this.#settled.forget();
+      else this.#settled.add(generation);
+    });
     const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
     this.#timer = state.clock.every(periodMs, () => this.#look());
   }
@@ -238,7 +244,7 @@ export class Checkpointer {
   /** One that fails is given up: the next checkpoint then comes as early as without an appendix. */
   #extend(pauseFactor: () => number): Promise<void> {
     const isStopped = () => this.#isReplacing || this.#hasToEnd();
-    this.#extending = this.#appendix!.extend(this.#state, { pauseFactor, isStopped })
+    this.#extending = this.#appendix!.extend(this.#state, this.#settled, { pauseFactor, isStopped })
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#appendix = undefined;

@@ -17,18 +17,22 @@ export const limits = {
   stopSinceOfCheckpoint: 10,
   /**
    * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
-   * Source: an estimated half second from the disk.
+   * Source: about a second from the disk, where SQLite has them in scattered pages.
    */
-  appendixSinceBytesMin: 96 * 1024 ** 2,
+  appendixSinceBytesMin: 32 * 1024 ** 2,
   /** Their mean size at least. Source: an estimate; a start reads smaller ones about as quickly. */
   appendixRecordBytesMin: 1_000,
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
   /** The same before an orderly stop, by `keyBytes`. Source: a start took some 100 ns a byte of it. */
   stopAppendixShareMax: 1 / 2,
+  /** Frames of heads that wait for it in memory. Source: those of some 100 MB of objects of 2 kB. */
+  settledFramesMax: 16,
+  /** A commit with more small records gives it no heads. Source: an estimated quarter millisecond. */
+  settledSmallRecordsMax: 500,
   /**
-   * Its pauses in terms of its work, and the same once it is twice as far behind. Source: with the first
-   * alone it fell gigabytes behind a full load on leveldb and rocksdb, on two cores.
+   * Where it reads the engine: its pauses in terms of its work, and the same once it is twice as far
+   * behind. Source: with the first alone it fell gigabytes behind a full load, on two cores.
    */
   appendixPauseFactor: 2,
   appendixBehindPauseFactor: 1 / 4,

@@ -1,0 +1,46 @@
+import { KeyValueReader } from "../key-value.js";
+import { headOf } from "../record-head.js";
+import type { WriteGeneration } from "../write-generation.js";
+import { type AppendixFrame, AppendixFrameWriter } from "./appendix-frame.js";
+import { limits } from "./limits.js";
+
+/**
+ * The heads of the newest records that the engine has committed, without a gap, as frames for the
+ * appendix. Taken from the write buffer, they spare reading all values back from the engine.
+ */
+export class SettledHeads {
+  readonly #reader = new KeyValueReader();
+  #full: AppendixFrame[] = [];
+  /** Undefined while nothing is known of the last commit's records. */
+  #open: AppendixFrameWriter | undefined;
+  #upTo = 0;
+
+  /** Of each commit in their order, or else `forget`. */
+  add(generation: WriteGeneration): void {
+    const { firstMain, endMain, recordCount, bytes } = generation;
+    if (firstMain === undefined) return;
+    const areSmall = bytes < recordCount * limits.appendixRecordBytesMin;
+    const isLeftOut = areSmall && recordCount > limits.settledSmallRecordsMax;
+    if (isLeftOut || this.#full.length >= limits.settledFramesMax) this.forget();
+    if (isLeftOut) return;
+    this.#open ??= new AppendixFrameWriter(firstMain - 1);
+    for (let main = firstMain; main < endMain; main++) {
+      for (let sub = 0; sub < generation.subCount(main); sub++) {
+        this.#open.add(headOf(generation.storedAt(main, sub), this.#reader));
+      }
+      if (this.#open.lengthBytes >= limits.frameBytes) this.#full.push(this.#open.take(main));
+    }
+    this.#upTo = endMain - 1;
+  }
+
+  forget(): void {
+    this.#full = [];
+    this.#open = undefined;
+  }
+
+  /** All that have come since the last call, as far as they reach back without a gap. */
+  take(): AppendixFrame[] {
+    if (this.#open?.lengthBytes) this.#full.push(this.#open.take(this.#upTo));
+    return this.#full.splice(0);
+  }
+}
