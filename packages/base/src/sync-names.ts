@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import type { FileSystem } from "./file-system.js";
 
-/** Makes durable the names in `directory`, and its path. */
+/** Makes durable the names in `directory`, and its path. @throws errors of the file system */
 export async function syncNames(fs: FileSystem, directory: string): Promise<void> {
   await fs.syncDirectory(directory);
   await syncPath(fs, directory);
@@ -9,7 +9,9 @@ export async function syncNames(fs: FileSystem, directory: string): Promise<void
 
 /**
  * Makes durable the name of a file or directory, and those of the directories above it: any of them
- * may have been made just now, or by a process that ended before it had synced them.
+ * may have been made just now, or by a process that ended before it had synced them. It stops at a
+ * directory that can't be read or synced at all.
+ * @throws other errors of the file system
  */
 export async function syncPath(fs: FileSystem, path: string): Promise<void> {
   for (let at = path; dirname(at) !== at; at = dirname(at)) {

@@ -123,7 +123,7 @@ export class WriteGeneration {
     return copy;
   }
 
-  /** A record that it has, in its own memory. */
+  /** A record that it has, in its own memory: valid until `settle`. */
   storedAt(main: number, sub: number): StoredRecord {
     const at = this.#starts[main - this.#firstMain]! + sub;
     const isTombstone = this.#isTombstoneAt(at);

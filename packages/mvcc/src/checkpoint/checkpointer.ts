@@ -126,6 +126,7 @@ export class Checkpointer {
   /**
    * Notes what the compactions that were asked for will delete. Call it at once, since the engine learns
    * of them with its next commit: a process that ends between the two has to read the whole store.
+   * Resolves when the notes are durable or were given up; rejects with a broken invariant only.
    */
   noteCompactions(): Promise<void> {
     const noted = this.#noting.then(() => this.#note());

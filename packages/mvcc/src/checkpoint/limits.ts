@@ -17,7 +17,7 @@ export const limits = {
   stopSinceOfCheckpoint: 10,
   /**
    * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
-   * Source: about a second from the disk, where SQLite has them in scattered pages.
+   * Source: an estimated second from the disk, where SQLite has them in scattered pages.
    */
   appendixSinceBytesMin: 32 * 1024 ** 2,
   /** Their mean size at least. Source: an estimate; a start reads smaller ones about as quickly. */

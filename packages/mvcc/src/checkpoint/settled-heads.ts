@@ -15,7 +15,7 @@ export class SettledHeads {
   #open: AppendixFrameWriter | undefined;
   #upTo = 0;
 
-  /** Of each commit in their order, or else `forget`. */
+  /** Call this or `forget` for each commit, in their order. Nothing of the generation is kept. */
   add(generation: WriteGeneration): void {
     const { firstMain, endMain, recordCount, bytes } = generation;
     if (firstMain === undefined) return;

@@ -57,6 +57,7 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   return end;
 }
 
+/** The error "CORRUPT" for a place in a segment, with the remedy. */
 export function damagedLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
