@@ -9,7 +9,7 @@ import { kvorumTarget } from "./target.js";
 
 // Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {
-  const phases = findPhases("list,crash,follower", 0.05, { isTimeLapse: true });
+  const phases = findPhases("list,watched,crash,follower", 0.05, { isTimeLapse: true });
   const kept: number[] = [];
   const comparison = await runStore(
     {
@@ -30,15 +30,17 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
     "fill",
     "list",
     "updates",
+    "watched",
     "crash",
     "follower",
   ]);
   for (const { result } of comparison.runs) expect(result.errors).toEqual({});
-  expect(kept).toEqual([1, 2, 3, 4, 5]);
+  expect(kept).toEqual([1, 2, 3, 4, 5, 6]);
   const updated = comparison.runs[2]!.result;
   expect(updated.total).toBe(1_500);
   expect(updated.figures.longestCompactionMs).toBeGreaterThan(0);
-  expect(comparison.runs[4]!.result.figures.timesCopy).toBeGreaterThan(0);
+  expect(comparison.runs[3]!.result.figures.eventP99Us).toBeGreaterThan(0);
+  expect(comparison.runs[5]!.result.figures.timesCopy).toBeGreaterThan(0);
   const [filled] = comparison.runs;
   expect(filled!.result.figures.dataBytes).toBeGreaterThan(3e6);
   expect(renderText(comparison, undefined)).toMatch(/3 MB .*kvorum lmdb/);

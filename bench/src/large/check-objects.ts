@@ -6,7 +6,8 @@ import type { StoredObjects } from "../objects/stored-objects.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { runObjectLoad } from "./object-load.js";
 
-const REGISTRY = { key: Buffer.from("/registry/"), rangeEnd: Buffer.from("/registry0") };
+/** The keys of all objects. */
+export const REGISTRY = { key: Buffer.from("/registry/"), rangeEnd: Buffer.from("/registry0") };
 /** Objects that are read, from all over the store. */
 const READS = 100;
 

@@ -9,13 +9,15 @@ import { CRASH, RESTART } from "./restart.js";
 import { SNAPSHOT } from "./snapshot.js";
 import { timeLapseOf } from "./time-lapse.js";
 import { updatesFor } from "./updates.js";
+import { WATCHED } from "./watched.js";
 
 /**
  * In the order in which they run: the store is as the filling left it until changes begin. Few changes
  * come during the compaction at a steady rate, so it goes first and leaves the other hardly any.
  */
 export const PHASES: readonly Phase[] = [
-  ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION, SNAPSHOT, CRASH, FOLLOWER],
+  ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION],
+  ...[WATCHED, SNAPSHOT, CRASH, FOLLOWER],
 ];
 
 /**

@@ -18,6 +18,7 @@ export interface ReadObject {
   readonly number: number;
   /** Lies in the reply. */
   readonly key: Buffer;
+  readonly version: number;
   readonly fault: string | undefined;
 }
 
@@ -41,7 +42,7 @@ export function readObject(
     else if (scan.field === 5) [from, to] = [scan.start, scan.end];
   }
   const number = population.numberAt(key, key.length);
-  const read = { number, key };
+  const read = { number, key, version };
   if (number < 0 || number >= objects.created) return { ...read, fault: "an unknown object" };
   if (version < leastVersion) return { ...read, fault: "an object in an old version" };
   const writer = population.writerOf(number);

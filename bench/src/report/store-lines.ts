@@ -112,6 +112,22 @@ const CHANGES: readonly Figure[] = [
   diskOf("compaction", "disk after it, of the data"),
 ];
 
+const WATCHED: readonly Figure[] = [
+  {
+    ...{ label: "changes, watched with old values", workload: "watched", format: perSecond },
+    ...{ isLessBetter: false, of: (run) => run.result.ratePerSecond },
+  },
+  {
+    ...{ label: "watched changes, p99", workload: "watched", format: formatLatency },
+    of: latencyOf(({ p99Us }) => p99Us),
+  },
+  {
+    ...{ label: "their events, p99", workload: "watched", format: formatLatency },
+    of: figureOf("eventP99Us"),
+  },
+  peakOf("watched", "the watched changes"),
+];
+
 const STEADY = "compaction-steady";
 
 const STEADY_COMPACTION: readonly Figure[] = [
@@ -181,5 +197,5 @@ const UPDATES: readonly Figure[] = [
 /** The table of a store with a cluster's objects. */
 export const STORE_FIGURES: readonly Figure[] = [
   ...[...FILL, ...RESTART, ...READS, ...CHANGES, ...STEADY_COMPACTION],
-  ...[...SNAPSHOT, ...FOLLOWER, ...UPDATES],
+  ...[...WATCHED, ...SNAPSHOT, ...FOLLOWER, ...UPDATES],
 ];

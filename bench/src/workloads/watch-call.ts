@@ -10,6 +10,7 @@ export interface WatchCallOptions {
   readonly key: Buffer;
   /** Empty watches one key. */
   readonly rangeEnd: Buffer;
+  readonly prevKv?: boolean;
   /** Every watcher has been created. */
   readonly onReady: () => void;
   /** After each message with events: how many it held. */
@@ -19,6 +20,8 @@ export interface WatchCallOptions {
    * watcher is then compared as bytes. Without it every response is read field by field.
    */
   readonly known?: KnownResponses;
+  /** Each event that is read, as protobuf. */
+  readonly onEvent?: (event: { bytes: Buffer; start: number; end: number }) => void;
   /** Each key-value that is read, as protobuf; for a workload that looks into values. */
   readonly onRecord?: (
     bytes: Buffer,
@@ -50,8 +53,8 @@ export class WatchCall implements Call {
 
   constructor(options: WatchCallOptions) {
     this.#options = options;
-    const { key, rangeEnd } = options;
-    const value = etcdserverpb.WatchCreateRequest.fromPartial({ key, rangeEnd });
+    const { key, rangeEnd, prevKv = false } = options;
+    const value = etcdserverpb.WatchCreateRequest.fromPartial({ key, rangeEnd, prevKv });
     const request = { requestUnion: { $case: "createRequest" as const, value } };
     this.#create = Buffer.from(etcdserverpb.WatchRequest.encode(request).finish());
     this.#revisions = new Array<number>(options.watchers).fill(0);
@@ -151,7 +154,9 @@ export class WatchCall implements Call {
   }
 
   #checkEvent(bytes: Buffer, watchId: number, connection: CallConnection): void {
-    const event = this.#event.reset(bytes, this.#reply.start, this.#reply.end);
+    const { start, end } = this.#reply;
+    this.#options.onEvent?.({ bytes, start, end });
+    const event = this.#event.reset(bytes, start, end);
     while (event.next()) {
       if (event.field !== 2) continue;
       this.#options.onRecord?.(bytes, event, connection);
