@@ -97,6 +97,11 @@ export interface TransportLimits {
   readonly turnBytesMax: number;
   /** A stream with this much queued asks its sender to wait; half of it is low enough to go on. */
   readonly streamHighBytes: number;
+  /**
+   * `outputHighBytes` and `streamHighBytes` of a connection with a feed, see `StreamCall.isFeed`. Source: the events of
+   * 100 changed pods with their old values. With the other bounds they came three times as late.
+   */
+  readonly feedHighBytes: number;
   /** Body of one HTTP/2 request that is not gRPC. */
   readonly requestBodyBytesMax: number;
 }
@@ -148,5 +153,6 @@ export const defaultLimits: TransportLimits = {
   outputHighBytes: 512 * KIB,
   turnBytesMax: 4 * MIB,
   streamHighBytes: 64 * KIB,
+  feedHighBytes: 2 * MIB,
   requestBodyBytesMax: 16 * MIB,
 };

@@ -11,6 +11,7 @@ import type { Field } from "./http2/hpack/encoder.js";
 import { ErrorCode, Http2Error } from "./http2/http2-error.js";
 import { Output } from "./http2/output.js";
 import type { TransportLimits } from "./limits.js";
+import { prefixOf, writePrefix } from "./message-prefix.js";
 import { MESSAGE_PREFIX_BYTES } from "./message-reader.js";
 import { ResponseHeaders, statusFields } from "./response-headers.js";
 import { SendQueue } from "./send-queue.js";
@@ -164,7 +165,7 @@ export class Sender implements StreamSender {
     this.#counters.sentBytes += length;
     stream.sendWindow -= length;
     this.#connectionWindow -= length;
-    if (this.#isPortionFull && !stream.wantsDrain) {
+    if (this.#isPortionFull && !stream.wantsDrain && !this.#feedsOn(stream)) {
       stream.wantsDrain = true;
       this.#waiting.push(stream);
     }
@@ -198,12 +199,13 @@ export class Sender implements StreamSender {
   pump(): number {
     const before = this.output.pendingBytes;
     let ring = this.#ring;
+    const { feedHighBytes, outputHighBytes } = this.#limits;
+    const highBytes = ring.some(isFeed) ? feedHighBytes : outputHighBytes;
     while (ring.length > 0) {
       // One round: every stream in the ring sends a frame; those that can go on stay in it.
       this.#ring = [];
       for (let i = 0; i < ring.length; i++) {
-        const isFull = this.output.pendingBytes >= this.#limits.outputHighBytes;
-        if (isFull || this.#connectionWindow <= 0) {
+        if (this.output.pendingBytes >= highBytes || this.#connectionWindow <= 0) {
           this.#ring = ring.slice(i).concat(this.#ring);
           return this.output.pendingBytes - before;
         }
@@ -272,13 +274,25 @@ export class Sender implements StreamSender {
     else this.#enqueueRaw(stream, [prefixOf(length), ...parts]);
   }
 
+  /** Whether it is a feed, and all that is queued could leave with the next flush. */
+  #feedsOn(stream: Stream): boolean {
+    const { queuedBytes, output } = this;
+    return (
+      stream.isFeed &&
+      stream.queuedBytes <= stream.sendWindow &&
+      queuedBytes <= this.#connectionWindow &&
+      queuedBytes + output.pendingBytes < this.#limits.feedHighBytes
+    );
+  }
+
   #enqueueRaw(stream: Stream, parts: readonly MessagePart[]): void {
     stream.queue ??= new SendQueue();
     const { queue } = stream;
     const before = queue.bytes;
     for (const part of parts) queue.push(part);
     this.queuedBytes += queue.bytes - before;
-    if (queue.bytes > this.#limits.streamHighBytes) stream.wantsDrain = true;
+    const isHigh = queue.bytes > this.#limits.streamHighBytes;
+    if (isHigh && !this.#feedsOn(stream)) stream.wantsDrain = true;
     this.#joinRing(stream);
     if (this.queuedBytes > this.#limits.queuedReplyHardBytesMax) this.#host.onStuck();
   }
@@ -364,22 +378,8 @@ export class Sender implements StreamSender {
   }
 }
 
-function writePrefix(output: Output, length: number): void {
-  output.reserve(MESSAGE_PREFIX_BYTES);
-  const { bytes, offset } = output;
-  bytes[offset] = 0;
-  bytes[offset + 1] = length >>> 24;
-  bytes[offset + 2] = length >>> 16;
-  bytes[offset + 3] = length >>> 8;
-  bytes[offset + 4] = length;
-  output.offset = offset + MESSAGE_PREFIX_BYTES;
-}
-
-function prefixOf(length: number): Buffer {
-  const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
-  prefix[0] = 0;
-  prefix.writeUInt32BE(length, 1);
-  return prefix;
+function isFeed(stream: Stream): boolean {
+  return stream.isFeed;
 }
 
 function windowOverflow(): Http2Error {

@@ -65,6 +65,7 @@ export class Stream implements UnaryCall, StreamCall, DeadlineEntry {
   startMs = 0;
   state: unknown = undefined;
   cancelled = false;
+  isFeed = false;
   onCancel: (() => void) | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;

@@ -114,6 +114,11 @@ export interface StreamCall extends Call {
   /** The client will send no more. */
   onHalfClose: (() => void) | undefined;
   /**
+   * The handler sets this when its messages come at the pace of others, as a watch's events do. Asked
+   * to wait, it would fall behind; so it may send more in a turn, as far as the client's window goes.
+   */
+  isFeed?: boolean;
+  /**
    * Sends one message. False asks the sender to wait for `onDrain`: the flow-control window or the
    * socket is full. The message is queued all the same; a sender that ignores this and goes on past
    * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED. The bytes must not change

@@ -44,6 +44,7 @@ export class WatchService {
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
+    call.isFeed = true;
     call.onDrain = () => stream.drained();
     call.onCancel = () => stream.close();
     call.onMessage = (message) => {
