@@ -71,6 +71,9 @@ export const COLD_READS_SAMPLE_PERIOD = 64;
  */
 export const COLD_READS_BLOCKS_MIN = 1;
 
+/** Keys by which that is judged. Of fewer all may be in memory by chance: writes come one by one. */
+export const COLD_READS_JUDGED_KEYS = 256;
+
 /** Pages on the way to one key, which damage may make a circle. Source: SQLite's limit of a depth. */
 export const READ_AHEAD_LEVELS_MAX = 20;
 

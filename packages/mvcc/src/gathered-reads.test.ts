@@ -3,7 +3,7 @@ import type { GatheredRead } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { revisionKeyMain } from "./revision-key.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
-import { putOf, rangeOf } from "./testing/requests.js";
+import { deleteOf, plain, putOf, rangeOf } from "./testing/requests.js";
 
 const KEYS = 600;
 const keyOf = (i: number) => `k${String(i).padStart(3, "0")}`;
@@ -92,4 +92,26 @@ test("nothing is fetched of a store that is in memory", async () => {
   await opened.store.range(rangeOf({ key: keyOf(0), rangeEnd: "l" }, { limit: 2 }));
   expect(fetched).toEqual([]);
   expect(readUnfetched).toEqual([500, 0, 1]);
+});
+
+test("a deletion fetches the old values that it answers with, and only then", () => {
+  opened.store.deleteRange(deleteOf({ key: keyOf(0), rangeEnd: keyOf(10) }));
+  opened.store.put(putOf(keyOf(10), "in the write buffer"));
+  const rest = deleteOf({ key: keyOf(0), rangeEnd: "l" }, { prevKv: true });
+  const { prevKvs } = opened.store.deleteRange(rest);
+  const numbers = Array.from({ length: KEYS - 10 }, (_, i) => 10 + i);
+  expect(prevKvs.map((kv) => plain(kv).key)).toEqual(numbers.map(keyOf));
+  expect(fetched.flat()).toEqual(numbers.slice(1));
+  expect(fetched).toHaveLength(Math.ceil(KEYS / limits.readAheadRecords));
+  expect(readUnfetched).toEqual([]);
+});
+
+test("keys are fetched as they were at a revision, if the engine alone has that", () => {
+  opened.store.put(putOf(keyOf(5), "in the write buffer"));
+  const main = opened.store.currentRevision;
+  opened.store.readAhead([
+    ...[keyOf(5), keyOf(6), "absent"].map((key) => ({ key, main })),
+    { key: keyOf(5), main: main - 1 },
+  ]);
+  expect(fetched).toEqual([[6, 5]]);
 });

@@ -1,9 +1,10 @@
+import type { RawKeyValue } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { StoreState } from "./store-state.js";
-import type { Revision } from "./types.js";
+import type { KeyAt, Revision } from "./types.js";
 
 /** A read of the key `bytes[start, end)` that may be put off. */
 export interface GatheredRead {
@@ -74,6 +75,32 @@ export function readAheadRange(
     return --left > 0;
   });
   records.readAhead(revisions);
+}
+
+/** The same for the records that keys had at some revisions. */
+export function readAheadKeys(state: StoreState, wanted: readonly KeyAt[]): void {
+  const { index, reader, records, compactRevision } = state;
+  const revisions: Revision[] = [];
+  for (const { key, main } of wanted) {
+    const found = noRevision();
+    const isThere = main >= compactRevision && index.find(key, main, found);
+    if (isThere && !reader.holds(found)) revisions.push(found);
+  }
+  records.readAhead(revisions);
+}
+
+/** The records of many revisions, which are fetched in groups, and not cached. */
+export function readTogether(
+  { reader, records }: StoreState,
+  revisions: readonly Revision[],
+): RawKeyValue[] {
+  const read: RawKeyValue[] = [];
+  for (let from = 0; from < revisions.length; from += limits.readAheadRecords) {
+    const group = revisions.slice(from, from + limits.readAheadRecords);
+    if (records.isCold) records.readAhead(group.filter((one) => !reader.holds(one)));
+    for (const { main, sub } of group) read.push(reader.readOnce(main, sub));
+  }
+  return read;
 }
 
 function noRevision(): FoundRevision {

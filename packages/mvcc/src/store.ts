@@ -11,7 +11,7 @@ import type { Clock, MainRevision } from "@kvorum/base";
 import { Checkpointer, type CheckpointOptions } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
 import type { FoundRevision } from "./found-revision.js";
-import { type GatheredRead, GatheredReads } from "./gathered-reads.js";
+import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { type History, readHistory } from "./history.js";
 import { limits } from "./limits.js";
@@ -32,7 +32,7 @@ import {
   type StoreTimings,
 } from "./store-state.js";
 import { applyTxn, checkTxn, chooseBranches, hasManyOperations, readTxn } from "./txn-apply.js";
-import type { LeaseAttachments, WatchSink, WatchSource } from "./types.js";
+import type { KeyAt, LeaseAttachments, WatchSink, WatchSource } from "./types.js";
 import { checkPut, WriteTransaction } from "./write-transaction.js";
 
 export interface StoreOptions {
@@ -288,6 +288,14 @@ export class Store implements WatchSource {
       return undefined;
     }
     return this.#state.reader.readOnce(found.main, found.sub);
+  }
+
+  get isCold(): boolean {
+    return this.#state.records.isCold;
+  }
+
+  readAhead(wanted: readonly KeyAt[]): void {
+    readAheadKeys(this.#state, wanted);
   }
 
   /** The counts themselves, for the store that takes this one's place. */

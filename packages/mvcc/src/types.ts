@@ -32,6 +32,12 @@ export interface RevisionEvents {
   readonly events: readonly StoreEvent[];
 }
 
+/** A key as of a revision. */
+export interface KeyAt {
+  readonly key: string;
+  readonly main: MainRevision;
+}
+
 /**
  * What the watch hub asks of the store. Implemented by `Store`; the hub's tests use a fake.
  */
@@ -50,6 +56,10 @@ export interface WatchSource {
   ): Promise<{ readonly revisions: readonly RevisionEvents[]; readonly next: MainRevision }>;
   /** The KeyValue of `key` as of `main`; undefined when absent or compacted. Synchronous. */
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
+  /** Records came from the disk lately, so that `readAhead` pays. Cheap. */
+  readonly isCold: boolean;
+  /** Fetches from the disk, all at once, what `keyValueAt` is about to be asked for. Only a hint. */
+  readAhead(wanted: readonly KeyAt[]): void;
 }
 
 /** What the store tells after each write transaction, synchronously, in revision order. */

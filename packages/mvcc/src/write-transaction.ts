@@ -7,6 +7,7 @@ import {
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
+import { readTogether } from "./gathered-reads.js";
 import {
   encodeDeleted,
   encodeKeyValue,
@@ -17,7 +18,7 @@ import {
   writeKeyValue,
 } from "./key-value.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
-import type { StoreEvent } from "./types.js";
+import type { Revision, StoreEvent } from "./types.js";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads
@@ -62,27 +63,28 @@ export class WriteTransaction {
   }
 
   deleteRange(request: etcdserverpb.DeleteRangeRequest): RawDeleteRangeResponse {
-    const { index, reader } = this.#state;
-    const prevKvs: RawKeyValue[] = [];
+    const { index } = this.#state;
+    const previous: Revision[] = [];
     const subBefore = this.#sub;
-    const readPrevious = (): void => {
-      if (request.prevKv) prevKvs.push(reader.readOnce(found.main, found.sub));
+    const notePrevious = (): void => {
+      if (request.prevKv) previous.push({ main: found.main, sub: found.sub });
     };
     if (request.rangeEnd.length === 0) {
       const key = bytesToLatin1(request.key);
       if (index.find(key, this.revision, found)) {
-        readPrevious();
+        notePrevious();
         this.delete(key);
       }
     } else {
       const range = toKeyRange(request.key, request.rangeEnd);
       const at = { main: this.#main, firstSub: this.#sub };
       index.tombstoneRange(range, at, found, (key, lease) => {
-        readPrevious();
+        notePrevious();
         this.#deleted(key, lease);
       });
     }
     const deleted = this.#sub - subBefore;
+    const prevKvs = readTogether(this.#state, previous);
     return { kind: "deleteRange", revision: this.revision, deleted, prevKvs };
   }
 

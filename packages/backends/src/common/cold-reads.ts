@@ -1,4 +1,8 @@
-import { COLD_READS_BLOCKS_MIN, COLD_READS_SAMPLE_PERIOD } from "../limits.js";
+import {
+  COLD_READS_BLOCKS_MIN,
+  COLD_READS_JUDGED_KEYS,
+  COLD_READS_SAMPLE_PERIOD,
+} from "../limits.js";
 import type { ReadAhead } from "./read-ahead.js";
 
 /**
@@ -12,6 +16,9 @@ export class ColdReads {
   readonly #readAhead: ReadAhead;
   #reads = 0;
   #isCold = false;
+  /** Keys that were read ahead for since the last judgement, and the blocks that came for them. */
+  #keys = 0;
+  #blocks = 0;
 
   constructor(readAhead: ReadAhead) {
     this.#readAhead = readAhead;
@@ -38,6 +45,10 @@ export class ColdReads {
     if (!this.#isCold) return;
     const before = this.#readAhead.diskReads();
     walk(this.#readAhead);
-    this.#isCold = this.#readAhead.diskReads() - before >= keys * COLD_READS_BLOCKS_MIN;
+    this.#keys += keys;
+    this.#blocks += this.#readAhead.diskReads() - before;
+    if (this.#keys < COLD_READS_JUDGED_KEYS) return;
+    this.#isCold = this.#blocks >= this.#keys * COLD_READS_BLOCKS_MIN;
+    [this.#keys, this.#blocks] = [0, 0];
   }
 }

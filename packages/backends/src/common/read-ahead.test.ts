@@ -7,7 +7,7 @@ import { createPrng } from "@kvorum/base";
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
-import { COLD_READS_SAMPLE_PERIOD } from "../limits.js";
+import { COLD_READS_JUDGED_KEYS, COLD_READS_SAMPLE_PERIOD } from "../limits.js";
 import { readRecordsAhead } from "../lmdb/read-records-ahead.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
@@ -103,7 +103,7 @@ test("a way that goes round in a circle ends", () => {
   const descriptor = openSync(process.execPath, "r");
   let steps = 0;
   const tree = { descriptor, pageBytes: PAGE_BYTES, root: 0, next: () => [steps++ % 2] };
-  new ReadAhead({ warn: expect.fail, advise() {} }).walk(tree, ["key"]);
+  new ReadAhead({ warn: expect.fail, advise() {} }).walk({ ...tree, isLeaf: () => false }, ["key"]);
   closeSync(descriptor);
   expect(steps).toBe(20);
 });
@@ -147,14 +147,15 @@ test("reads are cold from when a watched one goes to the disk until hardly any d
     }
     return reads.isCold;
   };
-  const readAhead = (pages: number): boolean => {
-    reads.readAhead(100, () => {
+  const readAhead = (pages: number, keys = COLD_READS_JUDGED_KEYS): boolean => {
+    reads.readAhead(keys, () => {
       blocks += 8 * pages;
     });
     return reads.isCold;
   };
   expect([read(0), readAhead(100), read(8)]).toEqual([false, false, true]);
-  expect([readAhead(100), readAhead(20), readAhead(3)]).toEqual([true, true, false]);
+  expect([readAhead(0, 1), readAhead(100), readAhead(50)]).toEqual([true, true, true]);
+  expect(readAhead(3)).toBe(false);
 });
 
 describe("lmdb waits for no page after page of what is not in memory", () => {

@@ -22,6 +22,8 @@ export interface PagedTree<Key> extends HintedFile {
    * with it. None at the end. The page may hold any bytes, and this must not throw for them.
    */
   next(page: Buffer, key: Key): readonly number[];
+  /** Whether the ways end with the pages that this one leads to. */
+  isLeaf(page: Buffer): boolean;
 }
 
 /** Has the system begin to read a part of a file into its cache, and returns at once. */
@@ -78,7 +80,10 @@ export class ReadAhead {
     return this.#advise !== "missing";
   }
 
-  /** Returns when the pages are in the cache. Of very many keys it takes the first. Needs `isPossible`. */
+  /**
+   * Returns when the leaves are in the cache, and the pages behind them on their way. Of very many keys
+   * it takes the first. Needs `isPossible`.
+   */
   walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
     const { descriptor, pageBytes } = tree;
     const page = Buffer.allocUnsafe(pageBytes);
@@ -91,11 +96,11 @@ export class ReadAhead {
         if (readSync(descriptor, page, 0, pageBytes, number * pageBytes) < pageBytes) continue;
         for (const key of passing) {
           const pages = tree.next(page, key).filter((next) => isPosition(next * pageBytes));
-          if (pages.length === 0) continue;
+          for (const next of pages) advised.add(next);
+          if (pages.length === 0 || tree.isLeaf(page)) continue;
           const others = below.get(pages[0]!);
           if (others === undefined) below.set(pages[0]!, [key]);
           else others.push(key);
-          for (const next of pages) advised.add(next);
         }
       }
       this.advisePages(tree, Float64Array.from(advised).sort());

@@ -20,10 +20,14 @@ export function readRecordsAhead(
     const root = tables.find(({ name }) => name === "key")?.tree.root;
     if (root === undefined) return;
     const next = (page: Buffer, key: Buffer) => nextPages(page, key, purpose);
-    by.walk({ descriptor, pageBytes: meta.pageBytes, root, next }, keys);
+    by.walk({ descriptor, pageBytes: meta.pageBytes, root, next, isLeaf }, keys);
   } finally {
     closeSync(descriptor);
   }
+}
+
+function isLeaf(page: Buffer): boolean {
+  return (page.readUInt16LE(18) & KIND) === LEAF;
 }
 
 /** A deletion reads the first page of a large value, for how many there are. */

@@ -33,7 +33,10 @@ export class PagedTables {
     const root = connection
       .prepare("SELECT rootpage - 1 FROM sqlite_schema WHERE name = ?")
       .pluck();
-    const treeOf = (table: string) => ({ descriptor, pageBytes, root: root.get(table) as number });
+    const treeOf = (table: string) => ({
+      ...{ descriptor, pageBytes, root: root.get(table) as number },
+      isLeaf: (page: Buffer) => page[0] === VALUES_LEAF,
+    });
     this.#keys = { ...treeOf(RECORDS), next: nextOfKey };
     this.#values = {
       ...treeOf(LARGE_VALUES),

@@ -6,6 +6,8 @@ import { encodeEventField } from "./wire.js";
 /** An event and its wire bytes, each made once, at first use. */
 export class LoggedEvent {
   readonly event: StoreEvent;
+  /** Its previous value was read, or asked of the disk. */
+  isPreviousFetched = false;
   #plain: Uint8Array | undefined;
   #withPrevious: Uint8Array | undefined;
 
@@ -23,6 +25,7 @@ export class LoggedEvent {
   withPrevious(source: WatchSource): Uint8Array {
     if (this.#withPrevious === undefined) {
       const { event } = this;
+      this.isPreviousFetched = true;
       const previous = event.isCreate
         ? undefined
         : source.keyValueAt(event.key, event.revision.main - 1);

@@ -15,6 +15,13 @@ export const watchLimits = {
   deliveriesMax: 1_024,
   /** Event bytes that a blocked stream may keep; shared ones are counted in full. */
   deliveryBytesMax: 1 << 20,
+  /**
+   * Events of one revision up to which their old values are not fetched together again: few wait for
+   * the disk some milliseconds in all, and most are of keys that the entry names.
+   */
+  fetchedEventsMax: 16,
+  /** Keys of one batch of the log whose old values are fetched ahead: some 40 ms of a cluster's objects. */
+  keysAheadMax: 1_024,
   /** Recent revisions kept for watchers that fall behind for a moment. */
   recentRevisionsMax: 4_096,
   /** Their KeyValue bytes. */

@@ -3,6 +3,7 @@ import type { WatchSource } from "../types.js";
 import { Batch } from "./batch.js";
 import { type LoggedEvent, type LogSlice, lowerBound } from "./event-log.js";
 import { watchLimits } from "./limits.js";
+import { withPreviousAhead } from "./previous-ahead.js";
 import { selects } from "./selector.js";
 import type { ResponseKind } from "./watcher.js";
 
@@ -51,7 +52,8 @@ export class SliceReader {
     let bytes = 0;
     let revisions = 0;
     let current = -1;
-    for (const logged of this.#matches(kind, from)) {
+    const matches = this.#matches(kind, from);
+    for (const logged of kind.prevKv ? withPreviousAhead(matches, this.#source) : matches) {
       const { main } = logged.event.revision;
       if (main !== current) {
         // A revision is never split: the response ends before one, not within it.
@@ -109,7 +111,10 @@ export function encodeEvents(
   source: WatchSource,
 ): Uint8Array[] {
   const encoded: Uint8Array[] = [];
-  for (const logged of events) {
+  // Those of a shorter revision were fetched when it was logged, see `WatchHub.readAhead`.
+  const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
+  const wanted = isLong ? withPreviousAhead(passing(kind, events), source) : events;
+  for (const logged of wanted) {
     if (passes(kind, logged)) encoded.push(encodedFor(kind, logged, source));
   }
   return encoded;
@@ -122,6 +127,10 @@ const SCANS_BEFORE_INDEX = 4;
 
 function passes(kind: ResponseKind, logged: LoggedEvent): boolean {
   return !(logged.event.type === "put" ? kind.noPut : kind.noDelete);
+}
+
+function passing(kind: ResponseKind, events: readonly LoggedEvent[]): LoggedEvent[] {
+  return events.filter((logged) => passes(kind, logged));
 }
 
 function encodedFor(kind: ResponseKind, logged: LoggedEvent, source: WatchSource): Uint8Array {

@@ -1,5 +1,5 @@
 import type { Clock, MainRevision } from "@kvorum/base";
-import type { RevisionEvents, WatchSink, WatchSource } from "../types.js";
+import type { KeyAt, RevisionEvents, WatchSink, WatchSource } from "../types.js";
 import { Batch } from "./batch.js";
 import { CatchUp } from "./catch-up.js";
 import { DirtyStreams } from "./dirty-streams.js";
@@ -119,6 +119,23 @@ export class WatchHub implements WatchSink {
     while (this.#overfull.length > 0) this.#overfull.pop()!.settle();
   }
 
+  /**
+   * These keys are about to be changed. Where watchers will want their old values and the store comes
+   * from the disk, it fetches them now, all at once; only then is `keys` iterated.
+   */
+  readAhead(keys: Iterable<string>): void {
+    if (!this.isWatched || !this.#source.isCold) return;
+    const main = this.#source.currentRevision;
+    const wanted: KeyAt[] = [];
+    for (const key of keys) {
+      this.#found.length = 0;
+      this.#index.match(key, this.#found);
+      if (!this.#found.some(wantsPrevious)) continue;
+      if (wanted.push({ key, main }) === watchLimits.keysAheadMax) break;
+    }
+    if (wanted.length > 0) this.#source.readAhead(wanted);
+  }
+
   /** Every watcher goes on from the history, at the revision after the last it was told of. */
   reset(): void {
     const next = this.#revision + 1;
@@ -189,6 +206,10 @@ export class WatchHub implements WatchSink {
     this.#willFlush = !this.#dirty.isEmpty;
     if (this.#willFlush) this.#clock.soon(this.#flushDirty);
   };
+}
+
+function wantsPrevious({ kinds }: Selector): boolean {
+  return kinds.some(({ prevKv, cohorts }) => prevKv && cohorts.length > 0);
 }
 
 /** A stream has several cohorts of one kind where its ids have several lengths. */

@@ -19,6 +19,7 @@ export interface ConsensusOptions {
   readonly requestBytesMax: number;
   readonly queuedBytesMax?: number | undefined;
   readonly apply: (entries: readonly Entry[]) => void;
+  readonly onLogging?: (entries: readonly Entry[]) => void;
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
   readonly onSoftState: (state: SoftState) => void;
@@ -71,6 +72,7 @@ export class Consensus {
       reads: this.reads,
       log: options.log,
       apply: options.apply,
+      onLogging: options.onLogging,
       send: (messages) => {
         this.#heartbeats.sending(messages);
         options.send(messages);

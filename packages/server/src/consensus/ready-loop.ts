@@ -40,6 +40,8 @@ export interface ReadyLoopOptions {
   readonly reads: ReadIndexQueue;
   /** Step 8: takes committed entries in order. */
   readonly apply: (entries: readonly Entry[]) => void;
+  /** Entries that are on their way into the log: time to prepare their applying, should it come. */
+  readonly onLogging?: ((entries: readonly Entry[]) => void) | undefined;
   /** Sends to other members; never blocks, drops and reports when it can't. */
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
@@ -102,7 +104,7 @@ export class ReadyLoop {
   };
 
   #handle(ready: Ready): void {
-    const { node, reads, send, apply, onSoftState } = this.#options;
+    const { node, reads, send, apply, onLogging, onSoftState } = this.#options;
     if (ready.softState !== undefined) onSoftState(ready.softState);
     if (ready.messages.length > 0) send(ready.messages);
     if (ready.readStates.length > 0) reads.confirm(ready.readStates);
@@ -110,6 +112,7 @@ export class ReadyLoop {
     if (!this.#saving) this.#save();
     if (ready.committedEntries.length > 0) apply(ready.committedEntries);
     else if (ready.readStates.length > 0) reads.applied(node.appliedIndex);
+    if (ready.entries.length > 0) onLogging?.(ready.entries);
   }
 
   /** Writes all that was accepted since the last write, as one batch where no snapshot divides it. */

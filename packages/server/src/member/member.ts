@@ -4,6 +4,7 @@ import type { GrpcServer } from "@kvorum/grpc";
 import { Applier } from "../apply/applier.js";
 import { ApplyFigures } from "../apply/apply-figures.js";
 import { ApplyLoop } from "../apply/apply-loop.js";
+import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
 import { Passwords } from "../auth/passwords.js";
 import { closeMember, type MemberParts, openMember } from "../boot/open-member.js";
@@ -263,6 +264,7 @@ export class Member {
       requestBytesMax: options.requestBytesMax,
       queuedBytesMax: options.proposalsQueuedBytesMax,
       apply: (entries) => this.applyLoop.push(entries),
+      onLogging: (entries) => this.#parts.opened.watchHub.readAhead(writtenKeys(entries)),
       send: (messages) => this.#peers.send(messages),
       onLateHeartbeat: (to, exceededMs) => this.#log.lateHeartbeat(to, exceededMs),
       snapshots: {

@@ -96,8 +96,12 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       get compactRevision() {
         return opened.store.compactRevision;
       },
+      get isCold() {
+        return opened.store.isCold;
+      },
       history: (from, revisionsMax) => opened.store.history(from, revisionsMax),
       keyValueAt: (key, main) => opened.store.keyValueAt(key, main),
+      readAhead: (wanted) => opened.store.readAhead(wanted),
     },
     clock: options.clock,
     header: (revision) => header.encode(revision, term()),

@@ -1,6 +1,6 @@
 import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
-import type { RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../../types.js";
+import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../../types.js";
 
 export type Change =
   | { readonly type: "put"; readonly key: string; readonly value: string }
@@ -28,6 +28,9 @@ export class FakeStore implements WatchSource {
   /** Everything that ever happened. */
   readonly all: RevisionEvents[] = [];
   sink: WatchSink | undefined;
+  isCold = false;
+  /** What `readAhead` was told. */
+  readonly fetched: (readonly KeyAt[])[] = [];
   readonly reads: PendingRead[] = [];
   readonly #versions = new Map<string, Version[]>();
 
@@ -76,6 +79,10 @@ export class FakeStore implements WatchSource {
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {
     return main < this.compactRevision ? undefined : this.keyValueEver(key, main);
+  }
+
+  readAhead(wanted: readonly KeyAt[]): void {
+    this.fetched.push(wanted);
   }
 
   /** The same, whatever was compacted. */

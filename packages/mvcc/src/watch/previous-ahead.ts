@@ -1,0 +1,33 @@
+import { limits } from "../limits.js";
+import type { KeyAt, WatchSource } from "../types.js";
+import type { LoggedEvent } from "./event-log.js";
+
+/**
+ * The same events. While the store comes from the disk, their previous values are fetched before, many
+ * at a time: one by one each would stop the event loop until its pages have come.
+ */
+export function* withPreviousAhead(
+  events: Iterable<LoggedEvent>,
+  source: WatchSource,
+): Generator<LoggedEvent, void> {
+  let group: LoggedEvent[] = [];
+  for (const logged of events) {
+    if (group.length === 0 && !source.isCold) yield logged;
+    else if (group.push(logged) === limits.readAheadRecords) {
+      yield* fetched(group, source);
+      group = [];
+    }
+  }
+  yield* fetched(group, source);
+}
+
+function fetched(group: readonly LoggedEvent[], source: WatchSource): readonly LoggedEvent[] {
+  const wanted: KeyAt[] = [];
+  for (const logged of group) {
+    const { key, revision, isCreate } = logged.event;
+    if (!isCreate && !logged.isPreviousFetched) wanted.push({ key, main: revision.main - 1 });
+    logged.isPreviousFetched = true;
+  }
+  if (wanted.length > 0) source.readAhead(wanted);
+  return group;
+}
