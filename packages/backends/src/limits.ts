@@ -62,6 +62,9 @@ export const LMDB_SCATTERED_RUN_PAGES = 16;
  */
 export const LMDB_VALUES_AHEAD_PAGES = 256;
 
+/** How long the exit of a process waits for LMDB's transaction. Source: far more than any takes. */
+export const LMDB_EXIT_WAIT_MS = 60_000;
+
 /** Reads of a store, of which one is watched for whether it goes to the disk, by two system calls. */
 export const COLD_READS_SAMPLE_PERIOD = 64;
 

@@ -13,6 +13,7 @@ export interface CommitThreadOptions {
   readonly file: string;
   /** Takes the script's lines for the log. */
   readonly warn?: ((message: string) => void) | undefined;
+  readonly onExit?: () => void;
 }
 
 interface Waiter<Result> {
@@ -35,7 +36,7 @@ export class CommitThread<Work, Result> {
   #nextId = 1;
   #gone: BackendError | undefined;
 
-  constructor({ script, workerData, file, warn }: CommitThreadOptions) {
+  constructor({ script, workerData, file, warn, onExit }: CommitThreadOptions) {
     this.#file = file;
     this.#worker = new Worker(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     this.#worker.on("message", (message: CommitAnswer<Result> | CommitWarning) => {
@@ -43,7 +44,10 @@ export class CommitThread<Work, Result> {
       else this.#settle(message);
     });
     this.#worker.on("error", (error) => this.#end(error));
-    this.#worker.on("exit", () => this.#end(undefined));
+    this.#worker.on("exit", () => {
+      onExit?.();
+      this.#end(undefined);
+    });
     // Only work under way keeps the process alive.
     this.#worker.unref();
   }

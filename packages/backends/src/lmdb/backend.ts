@@ -2,7 +2,6 @@ import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
 import type { CommitWarning } from "../common/commit-messages.js";
-import { CommitThread } from "../common/commit-thread.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
 import { IdleCheck } from "../common/idle-check.js";
@@ -28,9 +27,10 @@ import { removeDataInSteps } from "./data-file.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
 import { type Environment, pinNow, statOf } from "./environment.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
-import type { Commits, CommitThreadData, Result } from "./messages.js";
+import type { Commits, Result } from "./messages.js";
 import { readRecordsAhead } from "./read-records-ahead.js";
 import { RecordFinder } from "./record-finder.js";
+import { startCommits } from "./start-commits.js";
 import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
 import type { ScanThreadData } from "./worker.js";
@@ -248,14 +248,7 @@ export class LmdbBackend implements FastBackend {
   #commits(): Commits {
     this.#idleCheck.used();
     const { file } = this.#environment;
-    const workerData: CommitThreadData = { file, isKnownForm: true };
-    this.#startedCommits ??= new CommitThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
-      script: new URL("../../dist/lmdb/commit-worker.js", import.meta.url),
-      workerData,
-      file,
-      warn: this.#warn,
-    });
+    this.#startedCommits ??= startCommits({ file, isKnownForm: true }, this.#warn);
     return this.#startedCommits;
   }
 

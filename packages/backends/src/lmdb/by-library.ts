@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { open as openFile } from "node:fs/promises";
 import { compareBytes } from "@kvorum/base";
-import { CommitThread } from "../common/commit-thread.js";
 import { CHECKSUM_BYTES, damagedRecord, unseal, writeSealed } from "../common/record-checksum.js";
 import { yieldToEvents } from "../common/scan-batch.js";
 import { defineEngine } from "../define/define-engine.js";
@@ -17,8 +16,8 @@ import {
 } from "./environment.js";
 import { storedRange } from "./file-view.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
-import type { Commits, CommitThreadData } from "./messages.js";
 import { versionOfFile } from "./page-format.js";
+import { startCommits } from "./start-commits.js";
 import { explainWrite } from "./write-error.js";
 
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
@@ -28,12 +27,7 @@ export const engine = defineEngine({
     const file = await currentDataFile(directory);
     if (existsSync(file)) await checkVersion(directory, file);
     let current = openEnvironment(file, { isScanned: true });
-    const commits: Commits = new CommitThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
-      script: new URL("../../dist/lmdb/commit-worker.js", import.meta.url),
-      workerData: { file, isKnownForm: false } satisfies CommitThreadData,
-      file,
-    });
+    const commits = startCommits({ file, isKnownForm: false });
     return {
       get(bucket, key) {
         const stored = current.tables[bucket].getBinary(storedKey(key));

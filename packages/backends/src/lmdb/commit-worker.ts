@@ -10,6 +10,7 @@ import { sentError } from "../common/serve-scans.js";
 import { BackendError } from "../port.js";
 import { copyFile } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
+import { passGate } from "./exit-gate.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
 import { readRecordsAhead } from "./read-records-ahead.js";
 import { StoreCopy } from "./store-copy.js";
@@ -130,6 +131,11 @@ function endPrintedLine(error: unknown): void {
 
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { file, isKnownForm } = workerData as CommitThreadData;
+const { file, isKnownForm, gate } = workerData as CommitThreadData;
 const readAhead = isKnownForm ? new ReadAhead({ warn: warnThrough(port) }) : undefined;
-serveCommits(port, file, new CommittingStore(file, readAhead));
+const store = new CommittingStore(file, readAhead);
+serveCommits<Work, Result>(port, file, {
+  commit: (packed) => passGate(gate, () => store.commit(packed)),
+  work: (work) => passGate(gate, () => store.work(work)),
+  close: () => store.close(),
+});

@@ -30,4 +30,6 @@ export interface CommitThreadData {
   readonly file: string;
   /** The pages are in the form that Kvorum reads by itself. */
   readonly isKnownForm: boolean;
+  /** The cells of its `ExitGate`. */
+  readonly gate: Int32Array;
 }
