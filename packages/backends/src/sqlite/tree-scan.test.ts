@@ -87,7 +87,7 @@ test("damage anywhere in the file is reported, or in what no record needs", () =
     const page = 1 + random.below(bytes.length / 4_096 - 1);
     const at = page * 4_096 + random.below(random.below(2) === 0 ? 40 : 4_096);
     damaged[at]! ^= 1 << random.below(8);
-    if (round % 3 === 0) damaged.fill(random.below(256), at, at + 1 + random.below(200));
+    if (round % 3 === 0) damaged.subarray(at, at + 1 + random.below(200)).fill(random.below(256));
     if (isReported(damaged, expected, `page ${page + 1}, byte ${at % 4_096}`)) reported++;
   }
   expect(reported).toBeGreaterThan(100);
