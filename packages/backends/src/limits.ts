@@ -176,10 +176,10 @@ export const LEVELDB_RECLAIM_PARTS = 16;
 export const LEVELDB_DELETED_BYTES = 1 << 10;
 
 /**
- * Pages that one step of SQLite's defragmentation gives back: 2 MiB at 4 KiB a page, a few
- * milliseconds, so that a commit never waits long behind it.
+ * What one step of SQLite's defragmentation gives back: some milliseconds of work,
+ * so that a commit never waits long behind it.
  */
-export const SQLITE_VACUUM_STEP_PAGES = 512;
+export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
 
 /**
  * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's

@@ -12,7 +12,12 @@ import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { FastBackend } from "../fast-paths.js";
-import { SQLITE_DELETED_BYTES_MAX, SQLITE_MMAP_BYTES, VIEWS_MAX } from "../limits.js";
+import {
+  SQLITE_DELETED_BYTES_MAX,
+  SQLITE_MMAP_BYTES,
+  SQLITE_VACUUM_STEP_BYTES,
+  VIEWS_MAX,
+} from "../limits.js";
 import {
   type BackendStat,
   BUCKETS,
@@ -210,18 +215,16 @@ export class SqliteBackend implements FastBackend {
     this.#startedScans = undefined;
   }
 
-  /** Gives free pages back in small steps; commits go in between. */
+  /**
+   * Gives back as much as is free now, in small steps; commits go in between. The size doesn't tell how
+   * far that is: the pages that a step moves make the journal grow by more than the file shrinks.
+   */
   async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
-    const totalBytes = freeBytes(this.#stat);
-    let left = totalBytes;
-    onProgress({ doneBytes: 0, totalBytes });
-    while (left > 0) {
+    const totalBytes = this.#stat.sizeBytes - this.#stat.sizeInUseBytes;
+    for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
+      onProgress({ doneBytes, totalBytes });
       this.#defragmentation.check();
       await this.#write(() => this.#committer.ask("vacuum"));
-      const now = freeBytes(this.#stat);
-      if (now >= left) break;
-      left = now;
-      onProgress({ doneBytes: Math.max(0, totalBytes - left), totalBytes });
     }
     await this.#write(() => this.#committer.ask("checkpoint"));
     onProgress({ doneBytes: totalBytes, totalBytes });
@@ -242,8 +245,4 @@ export class SqliteBackend implements FastBackend {
       this.#writesUnderWay--;
     }
   }
-}
-
-function freeBytes({ sizeBytes, sizeInUseBytes }: BackendStat): number {
-  return sizeBytes - sizeInUseBytes;
 }

@@ -10,7 +10,7 @@ import {
   SQLITE_JOURNAL_BYTES,
   SQLITE_JOURNAL_PAGES,
   SQLITE_REST_MS,
-  SQLITE_VACUUM_STEP_PAGES,
+  SQLITE_VACUUM_STEP_BYTES,
 } from "../limits.js";
 import type { BackendStat } from "../port.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
@@ -49,10 +49,7 @@ serveCommits<Work, BackendStat>(port, file, {
     refuseAfterFailure();
     writer ??= openWriter();
     applyPacked(writer, packed);
-    const { connection } = writer;
-    const [journal] = connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
-    if (journal.log >= SQLITE_JOURNAL_PAGES) checkpoint(connection, "PASSIVE");
-    rest = nodeClock.after(SQLITE_REST_MS, () => checkpoint(connection, "TRUNCATE"));
+    afterWriting(writer.connection);
     return statOf(writer);
   },
   work(work) {
@@ -69,6 +66,14 @@ serveCommits<Work, BackendStat>(port, file, {
     writer.connection.close();
   },
 });
+
+/** Keeps the journal short, and empties it once nothing more is written. */
+function afterWriting(connection: Connection): void {
+  const [journal] = connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
+  if (journal.log >= SQLITE_JOURNAL_PAGES) checkpoint(connection, "PASSIVE");
+  rest?.clear();
+  rest = nodeClock.after(SQLITE_REST_MS, () => checkpoint(connection, "TRUNCATE"));
+}
 
 /**
  * Moves what it can from the journal into the file, without waiting for readers: what they pin stays
@@ -93,9 +98,10 @@ function refuseAfterFailure(): void {
   if (failure !== undefined) throw failure.error;
 }
 
-function maintain({ connection }: Writer, work: Work): void {
+function maintain({ connection, pageBytes }: Writer, work: Work): void {
   if (work === "vacuum") {
-    connection.exec(`PRAGMA incremental_vacuum(${SQLITE_VACUUM_STEP_PAGES})`);
+    connection.exec(`PRAGMA incremental_vacuum(${SQLITE_VACUUM_STEP_BYTES / pageBytes})`);
+    afterWriting(connection);
   } else if (work === "checkpoint") {
     checkpoint(connection, "TRUNCATE");
     refuseAfterFailure();
