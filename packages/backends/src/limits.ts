@@ -188,6 +188,18 @@ export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
  */
 export const SQLITE_DELETED_BYTES_MAX = 2 << 20;
 
+/** Leaves of large values that a scan of SQLite fetches at a time: 5 MB of a cluster's objects. */
+export const SQLITE_VALUE_LEAVES_AHEAD = 512;
+
+/** Overflow pages of one value that are fetched with them. Source: the largest request, of 1.5 MiB. */
+export const SQLITE_CHAIN_PAGES_AHEAD = 384;
+
+/**
+ * Pages that lie at most so far behind one another are found by the system's own reading ahead. Source:
+ * Linux's default of 128 KiB.
+ */
+export const SQLITE_NEAR_PAGES = 32;
+
 /** Time without a commit after which SQLite's journal, some 8 MB under load, is emptied. */
 export const SQLITE_REST_MS = 1_000;
 

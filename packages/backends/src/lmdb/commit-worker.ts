@@ -79,7 +79,9 @@ class CommittingStore implements ServedStore<Work, Result> {
   #copyWork(work: Exclude<Work, { kind: "move" }>): Result["copied"] {
     switch (work.kind) {
       case "beginCopy":
-        this.#copy = new StoreCopy(this.#environment(), this.#copyFile());
+        this.#copy = new StoreCopy(this.#environment(), this.#copyFile(), {
+          readAhead: this.#readAhead,
+        });
         return;
       case "copyStep": {
         const isComplete = this.#copy!.step();

@@ -1,19 +1,21 @@
-import fs, { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { syncBuiltinESMExports } from "node:module";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { afterAll, expect, test, vi } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { BatchMemory } from "../common/batch-memory.js";
 import { ReadAhead } from "../common/read-ahead.js";
+import { countPagesRead } from "../common/testing/count-pages-read.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { LMDB_RUN_PAGES_MAX, READ_AHEAD_PAGES_MAX } from "../limits.js";
 import type { Op } from "../port.js";
 import { dataFile } from "./data-file.js";
 import { engine } from "./engine.js";
+import { openEnvironment } from "./environment.js";
 import { FileView } from "./file-view.js";
 import { leafRuns } from "./leaf-runs.js";
 import { BIG_DATA, HEADER_BYTES } from "./page-format.js";
+import { StoreCopy } from "./store-copy.js";
 import { verifyRoots, verifyTables } from "./verify.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
@@ -45,39 +47,8 @@ const small = await agedFile(() => 300);
 const large = await agedFile((i) => (i % 4 === 0 ? 9_000 : 300));
 const { pageBytes } = verifyRoots(small)!.meta;
 
-/** Of the pages that `work` reads: all, and those for which no hint was given before. */
-function pagesRead(work: (readAhead: ReadAhead) => void, { isCold = true } = {}) {
-  const pagesOf = (at: number, bytes: number): number[] =>
-    Array.from({ length: Math.floor(bytes / pageBytes) }, (_, i) => at / pageBytes + i);
-  const advised = new Set<number>();
-  const [all, unasked] = [[] as number[], [] as number[]];
-  let blocks = 0;
-  const readAhead = new ReadAhead({
-    warn: expect.fail,
-    advise(_, at, bytes) {
-      for (const page of pagesOf(at, bytes)) advised.add(page);
-    },
-    diskReads: () => (isCold ? blocks++ : 0),
-  });
-  readAhead.isReadingDisk();
-  const { readSync } = fs;
-  const spy = vi.spyOn(fs, "readSync").mockImplementation(((...call: Positioned) => {
-    const pages = pagesOf(call[4], call[3]);
-    all.push(...pages);
-    unasked.push(...pages.filter((page) => !advised.has(page)));
-    return readSync(...call);
-  }) as typeof readSync);
-  syncBuiltinESMExports();
-  try {
-    work(readAhead);
-  } finally {
-    spy.mockRestore();
-    syncBuiltinESMExports();
-  }
-  return { all: all.length, unasked: unasked.length, advised: advised.size };
-}
-
-type Positioned = [fd: number, into: Buffer, offset: number, length: number, position: number];
+const pagesRead = (work: (readAhead: ReadAhead) => void, { isCold = true } = {}) =>
+  countPagesRead(work, { pageBytes, isCold });
 
 function scan(file: string, readAhead: ReadAhead): void {
   const view = new FileView({ file, isVerified: true }, readAhead);
@@ -101,6 +72,18 @@ test.each([small, large])("a scan asks for leaves and values before it reads the
   expect(advised).toBe(leafPages + overflowPages);
   // And the roots.
   expect(unasked).toBeLessThan(branchPages + 32);
+});
+
+test("so does the copy of a defragmentation", async () => {
+  const { leafPages, overflowPages } = verifyRoots(large)!.tables[0]!.tree;
+  const source = openEnvironment(large);
+  const { advised } = pagesRead((readAhead) => {
+    const copy = new StoreCopy(source, join(parent, "copy.mdb"), { readAhead });
+    copy.finish();
+    copy.close();
+  });
+  await source.root.close();
+  expect(advised).toBeGreaterThan(0.9 * (leafPages + overflowPages));
 });
 
 test("it asks for nothing while nothing comes from the disk", () => {

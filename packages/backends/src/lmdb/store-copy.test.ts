@@ -47,7 +47,7 @@ test("a copy made in steps between commits holds what the store holds", async ()
   const source = open("source.mdb");
   for (let i = 0; i < 4; i++) write(source, randomOps(prng, 400));
   const file = join(directory, "copy.mdb");
-  const copy = new StoreCopy(source, file, STEP_BYTES);
+  const copy = new StoreCopy(source, file, { stepBytes: STEP_BYTES });
   let steps = 0;
   do write(source, randomOps(prng, 1 + prng.below(60)), copy);
   while (++steps < 200 && !copy.step());
@@ -74,7 +74,7 @@ test("however much is committed between the steps, the copy comes to its end", a
     });
   };
   for (let number = 0; number < 10; number++) write(source, commit(number));
-  const copy = new StoreCopy(source, join(directory, "busy-copy.mdb"), STEP_BYTES);
+  const copy = new StoreCopy(source, join(directory, "busy-copy.mdb"), { stepBytes: STEP_BYTES });
   let number = 10;
   // Each commit is larger than a step.
   while (!copy.step() && number < 200) write(source, commit(number++), copy);

@@ -1,11 +1,17 @@
 import { closeSync, openSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
+import type { ReadAhead } from "../common/read-ahead.js";
 import { LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../port.js";
 import { ChangedKeys } from "./changed-keys.js";
 import { type Environment, entriesOf, openUnsyncedEnvironment } from "./environment.js";
 import { leavesBytes, TreeScan } from "./tree-scan.js";
 import { readTables } from "./verify.js";
+
+export interface StoreCopyOptions {
+  readonly stepBytes?: number;
+  readonly readAhead?: ReadAhead | undefined;
+}
 
 /**
  * The copy that a defragmentation makes, in the thread that commits, which sees all changes in
@@ -25,6 +31,7 @@ export class StoreCopy {
   readonly #descriptor: number;
   readonly #copy: Environment;
   readonly #stepBytes: number;
+  readonly #readAhead: ReadAhead | undefined;
   readonly #changed = new ChangedKeys();
   #bucketIndex = 0;
   #lastKey: Buffer | undefined;
@@ -33,9 +40,10 @@ export class StoreCopy {
   #copiedBytes = 0;
 
   /** @param source the store that this thread writes; stays open as long as the copy */
-  constructor(source: Environment, path: string, stepBytes = LMDB_COPY_STEP_BYTES) {
+  constructor(source: Environment, path: string, options: StoreCopyOptions = {}) {
     this.#source = source;
-    this.#stepBytes = stepBytes;
+    this.#stepBytes = options.stepBytes ?? LMDB_COPY_STEP_BYTES;
+    this.#readAhead = options.readAhead;
     this.#copy = openUnsyncedEnvironment(path);
     this.#descriptor = openSync(source.file, "r");
   }
@@ -109,7 +117,12 @@ export class StoreCopy {
       const bucket = ORDER[this.#bucketIndex]!;
       const tree = tables.find(({ name }) => name === bucket)?.tree;
       if (tree === undefined) throw damagedPage(this.#source.file, 0, `no table "${bucket}"`);
-      const options = { path: this.#source.file, descriptor: this.#descriptor, pageBytes };
+      const options = {
+        path: this.#source.file,
+        descriptor: this.#descriptor,
+        pageBytes,
+        readAhead: this.#readAhead,
+      };
       const appender = new Appender(this.#copy, bucket, {
         windowBytes: leavesBytes(pageBytes),
         wantedBytes: enough - this.#copiedBytes,

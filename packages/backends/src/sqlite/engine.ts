@@ -1,6 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { toBackendError } from "../common/backend-errors.js";
+import type { CommitWarning } from "../common/commit-messages.js";
 import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
@@ -46,7 +47,7 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
       warn,
     });
     // A store is scanned as soon as it is open; the thread gets ready meanwhile.
-    const startScans = () => startScanThread(file);
+    const startScans = () => startScanThread(file, warn);
     scans = startScans();
     // The worker creates the tables before it answers.
     const stat = await committer.ask("open");
@@ -71,11 +72,12 @@ async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
   return SqliteFillingStore.create(join(directory, FILE));
 }
 
-function startScanThread(file: string): ScanThread {
+function startScanThread(file: string, warn: OpenOptions["warn"]): ScanThread {
   return new ScanThread({
     script: new URL("../../dist/sqlite/scan-worker.js", import.meta.url),
     workerData: { file },
     file,
     reusesMemory: true,
+    onOther: (message) => warn?.((message as CommitWarning).warning),
   });
 }

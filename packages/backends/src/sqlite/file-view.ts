@@ -3,6 +3,7 @@ import { toBackendError } from "../common/backend-errors.js";
 import type { BatchMemory } from "../common/batch-memory.js";
 import { CheckedBuilder } from "../common/checked-builder.js";
 import { damagedPage } from "../common/damaged-page.js";
+import type { ReadAhead } from "../common/read-ahead.js";
 import { CHECKSUM_BYTES, damagedRecord } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { PackedRecords } from "../fast-paths.js";
@@ -23,6 +24,7 @@ export interface FileViewOptions {
   readonly descriptor: number;
   /** A connection without a transaction. */
   readonly asker: Asker;
+  readonly readAhead?: ReadAhead | undefined;
 }
 
 /**
@@ -36,7 +38,7 @@ export class FileView implements ServedView {
   readonly #pages: PageFile;
   readonly #roots: ReadonlyMap<string, number>;
 
-  constructor({ file, descriptor, asker }: FileViewOptions) {
+  constructor({ file, descriptor, asker, readAhead }: FileViewOptions) {
     this.#file = file;
     this.#connection = openConnection(file);
     let frames: WalFrames | undefined;
@@ -47,7 +49,14 @@ export class FileView implements ServedView {
       frames.find(header, frameCount, pageBytes);
       this.#frames = frames;
       this.#roots = snapshot.roots;
-      this.#pages = new PageFile({ path: file, descriptor, pageBytes, pageCount, frames });
+      this.#pages = new PageFile({
+        path: file,
+        descriptor,
+        pageBytes,
+        pageCount,
+        frames,
+        readAhead,
+      });
     } catch (error) {
       frames?.close();
       this.#connection.close();

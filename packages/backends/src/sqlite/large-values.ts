@@ -1,3 +1,4 @@
+import { SQLITE_VALUE_LEAVES_AHEAD } from "../limits.js";
 import type { KeyPlace } from "./compare-keys.js";
 import { OverflowPages } from "./overflow-pages.js";
 import type { PageFile } from "./page-file.js";
@@ -16,6 +17,7 @@ import {
   VALUES_BRANCH,
   VALUES_LEAF,
 } from "./page-format.js";
+import { fetchValues } from "./values-ahead.js";
 import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
 
 /**
@@ -30,6 +32,8 @@ export class LargeValues {
   readonly #overflow: OverflowPages;
   /** From the root to a leaf. */
   readonly #levels: Page[] = [];
+  /** Branches above each leaf; known with the first one. */
+  #depth: number | undefined;
   #memory: Buffer = Buffer.alloc(0);
 
   constructor(pages: PageFile, root: number) {
@@ -71,49 +75,73 @@ export class LargeValues {
     let number = this.#root;
     for (let level = 0; level < DEPTH_MAX; level++) {
       const page = this.#read(level, number);
-      if (page.bytes[0] === VALUES_LEAF) return page;
+      if (page.bytes[0] === VALUES_LEAF) {
+        this.#depth = level;
+        return page;
+      }
       if (page.bytes[0] !== VALUES_BRANCH) throw this.#damaged(page);
-      const cell = this.#firstFrom(page, id);
-      number = readUint32(page.bytes, cell ?? LAST_CHILD_AT);
+      const index = this.#firstFrom(page, id);
+      if (level + 1 === this.#depth && index >= page.looked) this.#lookAhead(page, index);
+      number = this.#childOf(page, index);
     }
     throw this.#pages.damaged(number, "the depth of a tree");
   }
 
+  /** Has the values of the next leaves fetched, where that pays. */
+  #lookAhead(branch: Page, from: number): void {
+    branch.looked = Math.min(cellsOf(branch) + 1, from + SQLITE_VALUE_LEAVES_AHEAD);
+    const length = branch.looked - from;
+    const leaves = Array.from({ length }, (_, i) => this.#childOf(branch, from + i));
+    this.#overflow.areFetched = this.#pages.areScattered(leaves);
+    if (this.#overflow.areFetched) fetchValues(this.#pages, this.#sizes, leaves);
+  }
+
+  #childOf(branch: Page, index: number): number {
+    const isLast = index === cellsOf(branch);
+    return readUint32(branch.bytes, isLast ? LAST_CHILD_AT : this.#cellAt(branch, index));
+  }
+
   /** Where the cell with a value begins. */
   #find(leaf: Page, id: number): number {
-    const cell = this.#firstFrom(leaf, id);
+    const index = this.#firstFrom(leaf, id);
+    const cell = index === cellsOf(leaf) ? undefined : this.#cellAt(leaf, index);
     if (cell === undefined || idAt(leaf.bytes, cell) !== id) throw this.#damaged(leaf);
     return cell;
   }
 
-  /** The first cell with this id or a higher one. */
-  #firstFrom(page: Page, id: number): number | undefined {
+  /** The index of the first cell with this id or a higher one; their count if there is none. */
+  #firstFrom(page: Page, id: number): number {
     const { bytes } = page;
-    const cellsAt = bytes[0] === VALUES_LEAF ? LEAF_HEADER_BYTES : BRANCH_HEADER_BYTES;
-    const count = readUint16(bytes, CELL_COUNT_AT);
-    if (cellsAt + 2 * count > this.#sizes.usableBytes) throw this.#damaged(page);
+    const count = cellsOf(page);
+    if (BRANCH_HEADER_BYTES + 2 * count > this.#sizes.usableBytes) throw this.#damaged(page);
     let [from, to] = [0, count];
     while (from < to) {
       const middle = (from + to) >> 1;
-      if (idAt(bytes, this.#cellAt(page, cellsAt + 2 * middle)) < id) from = middle + 1;
+      if (idAt(bytes, this.#cellAt(page, middle)) < id) from = middle + 1;
       else to = middle;
     }
-    return from === count ? undefined : this.#cellAt(page, cellsAt + 2 * from);
+    return from;
   }
 
-  #cellAt(page: Page, at: number): number {
-    const cell = readUint16(page.bytes, at);
+  #cellAt(page: Page, index: number): number {
+    const cellsAt = page.bytes[0] === VALUES_LEAF ? LEAF_HEADER_BYTES : BRANCH_HEADER_BYTES;
+    const cell = readUint16(page.bytes, cellsAt + 2 * index);
     if (cell + CHILD_BYTES >= this.#sizes.usableBytes) throw this.#damaged(page);
     return cell;
   }
 
   #read(level: number, number: number): Page {
-    this.#levels[level] ??= { bytes: Buffer.allocUnsafeSlow(this.#pages.pageBytes), number: 0 };
+    this.#levels[level] ??= {
+      bytes: Buffer.allocUnsafeSlow(this.#pages.pageBytes),
+      number: 0,
+      looked: 0,
+    };
     const page = this.#levels[level];
     if (page.number === number) return page;
     page.number = 0;
     this.#overflow.copyPage(page.bytes, number);
     page.number = number;
+    page.looked = 0;
     return page;
   }
 
@@ -132,6 +160,12 @@ interface Page {
   readonly bytes: Buffer;
   /** 0 for none. */
   number: number;
+  /** Children of a branch for which `#lookAhead` was called. */
+  looked: number;
+}
+
+function cellsOf({ bytes }: Page): number {
+  return readUint16(bytes, CELL_COUNT_AT);
 }
 
 /** In a branch the id follows a page's number, in a leaf the size of the payload. */

@@ -7,6 +7,8 @@ import { OVERFLOW_HEADER_BYTES, readUint32 } from "./page-format.js";
  * such runs stay, because a leaf may be asked for before the overflow pages in front of it.
  */
 export class OverflowPages {
+  /** The pages that are wanted were fetched from the disk: their neighbours would be waited for. */
+  areFetched = false;
   readonly #pages: PageFile;
   /** The run that was used last. */
   #last: Run;
@@ -53,7 +55,8 @@ export class OverflowPages {
       if (has(this.#other, number) || isBehind(this.#other, number)) this.#swap();
       if (!has(this.#last, number)) {
         const { end } = this.#last;
-        const isNext = isBehind(this.#last, number) && number <= this.#pages.pageCount;
+        const isNext =
+          !this.areFetched && isBehind(this.#last, number) && number <= this.#pages.pageCount;
         this.#swap();
         this.#read(isNext ? end : number, isNext ? RUN_PAGES_MAX : 1);
       }

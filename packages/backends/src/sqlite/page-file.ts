@@ -1,5 +1,7 @@
 import { readSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
+import type { ReadAhead } from "../common/read-ahead.js";
+import { SQLITE_NEAR_PAGES } from "../limits.js";
 import { RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
 import type { WalFrames } from "./wal-frames.js";
 
@@ -12,6 +14,8 @@ export interface PageFileOptions {
   /** Of the store, when the view was made. */
   readonly pageCount: number;
   readonly frames: WalFrames;
+  /** Without it each page that is not in memory is waited for by itself. */
+  readonly readAhead?: ReadAhead | undefined;
 }
 
 /** The pages of a view: each is in the journal or, if it is not there, in the file. */
@@ -21,6 +25,7 @@ export class PageFile {
   readonly #path: string;
   readonly #descriptor: number;
   readonly #frames: WalFrames;
+  readonly #readAhead: ReadAhead | undefined;
   #usableBytes: number | undefined;
 
   constructor(options: PageFileOptions) {
@@ -29,6 +34,7 @@ export class PageFile {
     this.#path = options.path;
     this.#descriptor = options.descriptor;
     this.#frames = options.frames;
+    this.#readAhead = options.readAhead;
   }
 
   /**
@@ -66,9 +72,30 @@ export class PageFile {
     }
   }
 
+  /**
+   * Whether it pays to `fetch` these pages, which will be read in their order. SQLite gives free pages to
+   * new records, so after some compactions the system's own reading ahead is of no use.
+   */
+  areScattered(pages: readonly number[]): boolean {
+    const isNear = (gap: number): boolean => gap > 0 && gap <= SQLITE_NEAR_PAGES;
+    const jumps = pages.filter((page, i) => i > 0 && !isNear(page - pages[i - 1]!)).length;
+    return jumps > pages.length / JUMP_EVERY_PAGES && this.#readAhead?.isReadingDisk() === true;
+  }
+
+  /** Has the system begin to read pages, once `areScattered`. @returns those that the store has */
+  fetch(pages: readonly number[]): number[] {
+    const there = pages.filter((page) => page >= 1 && page <= this.pageCount);
+    const file = { descriptor: this.#descriptor, pageBytes: this.pageBytes };
+    this.#readAhead!.advisePages(file, Float64Array.from(there, (page) => page - 1).sort());
+    return there;
+  }
+
   damaged(page: number, what: string): Error {
     return damagedPage(this.#path, page, what);
   }
 }
+
+/** A new store has a jump only at a very large value. */
+const JUMP_EVERY_PAGES = 16;
 
 const OUTSIDE = "a reference to a page outside the file";

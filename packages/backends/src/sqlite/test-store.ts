@@ -1,6 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { bytesToLatin1 } from "@kvorum/base";
 import { BatchMemory } from "../common/batch-memory.js";
+import type { ReadAhead } from "../common/read-ahead.js";
 import { CHECKSUM_BYTES, writeSealed } from "../common/record-checksum.js";
 import type { Bucket, ScanRange } from "../port.js";
 import { type Connection, openConnection } from "./connection.js";
@@ -77,14 +78,14 @@ export class TestStore {
   }
 
   /** @param beforeAsking called before each question about the journal */
-  view(beforeAsking = (): void => {}): FileView {
+  view(beforeAsking = (): void => {}, readAhead?: ReadAhead): FileView {
     const asker = {
       pragma: (source: string): unknown => {
         beforeAsking();
         return this.#asker.pragma(source);
       },
     };
-    return new FileView({ file: this.file, descriptor: this.#descriptor, asker });
+    return new FileView({ file: this.file, descriptor: this.#descriptor, asker, readAhead });
   }
 
   close(): void {

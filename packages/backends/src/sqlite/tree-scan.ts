@@ -111,7 +111,7 @@ export class TreeScan {
         this.#depth = level;
         return number;
       }
-      this.#checkBranch(branch);
+      this.#enter(branch);
       const start = this.#start;
       while (start !== undefined && branch.index < branch.count) {
         this.#readCellOf(branch);
@@ -140,7 +140,7 @@ export class TreeScan {
     let number = this.#childOf(branch, branch.index);
     while (++level < this.#depth!) {
       const below = this.#readBranch(level, number);
-      this.#checkBranch(below);
+      this.#enter(below);
       number = this.#childOf(below, 0);
     }
     return number;
@@ -206,10 +206,13 @@ export class TreeScan {
     return branch;
   }
 
-  #checkBranch(branch: Branch): void {
+  /** Checks it, and has its children fetched. */
+  #enter(branch: Branch): void {
     const { bytes, number } = branch;
     branch.count = this.#check.count(bytes, 0, { kind: BRANCH, number });
     if (branch.count === 0) throw this.#pages.damaged(number, "an empty page");
+    const children = Array.from({ length: branch.count + 1 }, (_, i) => this.#childOf(branch, i));
+    if (this.#pages.areScattered(children)) this.#pages.fetch(children);
   }
 
   #childOf({ bytes, count }: Branch, index: number): number {

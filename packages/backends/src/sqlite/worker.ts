@@ -19,6 +19,7 @@ import type { Work } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
+import { readVacuumAhead } from "./vacuum-ahead.js";
 
 /** The thread that writes: it has the only connection that does. */
 const port = parentPort;
@@ -41,6 +42,7 @@ let rest: Timer | undefined;
 /** Of a checkpoint. */
 let failure: { readonly error: unknown } | undefined;
 const readAhead = new ReadAhead({ warn: warnThrough(port) });
+let hintsDescriptor: number | undefined;
 let pagedTables: PagedTables | undefined;
 
 serveCommits<Work, BackendStat>(port, file, {
@@ -98,9 +100,15 @@ function refuseAfterFailure(): void {
   if (failure !== undefined) throw failure.error;
 }
 
-function maintain({ connection, pageBytes }: Writer, work: Work): void {
+function maintain({ connection, pageBytes, pageCount }: Writer, work: Work): void {
   if (work === "vacuum") {
-    connection.exec(`PRAGMA incremental_vacuum(${SQLITE_VACUUM_STEP_BYTES / pageBytes})`);
+    const stepPages = SQLITE_VACUUM_STEP_BYTES / pageBytes;
+    const descriptor = readAhead.isReadingDisk() ? descriptorForHints() : undefined;
+    if (descriptor !== undefined) {
+      const step = { pageCount: pageCount.get() as number, stepPages };
+      readVacuumAhead(readAhead, { descriptor, pageBytes }, step);
+    }
+    connection.exec(`PRAGMA incremental_vacuum(${stepPages})`);
     afterWriting(connection);
   } else if (work === "checkpoint") {
     checkpoint(connection, "TRUNCATE");
@@ -124,13 +132,16 @@ function applyPacked({ connection, begin, commit, write }: Writer, packed: Buffe
 /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
 function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
   if (!readAhead.pays(keys.length)) return;
-  if (pagedTables === undefined) {
-    // It goes with the thread: closing it would take SQLite's locks from the process.
-    const descriptor = openForHints(file);
-    if (descriptor === undefined) return;
-    pagedTables = new PagedTables(connection, descriptor, "delete");
-  }
+  const descriptor = descriptorForHints();
+  if (descriptor === undefined) return;
+  pagedTables ??= new PagedTables(connection, descriptor, "delete");
   pagedTables.readAhead(readAhead, keys);
+}
+
+/** It goes with the thread: closing it would take SQLite's locks from the process. */
+function descriptorForHints(): number | undefined {
+  hintsDescriptor ??= openForHints(file);
+  return hintsDescriptor;
 }
 
 function openWriter(): Writer {

@@ -1,0 +1,38 @@
+import { readSync } from "node:fs";
+import type { HintedFile, ReadAhead } from "../common/read-ahead.js";
+import { readUint32 } from "./page-format.js";
+
+/**
+ * Has the system fetch what a step of `incremental_vacuum` reads. It moves the last pages of the file
+ * to free places, and changes the page that names each. Pointer maps tell which that is: page 2 is the
+ * first of them, and each describes the pages up to the next.
+ *
+ *     entry = kind (1) | the page that names it, or 0 (4)
+ *
+ * Only hints, so the journal is not looked at. Source: SQLite, "Database File Format", 1.8.
+ */
+export function readVacuumAhead(
+  by: ReadAhead,
+  file: HintedFile,
+  { pageCount, stepPages }: { readonly pageCount: number; readonly stepPages: number },
+): void {
+  const { descriptor, pageBytes } = file;
+  const period = Math.floor(pageBytes / ENTRY_BYTES) + 1;
+  // The maps among them go too, and don't count.
+  const count = stepPages + Math.ceil(stepPages / (period - 1));
+  const first = Math.max(FIRST_MAP, pageCount - count + 1);
+  by.advise(descriptor, (first - 1) * pageBytes, count * pageBytes);
+  const entries = Buffer.alloc(pageBytes);
+  const parents: number[] = [];
+  for (let map = first - ((first - FIRST_MAP) % period); map <= pageCount; map += period) {
+    readSync(descriptor, entries, 0, pageBytes, (map - 1) * pageBytes);
+    for (let page = Math.max(first, map + 1); page < map + period && page <= pageCount; page++) {
+      const parent = readUint32(entries, (page - map - 1) * ENTRY_BYTES + 1);
+      if (parent > 0 && parent < first) parents.push(parent - 1);
+    }
+  }
+  by.advisePages(file, Float64Array.from(new Set(parents)).sort());
+}
+
+const FIRST_MAP = 2;
+const ENTRY_BYTES = 5;
