@@ -22,6 +22,11 @@ export const watchLimits = {
   fetchedEventsMax: 16,
   /** Keys of one batch of the log whose old values are fetched ahead: some 40 ms of a cluster's objects. */
   keysAheadMax: 1_024,
+  /**
+   * Watchers of a stream up to which it sends all that a turn brings. Source: an API server has one or
+   * two a stream.
+   */
+  pacedWatchersMax: 16,
   /** Recent revisions kept for watchers that fall behind for a moment. */
   recentRevisionsMax: 4_096,
   /** Their KeyValue bytes. */

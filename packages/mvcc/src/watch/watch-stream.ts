@@ -4,6 +4,7 @@ import type { Batch } from "./batch.js";
 import { CohortSet } from "./cohort-set.js";
 import { readCreateRequest, type WatchedRange } from "./create-request.js";
 import { DeliveryQueue } from "./delivery-queue.js";
+import { watchLimits } from "./limits.js";
 import type { WatchOutput } from "./output.js";
 import { recipientsOf, singleRecipient } from "./recipients.js";
 import { responseKind } from "./selector.js";
@@ -102,6 +103,14 @@ export class WatchStream implements HubStream {
       if (!this.#isCurrent(watcher)) return;
     }
     this.#respond({ idField: INVALID_ID_FIELD });
+  }
+
+  /**
+   * It has so few watchers that it sends about as much as is written. With many, a turn of the event
+   * loop can't send all that the writes bring, and trying would only keep these waiting.
+   */
+  get canKeepPace(): boolean {
+    return this.#watchers.size <= watchLimits.pacedWatchersMax;
   }
 
   /** The output takes more again; it gets it in the next turn. */

@@ -44,7 +44,6 @@ export class WatchService {
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
-    call.isFeed = true;
     call.onDrain = () => stream.drained();
     call.onCancel = () => stream.close();
     call.onMessage = (message) => {
@@ -64,6 +63,7 @@ export class WatchService {
           default:
             break;
         }
+        call.isFeed = stream.canKeepPace;
       } catch (error) {
         stream.close();
         failWith(call, error);
