@@ -19,7 +19,8 @@ export function run(command, args, { mayFail = false, ...options } = {}) {
   if (result.status !== 0 && !mayFail) process.exit(result.status ?? 1);
 }
 
-function npm(args, options = {}) {
+/** Runs npm quietly, as `run` does. */
+export function npm(args, options = {}) {
   const all = [...args, "--no-audit", "--no-fund", "--loglevel=error"];
   const headers = headersOfNode();
   const env = { ...process.env };

@@ -17,10 +17,9 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { licenceOf } from "./licences.mjs";
+import { RUNTIME_NAME, RUNTIME_VERSION } from "./runtime.mjs";
 import { root } from "./state.mjs";
 
-/** Of a long-term release of Node. */
-const RUNTIME_VERSION = "24.23.0";
 const ARCHITECTURE = process.arch;
 const MACHINE = { x64: "x86_64", arm64: "aarch64" }[ARCHITECTURE];
 const PLATFORM = `linux-${ARCHITECTURE}`;
@@ -45,7 +44,7 @@ function install() {
   mkdirSync(library, { recursive: true });
   writeFileSync(join(library, "package.json"), "{}");
   const packed = npm(root, "pack", "--silent", "--pack-destination", stage).split("\n").at(-1);
-  const runtime = `node-${PLATFORM}@${RUNTIME_VERSION}`;
+  const runtime = `${RUNTIME_NAME}@${RUNTIME_VERSION}`;
   const quietly = ["--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts"];
   // By name: what is optional may suit the runtime, but not the Node that runs here.
   const optional = Object.entries(optionalDependencies).map(([name, of]) => `${name}@${of}`);
@@ -104,7 +103,7 @@ PATH="$here/lib:$PATH" exec "$here/lib/node_modules/kvorum/${target}" "$@"
 `;
 
 function writeCommands() {
-  const runtime = join(modules, `node-${PLATFORM}`);
+  const runtime = join(modules, RUNTIME_NAME);
   renameSync(join(runtime, "bin", "node"), join(library, "node"));
   rmSync(runtime, { recursive: true });
   rmSync(join(modules, ".bin"), { recursive: true });
