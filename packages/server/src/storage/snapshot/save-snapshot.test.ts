@@ -39,6 +39,14 @@ test("with a spool and without one: the same bytes", async () => {
   expect(await tree(fs, "/snapshots")).toEqual([]);
 });
 
+test("the spool goes when the engine is closed just as it is whole", async () => {
+  const { view } = await watchedView();
+  const close = () => Promise.reject(new Error("the store is closed"));
+  const saving = saveSnapshot({ ...view, close }, { fs, path: "/snapshots/tmp1" });
+  await expect(saving).rejects.toThrow("the store is closed");
+  expect(await tree(fs, "/snapshots")).toEqual([]);
+});
+
 test("what is saved and imported into another engine is the same content", async () => {
   const { backend } = await watchedView(25_000);
   await fs.writeFile(PATH, await collect(await saveSnapshot(await backend.view())));

@@ -114,15 +114,16 @@ async function spoolSnapshot(view: View, { fs, path }: SpoolPlace): Promise<Bolt
     await file.close();
     await fs.remove(path);
   };
-  try {
+  const write = async (): Promise<BoltStream> => {
     file = await createAnew(fs, path);
-    const databaseBytes = await writeBoltFileTo(view, file);
-    const stream = snapshotFileStream(file, databaseBytes);
+    return snapshotFileStream(file, await writeBoltFileTo(view, file));
+  };
+  try {
+    // Closing the view fails when the engine is closed meanwhile.
+    const stream = await write().finally(() => view.close());
     return { ...stream, chunks: endWith(stream.chunks, discard) };
   } catch (error) {
     await discard();
     throw asStorageError(error, "save a snapshot to", path);
-  } finally {
-    await view.close();
   }
 }
