@@ -1,9 +1,10 @@
+import { etcdserverpb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { GatheredRead } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { revisionKeyMain } from "./revision-key.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
-import { deleteOf, plain, putOf, rangeOf } from "./testing/requests.js";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
 const KEYS = 600;
 const keyOf = (i: number) => `k${String(i).padStart(3, "0")}`;
@@ -83,6 +84,22 @@ test("a range and its stream fetch the records that they read, and no others", a
   await opened.store.range({ ...rest, limit: 0, keysOnly: true });
   await opened.store.range({ ...rest, limit: 0, countOnly: true });
   expect(fetched.flat()).toEqual(Array.from({ length: 300 }, (_, i) => i));
+  expect(readUnfetched).toEqual([]);
+});
+
+const { MOD, VALUE } = etcdserverpb.RangeRequest_SortTarget;
+const { DESCEND } = etcdserverpb.RangeRequest_SortOrder;
+
+test.each([
+  ["in key order", {}, KEYS],
+  ["backwards", { sortOrder: DESCEND }, KEYS],
+  ["by revisions", { sortTarget: MOD, limit: 300 }, 300],
+  ["by values", { sortTarget: VALUE, sortOrder: DESCEND, limit: 1 }, KEYS],
+  ["with a filter", { minModRevision: 102 }, KEYS - 100],
+])("so does a range %s, within a transaction too", (_, options, count) => {
+  const range = rangeOf({ key: keyOf(0), rangeEnd: "l" }, options);
+  opened.store.readTxn(txnOf([op.range(range)]));
+  expect(new Set(fetched.flat()).size).toBe(count);
   expect(readUnfetched).toEqual([]);
 });
 

@@ -79,25 +79,30 @@ export function readAheadRange(
 
 /** The same for the records that keys had at some revisions. */
 export function readAheadKeys(state: StoreState, wanted: readonly KeyAt[]): void {
-  const { index, reader, records, compactRevision } = state;
+  const { index, compactRevision } = state;
   const revisions: Revision[] = [];
   for (const { key, main } of wanted) {
     const found = noRevision();
-    const isThere = main >= compactRevision && index.find(key, main, found);
-    if (isThere && !reader.holds(found)) revisions.push(found);
+    if (main >= compactRevision && index.find(key, main, found)) revisions.push(found);
   }
-  records.readAhead(revisions);
+  readAheadRevisions(state, revisions);
+}
+
+/** The same for these records. */
+export function readAheadRevisions(
+  { reader, records }: StoreState,
+  revisions: readonly Revision[],
+): void {
+  records.readAhead(revisions.filter((revision) => !reader.holds(revision)));
 }
 
 /** The records of many revisions, which are fetched in groups, and not cached. */
-export function readTogether(
-  { reader, records }: StoreState,
-  revisions: readonly Revision[],
-): RawKeyValue[] {
+export function readTogether(state: StoreState, revisions: readonly Revision[]): RawKeyValue[] {
+  const { reader, records } = state;
   const read: RawKeyValue[] = [];
   for (let from = 0; from < revisions.length; from += limits.readAheadRecords) {
     const group = revisions.slice(from, from + limits.readAheadRecords);
-    if (records.isCold) records.readAhead(group.filter((one) => !reader.holds(one)));
+    if (records.isCold) readAheadRevisions(state, group);
     for (const { main, sub } of group) read.push(reader.readOnce(main, sub));
   }
   return read;

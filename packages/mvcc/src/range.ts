@@ -1,7 +1,7 @@
 import { etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
-import { readAheadRange } from "./gathered-reads.js";
+import { readAheadRange, readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
@@ -39,7 +39,8 @@ export function rangeNow(
 ): RawRangeResponse {
   if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
   const range = new RangeRead(state, request, when);
-  while (!range.step(Number.POSITIVE_INFINITY));
+  // Each step fetches its records from the disk together.
+  while (!range.step(STEP_UNITS));
   return range.response();
 }
 
@@ -163,7 +164,7 @@ export class RangeRead {
   step(units: number): boolean {
     if (this.#next !== undefined || this.#sort !== undefined) {
       if (!this.#arrange(units)) return false;
-      if (units !== Number.POSITIVE_INFINITY && this.#items.length > KEYS_AFTER_WALK) return false;
+      if (this.#items.length > KEYS_AFTER_WALK) return false;
     }
     return this.#materialize(units);
   }
@@ -183,7 +184,7 @@ export class RangeRead {
     if (!this.#hasFetched()) {
       const range = { start: this.#next!, end: this.#range.end };
       this.#next = undefined;
-      if (this.#readsDirectly) this.#readAhead(range, units);
+      if (this.#readsDirectly || this.#readsValues) this.#readAhead(range, units);
       this.#state.index.visit(range, this.#when.at, this.#found, (key) => {
         this.#count++;
         left -= this.#note(key) ? limits.rangeFetchUnits : 1;
@@ -270,6 +271,9 @@ export class RangeRead {
     const from = this.#kvs.length;
     if (this.#readsDirectly) return true;
     const to = Math.min(this.#items.length, from + units / limits.rangeFetchUnits);
+    if (!this.#request.keysOnly && this.#state.records.isCold) {
+      readAheadRevisions(this.#state, this.#items.slice(from, to));
+    }
     for (let i = from; i < to; i++) this.#kvs.push(this.#keyValueOf(this.#items[i]!));
     return to === this.#items.length;
   }
