@@ -74,7 +74,11 @@ class ObjectWatch {
         ...{ ...REGISTRY, watchers: 1, prevKv: true, onReady },
         onEvent: (event) => this.#note(eventFault(this.#objects, event)),
         onEvents: (count, { arrivedMs }) => this.#arrived(count, arrivedMs),
-        onFault: (fault) => this.#note(fault),
+        onFault: (fault) => {
+          this.#note(fault);
+          // A watch that was refused never gets ready.
+          onReady();
+        },
       });
       connection.start(call);
       connection.flush();
