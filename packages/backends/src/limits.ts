@@ -176,10 +176,14 @@ export const LEVELDB_RECLAIM_PARTS = 16;
 export const LEVELDB_DELETED_BYTES = 1 << 10;
 
 /**
- * What one step of SQLite's defragmentation gives back: some milliseconds of work,
- * so that a commit never waits long behind it.
+ * What one step of SQLite's defragmentation gives back; a commit may wait behind it. Source: some 50 ms
+ * in a file of 2 GB.
  */
 export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
+
+/** The journal above which those steps wait for views to close, and how often they look. */
+export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
+export const SQLITE_VACUUM_WAIT_MS = 50;
 
 /**
  * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's

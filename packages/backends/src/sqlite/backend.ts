@@ -1,5 +1,6 @@
-import { closeSync } from "node:fs";
+import { closeSync, statSync } from "node:fs";
 import { asBuffer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
@@ -15,7 +16,9 @@ import type { FastBackend } from "../fast-paths.js";
 import {
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
+  SQLITE_VACUUM_JOURNAL_BYTES_MAX,
   SQLITE_VACUUM_STEP_BYTES,
+  SQLITE_VACUUM_WAIT_MS,
   VIEWS_MAX,
 } from "../limits.js";
 import {
@@ -223,11 +226,21 @@ export class SqliteBackend implements FastBackend {
     const totalBytes = this.#stat.sizeBytes - this.#stat.sizeInUseBytes;
     for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
       onProgress({ doneBytes, totalBytes });
-      this.#defragmentation.check();
+      await this.#roomInJournal();
       await this.#write(() => this.#committer.ask("vacuum"));
     }
     await this.#write(() => this.#committer.ask("checkpoint"));
     onProgress({ doneBytes: totalBytes, totalBytes });
+  }
+
+  /** While a view is open all moved pages stay in the journal, and could fill the disk. */
+  async #roomInJournal(): Promise<void> {
+    for (;;) {
+      this.#defragmentation.check();
+      const journalBytes = statSync(`${this.#file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+      if (this.#views.size === 0 || journalBytes <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
+      await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
+    }
   }
 
   async #write(work: () => Promise<BackendStat>): Promise<void> {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { collectNow } from "../conformance/context.js";
 import { revisionKey } from "../conformance/model.js";
-import { SQLITE_JOURNAL_BYTES } from "../limits.js";
+import { SQLITE_JOURNAL_BYTES, SQLITE_VACUUM_JOURNAL_BYTES_MAX } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import { engine } from "./engine.js";
 
@@ -39,24 +39,47 @@ test("closing the store ends a defragmentation after the step under way", async 
   await again.close();
 });
 
-test("free pages before the used ones are given back, with a short journal meanwhile", async () => {
+const RECORDS = 10_000;
+
+/** A store with an empty journal, of whose file the first half is free. */
+async function halfFree() {
   const own = mkdtempSync(join(directory, "holes-"));
   const puts = Array.from(
-    { length: 10_000 },
+    { length: RECORDS },
     (_, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value: Buffer.alloc(9_000, i) }),
   );
   const filling = await engine.open({ directory: own });
   await filling.commit(puts);
-  await filling.commit(puts.slice(0, puts.length / 2).map((op) => ({ ...op, value: undefined })));
+  await filling.commit(puts.slice(0, RECORDS / 2).map((op) => ({ ...op, value: undefined })));
   await filling.close();
+  const sizeOf = (suffix: string): number => statSync(join(own, `data.sqlite${suffix}`)).size;
+  return { store: await engine.open({ directory: own }), sizeOf };
+}
 
-  const store = await engine.open({ directory: own });
+test("free pages before the used ones are given back, with a short journal meanwhile", async () => {
+  const { store, sizeOf } = await halfFree();
   const before = store.stat();
   const journalBytes: number[] = [];
-  await store.defragment(() => journalBytes.push(statSync(join(own, "data.sqlite-wal")).size));
+  await store.defragment(() => journalBytes.push(sizeOf("-wal")));
   expect(before.sizeBytes).toBeGreaterThan(1.5 * before.sizeInUseBytes);
-  expect(statSync(join(own, "data.sqlite")).size).toBeLessThanOrEqual(before.sizeInUseBytes);
+  expect(sizeOf("")).toBeLessThanOrEqual(before.sizeInUseBytes);
   expect(Math.max(...journalBytes)).toBeLessThan(SQLITE_JOURNAL_BYTES);
-  expect(await collectNow(store, "key")).toHaveLength(puts.length / 2);
+  expect(await collectNow(store, "key")).toHaveLength(RECORDS / 2);
+  await store.close();
+});
+
+test("it waits for a view that keeps the journal from being emptied", async () => {
+  const { store, sizeOf } = await halfFree();
+  const before = store.stat();
+  const view = await store.view();
+  const defragmentation = store.defragment(() => {});
+  await expect.poll(() => sizeOf("-wal")).toBeGreaterThan(SQLITE_VACUUM_JOURNAL_BYTES_MAX);
+  // Each lets a further step go first, if one comes.
+  const op: Op = { bucket: "meta", key: Buffer.from("k"), value: Buffer.from("v") };
+  for (let i = 0; i < 20; i++) await store.commit([op]);
+  expect(sizeOf("-wal")).toBeLessThan(1.2 * SQLITE_VACUUM_JOURNAL_BYTES_MAX);
+  await view.close();
+  await defragmentation;
+  expect(sizeOf("")).toBeLessThanOrEqual(before.sizeInUseBytes);
   await store.close();
 });
