@@ -99,7 +99,7 @@ export interface TransportLimits {
   readonly streamHighBytes: number;
   /**
    * `outputHighBytes` and `streamHighBytes` of a connection with a feed, see `StreamCall.isFeed`. Source: the events of
-   * 100 changed pods with their old values. With the other bounds they came three times as late.
+   * 100 changed pods with their old values. With the other bounds they came up to three times as late.
    */
   readonly feedHighBytes: number;
   /** Body of one HTTP/2 request that is not gRPC. */
