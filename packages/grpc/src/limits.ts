@@ -98,8 +98,8 @@ export interface TransportLimits {
   /** A stream with this much queued asks its sender to wait; half of it is low enough to go on. */
   readonly streamHighBytes: number;
   /**
-   * `outputHighBytes` and `streamHighBytes` of a connection with a feed, see `StreamCall.isFeed`. Source: the events of
-   * 100 changed pods with their old values. With the other bounds they came up to three times as late.
+   * Replaces `outputHighBytes` and `streamHighBytes` for a feed, see `StreamCall.isFeed`. Source: the
+   * events of 100 changed pods with their old values, which came up to three times as late without.
    */
   readonly feedHighBytes: number;
   /** Body of one HTTP/2 request that is not gRPC. */

@@ -96,7 +96,10 @@ export function readAheadRevisions(
   records.readAhead(revisions.filter((revision) => !reader.holds(revision)));
 }
 
-/** The records of many revisions, which are fetched in groups, and not cached. */
+/**
+ * The stored bytes of many revisions, in their order; fetched in groups, and not cached.
+ * @throws as `RecordReader.read`
+ */
 export function readTogether(state: StoreState, revisions: readonly Revision[]): RawKeyValue[] {
   const { reader, records } = state;
   const read: RawKeyValue[] = [];

@@ -58,7 +58,11 @@ export interface WatchSource {
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
   /** Records came from the disk lately, so that `readAhead` pays. Cheap. */
   readonly isCold: boolean;
-  /** Fetches from the disk, all at once, what `keyValueAt` is about to be asked for. Only a hint. */
+  /**
+   * Fetches from the disk, all at once, what `keyValueAt` is about to be asked for. Only a hint: absent
+   * and compacted keys do no harm.
+   * @throws BackendError when the engine has failed or is damaged
+   */
   readAhead(wanted: readonly KeyAt[]): void;
 }
 

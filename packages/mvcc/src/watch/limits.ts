@@ -16,15 +16,15 @@ export const watchLimits = {
   /** Event bytes that a blocked stream may keep; shared ones are counted in full. */
   deliveryBytesMax: 1 << 20,
   /**
-   * Events of one revision up to which their old values are not fetched together again: few wait for
-   * the disk some milliseconds in all, and most are of keys that the entry names.
+   * Events of one revision above which their old values are fetched together. Fewer wait for the disk
+   * some milliseconds in all, and most were fetched when their entry was logged.
    */
   fetchedEventsMax: 16,
   /** Keys of one batch of the log whose old values are fetched ahead: some 40 ms of a cluster's objects. */
   keysAheadMax: 1_024,
   /**
-   * Watchers of a stream up to which it sends all that a turn brings. Source: an API server has one or
-   * two a stream.
+   * Watchers of a stream up to which it sends all that a turn brings. Source: an estimate, measured
+   * with one watcher a stream.
    */
   pacedWatchersMax: 16,
   /** Recent revisions kept for watchers that fall behind for a moment. */

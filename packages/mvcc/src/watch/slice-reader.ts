@@ -111,7 +111,7 @@ export function encodeEvents(
   source: WatchSource,
 ): Uint8Array[] {
   const encoded: Uint8Array[] = [];
-  // Those of a shorter revision were fetched when it was logged, see `WatchHub.readAhead`.
+  // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
   const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
   const wanted = isLong ? withPreviousAhead(passing(kind, events), source) : events;
   for (const logged of wanted) {

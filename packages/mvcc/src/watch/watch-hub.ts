@@ -122,6 +122,8 @@ export class WatchHub implements WatchSink {
   /**
    * These keys are about to be changed. Where watchers will want their old values and the store comes
    * from the disk, it fetches them now, all at once; only then is `keys` iterated.
+   * @param keys one character a byte
+   * @throws as `WatchSource.readAhead`, and what `keys` throws
    */
   readAhead(keys: Iterable<string>): void {
     if (!this.isWatched || !this.#source.isCold) return;
