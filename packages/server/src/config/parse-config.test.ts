@@ -177,6 +177,14 @@ describe("values", () => {
       fields: { name: "StopGRPCServiceOnDefrag" },
     });
   });
+
+  it("calls no feature gate ignored that has an effect", () => {
+    const names = ["CompactHashCheck", "InitialCorruptCheck", "LeaseCheckpoint"];
+    const on = [...names, "LeaseCheckpointPersist"].map((name) => `${name}=true`);
+    const result = parse(["--name=a", `--feature-gates=${on.join(",")}`]);
+    if (result.kind !== "run") throw new Error(result.kind);
+    expect(result.notices.filter(({ message }) => message.includes("ignored"))).toEqual([]);
+  });
 });
 
 describe("the environment", () => {

@@ -184,6 +184,7 @@ function checkUnsupported(values: FlagValues, notices: Notice[]): string | undef
   for (const name of changedGates(values.gates())) {
     const gate = gates[name];
     if (gate.status === "unsupported") return notBuilt(`feature gate ${name}`, `${gate.default}`);
+    if (gate.status === "supported") continue;
     notices.push({ level: "warn", message: "ignored feature gate", fields: { name } });
   }
   return undefined;
