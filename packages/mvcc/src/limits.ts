@@ -63,6 +63,11 @@ export const limits = {
   rangeScanKeys: 32,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
+  /**
+   * How long a compaction, or a leader's snapshot, waits for a RangeStream that is in its way. Source:
+   * a client that keeps reading gets a gigabyte in this time; etcd does not wait at all.
+   */
+  lentPinMs: 5_000,
   /** Bytes of records behind which one read of the history takes no further revision. */
   historyBytesMax: 8 * 1024 ** 2,
   /** Keys that one synchronous stretch of a search through the index looks at. */

@@ -1,3 +1,14 @@
+import type { Clock } from "@kvorum/base";
+import { limits } from "./limits.js";
+
+/** A pin of a reader that goes at its client's pace. */
+export interface LentPin {
+  /** Taken back, or released: the revision may be gone, and the store closed. */
+  readonly isLost: boolean;
+  /** May be called again. */
+  release(): void;
+}
+
 /**
  * Revisions that are being read over several turns. A compaction asks which ones are held before it
  * forgets anything, so that a long range or hash finds its revision whole to the end.
@@ -5,6 +16,12 @@
 export class Pins {
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
+  readonly #lent = new Map<LentPin, number>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** @returns releases the pin; call it exactly once */
   hold(revision: number): () => void {
@@ -12,10 +29,29 @@ export class Pins {
     return () => this.#release(revision);
   }
 
+  /** As `hold`, but it is taken back once somebody has waited `limits.lentPinMs` for it. */
+  lend(revision: number): LentPin {
+    const release = this.hold(revision);
+    const pin = {
+      isLost: false,
+      release: () => {
+        pin.isLost = true;
+        if (this.#lent.delete(pin)) release();
+      },
+    };
+    this.#lent.set(pin, revision);
+    return pin;
+  }
+
   /** Resolves once no pin below `revision` is held. New ones can't come: such reads are refused. */
   released(revision: number): Promise<void> {
     if (!this.#isHeldBelow(revision)) return Promise.resolve();
-    return new Promise((resolve) => this.#waiters.push({ below: revision, resolve }));
+    const patience = this.#clock.after(limits.lentPinMs, () => {
+      for (const [pin, lent] of this.#lent) if (lent < revision) pin.release();
+    });
+    return new Promise<void>((resolve) => {
+      this.#waiters.push({ below: revision, resolve });
+    }).finally(() => patience.clear());
   }
 
   #release(revision: number): void {

@@ -1,13 +1,27 @@
 import { etcdserverpb } from "@kvorum/api";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
+import type { Clock } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { limits } from "./limits.js";
+import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, plain, putOf, rangeOf } from "./testing/requests.js";
 
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 
 let opened: OpenedStore;
+/** What ends the store's waits for streams; its other timers are real. */
+let waits: (() => void)[];
+const clock: Clock = {
+  ...nodeClock,
+  nowMs: () => 0,
+  after(delayMs, callback) {
+    if (delayMs === limits.lentPinMs) waits.push(callback);
+    return nodeClock.after(delayMs, callback);
+  },
+};
 beforeEach(async () => {
-  opened = await openStore(UNTIMED);
+  waits = [];
+  opened = await openStore({ store: { clock } });
   for (let i = 0; i < 100; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(50)));
 });
 afterEach(() => opened.close());
@@ -55,6 +69,40 @@ test("one that is given up lets compactions go on", async () => {
   const { done } = store.compact(101);
   chunks.return();
   await expect(done).resolves.toBeUndefined();
+});
+
+describe("one whose client has stopped reading", () => {
+  /** Lets the time pass that the store waits for it. */
+  async function outwait(ended: Promise<void>): Promise<void> {
+    await vi.waitFor(() => expect(waits).toHaveLength(1));
+    waits[0]!();
+    await ended;
+  }
+
+  test("loses its revision to a compaction, which others keep", async () => {
+    const { store } = opened;
+    const older = store.rangeChunks(rangeOf(all, { revision: 50 }), 1e6);
+    const newer = store.rangeChunks(rangeOf(all), 1e6);
+    older.next();
+    newer.next();
+    await outwait(store.compact(101).done);
+    expect(() => older.next()).toThrow("required revision has been compacted");
+    expect([...newer].at(-1)!.last).toMatchObject({ count: 100 });
+  });
+
+  test("does not keep the store from being replaced", async () => {
+    const chunks = opened.store.rangeChunks(rangeOf(all), 1e6);
+    chunks.next();
+    await outwait(opened.store.close());
+    expect(() => chunks.next()).toThrow("request timed out");
+  });
+
+  test("behind its last chunk ends well", async () => {
+    const chunks = opened.store.rangeChunks(rangeOf(all, { revision: 5 }), 1e6);
+    expect(chunks.next().value!.last).toMatchObject({ count: 4 });
+    await outwait(opened.store.compact(101).done);
+    expect(chunks.next().done).toBe(true);
+  });
 });
 
 test("counts, single keys, keys only and nothing", () => {

@@ -32,7 +32,7 @@ export function* rangeChunks(
   if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
   const revision = state.currentRevision;
   const at = readableRevision(state, request.revision, revision);
-  const release = state.pins.hold(at);
+  const pin = state.pins.lend(at);
   try {
     if (request.countOnly) {
       const { count } = rangeNow(state, request, { at, headerRevision: revision });
@@ -46,9 +46,14 @@ export function* rangeChunks(
       yield { kvs, last: { revision, more, count } };
       return;
     }
-    yield* chunksOf(state, { request, at, revision, requestBytesMax });
+    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax })) {
+      yield chunk;
+      if (chunk.last === undefined && pin.isLost) {
+        throw apiError(at < state.compactRevision ? "compacted" : "timeout");
+      }
+    }
   } finally {
-    release();
+    pin.release();
   }
 }
 

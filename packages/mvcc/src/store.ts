@@ -89,7 +89,7 @@ export class Store implements WatchSource {
       leases,
       watchSink: options.watchSink,
       clock,
-      pins: new Pins(),
+      pins: new Pins(clock),
       rests: new ListedRests(),
       slab: new Slab(),
       counters: options.counters ?? noCounts(),
@@ -179,10 +179,11 @@ export class Store implements WatchSource {
 
   /**
    * The chunks of a RangeStream, pulled one by one, all at one revision, which stays pinned until
-   * the generator is exhausted or returned.
+   * the generator is exhausted or returned. A compaction, or `close`, waits for that no longer than
+   * `limits.lentPinMs`.
    * @param requestBytesMax --max-request-bytes, the size that chunks aim at
    * @throws ApiError streamSortUnsupported | streamFilterUnsupported | futureRevision | compacted,
-   *   at the first pull
+   *   at the first pull; compacted | timeout at the next one after that wait
    */
   rangeChunks(
     request: etcdserverpb.RangeRequest,
