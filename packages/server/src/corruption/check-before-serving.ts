@@ -19,8 +19,11 @@ export async function checkBeforeServing(
   const { memberId: id, clusterId } = disk.log;
   const timeoutMs = requestTimeoutMsOf(options);
   const members = () => cluster.members();
+  const { currentRevision, compactRevision } = opened.store.stat();
   await checkInitially({
     id,
+    revision: currentRevision,
+    compactRevision,
     timeoutMs,
     logger,
     hashKv: (revision) => opened.store.hashKv(revision),

@@ -37,8 +37,30 @@ async function askPeers(revision: MainRevision): Promise<PeerHash[]> {
 const raiseAlarm = (id: MemberId) => void alarms.push(id);
 
 describe("before serving", () => {
-  const check = () =>
-    checkInitially({ id: SELF, hashKv: async () => hashes(), askPeers, timeoutMs: 7_000, logger });
+  let hashed: number;
+  const check = () => {
+    hashed = 0;
+    return checkInitially({
+      ...{ id: SELF, revision: 10, compactRevision: 5, askPeers, timeoutMs: 7_000, logger },
+      hashKv: async () => {
+        hashed++;
+        return hashes();
+      },
+    });
+  };
+
+  test("the store is read only if there is a hash to compare with", async () => {
+    await check();
+    expect(hashed).toBe(0);
+    peers.set(1n, () => ({ kind: "failed", reason: "timed out" }));
+    peers.set(2n, () => ({ kind: "compacted" }));
+    await check();
+    expect(hashed).toBe(0);
+    expect(lines).toContain("warn cannot fetch hash from remote peer; local member is behind");
+    replies(3n);
+    await check();
+    expect(hashed).toBe(1);
+  });
 
   test("equal data passes; the others are asked for this member's revision", async () => {
     replies(1n);

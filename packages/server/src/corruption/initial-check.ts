@@ -1,10 +1,13 @@
-import { goDuration, hexId, type MainRevision, type MemberId } from "@kvorum/base";
+import { assert, goDuration, hexId, type MainRevision, type MemberId } from "@kvorum/base";
 import type { Hashes } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
 
 export interface InitialCheckOptions {
   readonly id: MemberId;
+  /** Of this member's store, which nobody changes during the check. */
+  readonly revision: MainRevision;
+  readonly compactRevision: MainRevision;
   readonly hashKv: (revision: MainRevision) => Promise<Hashes>;
   readonly askPeers: AskPeerHashes;
   /** Only for the log. */
@@ -15,25 +18,29 @@ export interface InitialCheckOptions {
 /**
  * Compares this member's data with that of the others before it serves anybody: the hash of its
  * revision, where the others have compacted up to the same one. Who doesn't answer is passed over.
- * Source: etcd's corruptionChecker.InitialCheck.
+ *
+ * A hash reads the whole store, so the own one is made only if another member has answered with its
+ * hash. A sole member, or one whose store takes the others longer than the time-out, is spared that.
+ * Source: etcd's corruptionChecker.InitialCheck, which makes its own hash first.
  * @throws Error when another member has different data
  */
 export async function checkInitially(options: InitialCheckOptions): Promise<void> {
-  const { id, hashKv, askPeers, timeoutMs, logger } = options;
+  const { id, revision, compactRevision, hashKv, askPeers, timeoutMs, logger } = options;
   const member = { "local-member-id": hexId(id) };
   logger.info("starting initial corruption check", {
     ...member,
     timeout: goDuration(timeoutMs),
   });
-  const local = await hashKv(0);
+  const peers = await askPeers(revision);
+  const local = peers.some(({ reply }) => reply.kind === "hash") ? await hashKv(0) : undefined;
   const facts = {
     ...member,
-    "local-member-revision": local.hashRevision,
-    "local-member-compact-revision": local.compactRevision,
-    "local-member-hash": local.hash,
+    "local-member-revision": revision,
+    "local-member-compact-revision": compactRevision,
+    ...(local && { "local-member-hash": local.hash }),
   };
   let isDifferent = false;
-  for (const peer of await askPeers(local.hashRevision)) {
+  for (const peer of peers) {
     const problem = compare(local, peer);
     if (problem === undefined) continue;
     if (problem === DIFFERENT_HASH) isDifferent = true;
@@ -45,9 +52,10 @@ export async function checkInitially(options: InitialCheckOptions): Promise<void
 
 const DIFFERENT_HASH = "found different hash values from remote peer";
 
-function compare(local: Hashes, { reply }: PeerHash): string | undefined {
+function compare(local: Hashes | undefined, { reply }: PeerHash): string | undefined {
   switch (reply.kind) {
     case "hash":
+      assert(local !== undefined, "the own hash is made when another has come");
       if (reply.hash === local.hash) return undefined;
       // Hashes of different compactions can't be compared.
       return reply.compactRevision === local.compactRevision
