@@ -42,6 +42,8 @@ export interface FileSystem {
   remove(path: string, options?: { readonly recursive: boolean }): Promise<void>;
   /** Undefined when nothing stands at `path`. */
   stat(path: string): Promise<FileStat | undefined>;
+  /** What this process may still write to the medium of a directory. Absent: unknown. */
+  freeBytes?(path: string): Promise<number>;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
 }

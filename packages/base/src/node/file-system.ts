@@ -8,6 +8,7 @@ import {
   rename,
   rm,
   stat,
+  statfs,
 } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../file-system.js";
@@ -127,6 +128,10 @@ export const nodeFileSystem: FileSystem = {
       if (code === "ENOENT" || code === "ENOTDIR") return undefined;
       throw error;
     }
+  },
+  async freeBytes(path) {
+    const { bavail, bsize } = await statfs(path);
+    return bavail * bsize;
   },
   async syncDirectory(path) {
     const handle = await open(path, constants.O_RDONLY);

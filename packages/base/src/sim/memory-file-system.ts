@@ -222,6 +222,12 @@ export class MemoryFileSystem implements FileSystem {
     await this.#settle(path);
   }
 
+  async freeBytes(path: string): Promise<number> {
+    this.#enter("open", path);
+    await this.#settle(path);
+    return this.#capacityBytes - this.occupiedBytes;
+  }
+
   async stat(path: string): Promise<FileStat | undefined> {
     this.#enter("open", path);
     const node = findNode(this.#live, path);

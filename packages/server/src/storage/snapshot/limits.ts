@@ -22,6 +22,18 @@ export const MEMBER_PATIENCE_MS = 60_000;
  */
 export const SNAPSHOT_BYTES_PER_MS_MIN = 10_000;
 /**
+ * The file leaves as much of the disk free as it takes, and at least this. Source: four segments of
+ * the log.
+ */
+export const SPOOL_FREE_BYTES_MIN = 256 * 1024 * 1024;
+/** It grows by this between two looks at the free space. */
+export const SPOOL_STEP_BYTES = 16 * 1024 * 1024;
+/**
+ * Without room for the file, a receiver that takes nothing for so long is given up. Source: as long
+ * as another member is waited for.
+ */
+export const SNAPSHOT_STALL_MS = MEMBER_PATIENCE_MS;
+/**
  * Beside requests a snapshot rests so long after so many bytes. Source: measured on two cores with 300
  * changes a second. Without rests half of them took 19 ms and more, with these 3, and the snapshot
  * twice as long.

@@ -1,7 +1,12 @@
 import { type BoltStream, ChunkMemory } from "@kvorum/backends/boltfile";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
-import { beforeEach, expect, test } from "vitest";
-import { SNAPSHOT_AHEAD_BYTES, SNAPSHOT_PATIENCE_MS } from "./limits.js";
+import { beforeEach, describe, expect, test } from "vitest";
+import {
+  SNAPSHOT_AHEAD_BYTES,
+  SNAPSHOT_PATIENCE_MS,
+  SNAPSHOT_STALL_MS,
+  SPOOL_FREE_BYTES_MIN,
+} from "./limits.js";
 import { runAhead } from "./run-ahead.js";
 import { collect, tree } from "./test-support.js";
 
@@ -91,6 +96,52 @@ test("a receiver at 10 MB a second needs no spool, however long it takes", async
     bytes += chunk.length;
   }
   expect(bytes).toBe(stream.totalBytes);
+});
+
+describe("on a disk without room for the rest", () => {
+  const turns = async () => {
+    for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
+  };
+
+  test("a slow receiver gets all of it, and nothing is written", async () => {
+    const { stream, options } = sourceOf(40);
+    fs.setCapacity(SPOOL_FREE_BYTES_MIN + 20 * CHUNK_BYTES);
+    const parts: number[] = [];
+    for await (const chunk of runAhead(stream, options).chunks) {
+      parts.push(chunk[0]!);
+      await turns();
+      clock.advance(SNAPSHOT_STALL_MS - 1);
+      expect(fs.occupiedBytes).toBeLessThanOrEqual(20 * CHUNK_BYTES);
+      if (parts.length < 10) expect(fs.occupiedBytes).toBe(0);
+    }
+    expect(parts).toEqual(Array.from({ length: 40 }, (_, i) => i));
+  });
+
+  test("one that stalls is given up, and the source is free again", async () => {
+    const { stream, state, options } = sourceOf(1_000);
+    fs.setCapacity(1.5 * stream.totalBytes);
+    const ahead = runAhead(stream, options);
+    for (const timeMs of [SNAPSHOT_PATIENCE_MS, SNAPSHOT_STALL_MS]) {
+      await turns();
+      expect(state.ended).toBe(0);
+      clock.advance(timeMs);
+    }
+    await settled(() => state.ended === 1);
+    expect(fs.occupiedBytes).toBe(0);
+    await expect(collect(ahead)).rejects.toThrow(/taken nothing for 60 s.*no room/);
+  });
+
+  test("a spool stops growing when others take the room", async () => {
+    const { stream, state, options } = sourceOf(100);
+    const ahead = runAhead(stream, options);
+    await turns();
+    clock.advance(SNAPSHOT_PATIENCE_MS);
+    while (fs.occupiedBytes === 0) await Promise.resolve();
+    fs.setCapacity(SPOOL_FREE_BYTES_MIN);
+    await turns();
+    expect(state.made).toBeLessThan(30);
+    expect((await collect(ahead)).equals(await collect(sourceOf(100).stream))).toBe(true);
+  });
 });
 
 test("a chunk above the bound passes when nothing else waits", async () => {

@@ -1,9 +1,18 @@
+import { dirname } from "node:path";
 import { BackendError } from "@kvorum/backends";
 import { type BoltStream, readFully } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
+import { StorageError } from "../storage-error.js";
 import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
-import { SNAPSHOT_AHEAD_BYTES, SNAPSHOT_BYTES_PER_MS_MIN, SNAPSHOT_PATIENCE_MS } from "./limits.js";
+import {
+  SNAPSHOT_AHEAD_BYTES,
+  SNAPSHOT_BYTES_PER_MS_MIN,
+  SNAPSHOT_PATIENCE_MS,
+  SNAPSHOT_STALL_MS,
+  SPOOL_FREE_BYTES_MIN,
+  SPOOL_STEP_BYTES,
+} from "./limits.js";
 import { createAnew, type SpoolPlace } from "./spool-place.js";
 
 /** A chunk that waits for the receiver: itself, or where it stands in the spool. */
@@ -22,7 +31,8 @@ export interface RunAheadOptions {
  * Reads `source` to its end at the pace of the receiver, unless that falls `patienceMs` behind
  * `SNAPSHOT_BYTES_PER_MS_MIN`: a slow one must not hold up what the source stands on. What it has
  * not taken waits in memory up to a bound, and beyond, when the patience is spent, in a spool, which
- * is made when it is first needed.
+ * is made when it is first needed. Where the disk has no room for that, the receiver sets the pace to
+ * the end, and is given up when it stalls.
  *
  * Begins at once. The chunks must be read to their end, or given up with `return()`, which waits
  * until the source has ended too; the spool is gone then.
@@ -43,6 +53,10 @@ class RunAhead {
   /** Bytes of the spool that are used, and the chunks in it that wait. */
   #spoolBytes = 0;
   #spooledChunks = 0;
+  /** The length for which the disk was found to have room. */
+  #spoolBytesMax = 0;
+  /** Of the source, kept so far. */
+  #keptBytes = 0;
   #file: File | undefined;
   #failure: { readonly error: unknown } | undefined;
   #hasEnded = false;
@@ -93,7 +107,9 @@ class RunAhead {
       try {
         for await (const chunk of this.#source.chunks) {
           if (this.#isStopped) return;
+          const { length } = chunk;
           await this.#keep(chunk);
+          this.#keptBytes += length;
           this.#wake?.();
         }
       } finally {
@@ -109,44 +125,75 @@ class RunAhead {
 
   /** Behind a chunk in the spool one may be held in memory again: the list has their order. */
   async #keep(chunk: Buffer): Promise<void> {
-    while (this.#isFull(chunk) && this.#patienceMs > 0 && !this.#isStopped) await this.#wait();
-    if (!this.#isFull(chunk)) {
-      this.#heldBytes += chunk.length;
-      this.#waiting.push(chunk);
-      return;
+    const mustWait = () => this.#isFull(chunk) && !this.#isStopped;
+    while (mustWait() && this.#patienceMs > 0) await this.#waitPatiently();
+    try {
+      while (mustWait()) {
+        if (await this.#hasRoom(chunk)) return await this.#putIntoSpool(chunk);
+        if (mustWait() && !(await this.#isTakenWithin(SNAPSHOT_STALL_MS))) throw this.#stalled();
+      }
+    } catch (error) {
+      throw asStorageError(error, "save a snapshot to", this.#spool.path);
     }
     if (this.#isStopped) return;
+    this.#heldBytes += chunk.length;
+    this.#waiting.push(chunk);
+  }
+
+  /** Whether the spool may take the chunk: the disk would have room for all the rest, too. */
+  async #hasRoom(chunk: Buffer): Promise<boolean> {
+    if (this.#spooledChunks === 0) this.#spoolBytes = 0;
+    const end = this.#spoolBytes + chunk.length;
+    if (end <= this.#spoolBytesMax) return true;
     const { fs, path } = this.#spool;
-    try {
-      this.#file ??= await createAnew(fs, path);
-      if (this.#spooledChunks === 0) this.#spoolBytes = 0;
-      const position = this.#spoolBytes;
-      await this.#file.write(chunk, position);
-      this.#spoolBytes = position + chunk.length;
-      this.#spooledChunks++;
-      this.#waiting.push({ position, bytes: chunk.length });
-      this.#source.memory.give(chunk);
-    } catch (error) {
-      throw asStorageError(error, "save a snapshot to", path);
-    }
+    const freeBytes = (await fs.freeBytes?.(dirname(path))) ?? Number.POSITIVE_INFINITY;
+    // The length of a store for another member is an estimate.
+    const restBytes = Math.max(this.#source.totalBytes - this.#keptBytes, SPOOL_STEP_BYTES);
+    const staysFree = Math.max(SPOOL_FREE_BYTES_MIN, this.#spoolBytes + restBytes);
+    if (freeBytes - restBytes < staysFree) return false;
+    this.#spoolBytesMax = end + SPOOL_STEP_BYTES;
+    return true;
+  }
+
+  async #putIntoSpool(chunk: Buffer): Promise<void> {
+    this.#file ??= await createAnew(this.#spool.fs, this.#spool.path);
+    const position = this.#spoolBytes;
+    await this.#file.write(chunk, position);
+    this.#spoolBytes = position + chunk.length;
+    this.#spooledChunks++;
+    this.#waiting.push({ position, bytes: chunk.length });
+    this.#source.memory.give(chunk);
+  }
+
+  #stalled(): StorageError {
+    const { path } = this.#spool;
+    const text =
+      `the receiver of a snapshot has taken nothing for ${SNAPSHOT_STALL_MS / 1000} s, and the disk ` +
+      `has no room to keep the rest in ${path}; ask for it again, and keep reading`;
+    return new StorageError("NO_SPACE", text, { path });
   }
 
   #isFull(chunk: Buffer): boolean {
     return this.#heldBytes > 0 && this.#heldBytes + chunk.length > SNAPSHOT_AHEAD_BYTES;
   }
 
-  /** Until the receiver takes a chunk from memory, or the patience is spent. */
-  async #wait(): Promise<void> {
+  /** Until the receiver takes a chunk, or the patience is spent. */
+  async #waitPatiently(): Promise<void> {
     const startMs = this.#clock.nowMs();
-    await new Promise<void>((resolve) => {
-      const timer = this.#clock.after(this.#patienceMs, resolve);
+    await this.#isTakenWithin(this.#patienceMs);
+    this.#patienceMs -= this.#clock.nowMs() - startMs;
+  }
+
+  async #isTakenWithin(timeMs: number): Promise<boolean> {
+    const isTaken = await new Promise<boolean>((resolve) => {
+      const timer = this.#clock.after(timeMs, () => resolve(false));
       this.#taken = () => {
         timer.clear();
-        resolve();
+        resolve(true);
       };
     });
     this.#taken = undefined;
-    this.#patienceMs -= this.#clock.nowMs() - startMs;
+    return isTaken;
   }
 
   #release(chunk: Buffer): Buffer {
@@ -161,6 +208,7 @@ class RunAhead {
     try {
       const count = await readFully(this.#file!, chunk, position);
       this.#spooledChunks--;
+      this.#taken?.();
       if (count === bytes) return chunk;
       throw new BackendError("FORMAT", `${this.#spool.path}: ends at byte ${position + count}`);
     } catch (error) {
