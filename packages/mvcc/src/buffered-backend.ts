@@ -29,6 +29,8 @@ export interface BufferedBackendOptions {
   readonly clock: Clock;
   /** Longest time that a write waits before its commit begins, while none is under way. */
   readonly commitIntervalMs?: number;
+  /** While writes keep coming and are small, their commit may wait for further intervals, so long. */
+  readonly commitDelayMsMax?: number;
   /** Operations after which a commit begins without waiting for the interval. */
   readonly commitOpsMax?: number;
   /** Waiting bytes above which `pressure` is on. */
@@ -63,6 +65,8 @@ interface Sealed {
  * - Sealing happens in a turn of its own: what one turn writes is never torn apart.
  * - A seal follows the first write after `commitIntervalMs`, or as soon as the active generation
  *   holds `commitOpsMax` operations or a flush waits; a commit under way delays all three.
+ * - A trickle of writes is gathered for up to `commitDelayMsMax`: the log has made it durable, and a
+ *   commit costs two syncs and a thread's turn however little it holds.
  * - A full generation is sealed at once and waits for its turn: an engine holds what it commits several
  *   times over, so a slow one must not be given all that came meanwhile in one go.
  * - After a fault the sealed generations stay readable and nothing is committed any more.
@@ -295,7 +299,19 @@ export class BufferedBackend implements RecordStore {
   #written(): void {
     if (!this.#isSealable) return;
     if (this.#isFull || this.#active.ops >= this.#commitOpsMax) this.#scheduleSeal();
-    else this.#timer ??= this.#clock.after(this.#commitIntervalMs, () => this.#seal());
+    else if (this.#timer === undefined) this.#gather(this.#commitIntervalMs);
+  }
+
+  /** Lets an interval pass. @param waitedMs since the first write, at the end of it */
+  #gather(waitedMs: number): void {
+    const opsBefore = this.#active.ops;
+    this.#timer = this.#clock.after(this.#commitIntervalMs, () => {
+      const { ops, bytes, deletedBytes } = this.#active;
+      const isTrickle = ops > opsBefore && bytes + deletedBytes < limits.commitTrickleBytes;
+      const nextMs = waitedMs + this.#commitIntervalMs;
+      if (isTrickle && nextMs <= (this.#options.commitDelayMsMax ?? 0)) this.#gather(nextMs);
+      else this.#seal();
+    });
   }
 
   #scheduleSeal(): void {

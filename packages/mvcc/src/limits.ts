@@ -10,6 +10,11 @@ export const limits = {
    */
   commitBytesMax: 4 * 1024 ** 2,
   /**
+   * Bytes put or deleted from which on a commit waits for no further interval. Source: a disk of
+   * 125 MB a second keeps the log waiting for 8 ms while it writes them.
+   */
+  commitTrickleBytes: 1024 ** 2,
+  /**
    * Operations of one commit that are gathered in one synchronous stretch, of about 20 ms; a request
    * may change a million keys.
    */

@@ -72,6 +72,8 @@ export interface MemberOptions {
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
   readonly commitIntervalMs: number;
+  /** How long a commit may wait while a trickle of writes goes on; absent: one interval. */
+  readonly commitDelayMsMax?: number;
   readonly commitOpsMax: number;
   readonly valueCacheBytes: number;
   /** Bytes that wait for the engine above which proposals are slowed down; absent: the store's own. */

@@ -114,11 +114,12 @@ function discoveryPart(values: FlagValues): DiscoveryConfig {
 
 function storeParts(values: FlagValues) {
   const quotaBytes = values.number("quota-backend-bytes") || configLimits.quotaBytesDefault;
+  const batchMs = values.durationMs("backend-batch-interval");
   return {
     backend: {
       engine: values.text("backend"),
-      commitIntervalMs:
-        values.durationMs("backend-batch-interval") || configLimits.batchIntervalMsDefault,
+      commitIntervalMs: batchMs || configLimits.batchIntervalMsDefault,
+      commitDelayMsMax: batchMs || configLimits.batchDelayMsDefault,
       commitOpsMax: values.number("backend-batch-limit") || configLimits.batchOpsDefault,
       quotaBytes: quotaBytes < 0 ? undefined : quotaBytes,
       cacheBytes: values.number("cache-bytes") || undefined,

@@ -122,6 +122,7 @@ export interface BackendConfig {
   /** "lmdb", "leveldb", "sqlite", "memory", "rocksdb", or a module name or path. */
   readonly engine: string;
   readonly commitIntervalMs: number;
+  readonly commitDelayMsMax: number;
   readonly commitOpsMax: number;
   /** Undefined: no quota. */
   readonly quotaBytes: number | undefined;

@@ -10,6 +10,8 @@ export const configLimits = {
   raftTimeoutMsMin: 5_000,
   /** --backend-batch-interval 0 */
   batchIntervalMsDefault: 100,
+  /** The same while writes keep coming. Source: Kvorum's own; more would spare next to nothing. */
+  batchDelayMsDefault: 1_000,
   /** --backend-batch-limit 0 */
   batchOpsDefault: 10_000,
   /** --quota-backend-bytes 0 */

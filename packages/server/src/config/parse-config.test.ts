@@ -72,6 +72,7 @@ describe("values", () => {
     expect(config.backend).toEqual({
       engine: "lmdb",
       commitIntervalMs: 100,
+      commitDelayMsMax: 1_000,
       commitOpsMax: 10_000,
       quotaBytes: 2 * 1024 ** 3,
       defragmentAtStartBytes: 0,
@@ -112,7 +113,7 @@ describe("values", () => {
 
   it("reads durations and sizes", () => {
     const config = configOf(["--backend-batch-interval=1m30.5s", "--quota-backend-bytes=-1"]);
-    expect(config.backend.commitIntervalMs).toBe(90_500);
+    expect(config.backend).toMatchObject({ commitIntervalMs: 90_500, commitDelayMsMax: 90_500 });
     expect(config.backend.quotaBytes).toBeUndefined();
   });
 

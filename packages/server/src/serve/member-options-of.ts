@@ -92,6 +92,7 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
     quotaBytes: backend.quotaBytes ?? -1,
     defragmentAtStartBytes: backend.defragmentAtStartBytes,
     commitIntervalMs: backend.commitIntervalMs,
+    commitDelayMsMax: backend.commitDelayMsMax,
     commitOpsMax: backend.commitOpsMax,
     valueCacheBytes: backend.cacheBytes ?? shares.valueCacheBytes,
     bufferedBytesPressure: shares.bufferedBytesPressure,

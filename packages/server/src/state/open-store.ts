@@ -190,6 +190,7 @@ async function openContent(
     beforeCommit,
     afterCommit,
     commitIntervalMs: options.commitIntervalMs,
+    commitDelayMsMax: options.commitDelayMsMax,
     commitOpsMax: options.commitOpsMax,
     bufferedBytesPressure: options.bufferedBytesPressure,
     onFault: options.onFault,
