@@ -18,6 +18,9 @@ import { memoryLimitBytes } from "./serve/memory-shares.js";
 import { type RunningNode, startNode } from "./serve/start-node.js";
 import { StartError } from "./start-error.js";
 
+/** V8 frees the buffers that a collection has found in another thread, well within this time. */
+const BUFFERS_FREED_MS = 500;
+
 /** The `kvorum` executable: the only place that reads the process and ends it. */
 async function main(): Promise<void> {
   // Node's deprecations are notices to developers, and no lines of the log; grpc-js, by which other
@@ -106,11 +109,17 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
       const { ranges, currentRevision } = node.member.store.store.stat();
       return ranges + currentRevision;
     },
+    heldBytes: () => {
+      const { heapTotal, external } = process.memoryUsage();
+      return heapTotal + external;
+    },
     release: () => {
       node.member.store.store.releaseCaches();
       collectSmallHeap();
-      const reason = trimHeap();
-      if (reason !== undefined) logger.debug("free memory stays with the process", { reason });
+      nodeClock.after(BUFFERS_FREED_MS, () => {
+        const reason = trimHeap();
+        if (reason !== undefined) logger.debug("free memory stays with the process", { reason });
+      });
     },
   });
   await notify("READY=1");

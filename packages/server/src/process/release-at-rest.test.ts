@@ -5,17 +5,25 @@ import { releaseAtRest } from "./release-at-rest.js";
 /** @returns what lets times of ten seconds pass, each with this work, and tells the releases so far */
 function watchedProcess() {
   const clock = new SimulatedClock();
-  let [worked, served, released] = [0, 0, 0];
+  let [worked, served, held, released] = [0, 0, 0, 0];
   const release = () => {
     released++;
+    held = 0;
     // Collecting garbage is work, too.
     worked += 100;
   };
-  releaseAtRest({ clock, workedMs: () => worked, served: () => served, release });
-  return (times: number, { workedMs = 30, requests = 1_000 } = {}) => {
+  releaseAtRest({
+    clock,
+    workedMs: () => worked,
+    served: () => served,
+    heldBytes: () => held,
+    release,
+  });
+  return (times: number, { workedMs = 30, requests = 1_000, grownMiB = 0 } = {}) => {
     for (let i = 0; i < times; i++) {
       worked += workedMs;
       served += requests;
+      held += grownMiB * 1024 ** 2;
       clock.advance(10_000);
     }
     return released;
@@ -37,4 +45,17 @@ test("a member that only keeps in touch rests, but not one that serves or sends 
   expect(after(3, { workedMs: 300, requests: 1_000 })).toBe(0);
   expect(after(3, { workedMs: 5_000, requests: 0 })).toBe(0);
   expect(after(9, { workedMs: 300, requests: 2 })).toBe(2);
+});
+
+test("under a light load it is released when much has come together, once a minute at most", () => {
+  const after = watchedProcess();
+  const light = { workedMs: 800, requests: 200 };
+  expect(after(9, { ...light, grownMiB: 3 })).toBe(0);
+  expect(after(3, { workedMs: 5_000, grownMiB: 50 })).toBe(0);
+  expect(after(3, { ...light, requests: 50_000 })).toBe(0);
+  // V8 has collected the garbage meanwhile.
+  expect(after(1, { ...light, grownMiB: -170 })).toBe(1);
+  expect(after(5, { ...light, grownMiB: 40 })).toBe(1);
+  expect(after(1, light)).toBe(2);
+  expect(after(60, light)).toBe(2);
 });

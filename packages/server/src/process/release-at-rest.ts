@@ -13,30 +13,55 @@ const UNASKED_REQUESTS_MAX = 100;
 /** The checks in a row at which it releases: the first, and one when an engine's threads have ended. */
 const RELEASING_CHECKS = [1, 3];
 
+/**
+ * Below this share, and so many requests between two checks, the load is light: to fill the caches
+ * again costs little. Source: the control plane of 200 idle nodes takes up to 8 %, and 200 requests.
+ */
+const LIGHT_SHARE = 0.15;
+const LIGHT_REQUESTS_MAX = 2_000;
+/** Under a light load it releases once so much more was held than after the last time. */
+const LIGHT_GROWTH_BYTES = 32 * 1024 ** 2;
+/** And after so many checks at the earliest: requests wait for each release. */
+const LIGHT_CHECKS_APART = 6;
+
 export interface RestOptions {
   readonly clock: Clock;
   /** Processor time of the process so far. */
   readonly workedMs: () => number;
   /** Reads and writes so far. */
   readonly served: () => number;
+  /** The heap, and the buffers beside it, with their garbage. */
+  readonly heldBytes: () => number;
   /** Gives back what is held for the next requests. */
   readonly release: () => void;
 }
 
 /**
  * Calls `release` twice after each time of work: what a load leaves in caches and garbage stays else
- * until the next one, since V8 collects nothing while nothing is allocated.
+ * until the next one, since V8 collects nothing while nothing is allocated. The store of a Kubernetes
+ * cluster never rests, as its nodes renew their leases; so a light load will do where much is held.
  */
-export function releaseAtRest({ clock, workedMs, served, release }: RestOptions): void {
+export function releaseAtRest({ clock, workedMs, served, heldBytes, release }: RestOptions): void {
   let lastMs = workedMs();
   let lastServed = served();
   let restingChecks = 0;
+  let checksSinceRelease = LIGHT_CHECKS_APART;
+  let leastBytes = heldBytes();
+  // Stays true when V8 collects by itself: that leaves holes in the C library's heap.
+  let hasGrown = false;
   clock.every(CHECK_INTERVAL_MS, () => {
-    const [nowMs, nowServed] = [workedMs(), served()];
-    const share = nowServed - lastServed > UNASKED_REQUESTS_MAX ? REST_SHARE : UNASKED_SHARE;
-    const isAtRest = nowMs - lastMs < CHECK_INTERVAL_MS * share;
+    const [nowMs, nowServed, nowBytes] = [workedMs(), served(), heldBytes()];
+    const [share, requests] = [(nowMs - lastMs) / CHECK_INTERVAL_MS, nowServed - lastServed];
     [lastMs, lastServed] = [nowMs, nowServed];
+    const isAtRest = share < (requests > UNASKED_REQUESTS_MAX ? REST_SHARE : UNASKED_SHARE);
     restingChecks = isAtRest ? restingChecks + 1 : 0;
-    if (RELEASING_CHECKS.includes(restingChecks)) release();
+    checksSinceRelease++;
+    leastBytes = Math.min(leastBytes, nowBytes);
+    hasGrown ||= nowBytes - leastBytes >= LIGHT_GROWTH_BYTES;
+    const isLight = share < LIGHT_SHARE && requests <= LIGHT_REQUESTS_MAX;
+    const isDue = isLight && hasGrown && checksSinceRelease >= LIGHT_CHECKS_APART;
+    if (!isDue && !RELEASING_CHECKS.includes(restingChecks)) return;
+    release();
+    [checksSinceRelease, leastBytes, hasGrown] = [0, heldBytes(), false];
   });
 }
