@@ -12,6 +12,7 @@ export {
   type Method,
   type MethodTable,
   type Peer,
+  type ReplyPieces,
   type SplicedMessage,
   Status,
   type StatusCode,

@@ -106,6 +106,9 @@ export interface TransportLimits {
   readonly requestBodyBytesMax: number;
 }
 
+/** The longest reply. Source: etcd's maxSendBytes, and the most that its clients take. */
+export const REPLY_BYTES_MAX = 2 ** 31 - 1;
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 

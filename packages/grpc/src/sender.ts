@@ -128,6 +128,15 @@ export class Sender implements StreamSender {
     }
   }
 
+  beginPieces(stream: Stream, length: number): void {
+    this.#counters.sentBytes += length;
+    this.sendPieces(stream, [prefixOf(length)]);
+  }
+
+  sendPieces(stream: Stream, parts: readonly MessagePart[]): void {
+    if (!stream.closed) this.#enqueueRaw(stream, parts);
+  }
+
   /** Messages that stand back to back, each behind its prefix already, to be sent when they can. */
   sendFramed(stream: Stream, source: Uint8Array, length: number): void {
     if (stream.closed) return;

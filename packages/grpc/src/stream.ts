@@ -1,4 +1,5 @@
 import type { DeadlineEntry } from "./deadline-wheel.js";
+import { REPLY_BYTES_MAX } from "./limits.js";
 import type { MessageReader } from "./message-reader.js";
 import { ReceiveWindow } from "./receive-window.js";
 import type { RequestHead } from "./request-head.js";
@@ -9,6 +10,7 @@ import {
   type MessagePart,
   type Metadata,
   type Peer,
+  type ReplyPieces,
   type SplicedMessage,
   Status,
   type StatusCode,
@@ -23,6 +25,9 @@ export interface StreamSender {
   /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
   send(stream: Stream, message: Uint8Array): void;
   sendParts(stream: Stream, parts: readonly MessagePart[]): void;
+  /** Queues the prefix of a message whose bytes follow by `sendPieces`. */
+  beginPieces(stream: Stream, length: number): void;
+  sendPieces(stream: Stream, parts: readonly MessagePart[]): void;
   sendCopy(stream: Stream, scratch: Uint8Array, length: number): void;
   sendFramed(stream: Stream, scratch: Uint8Array, length: number): void;
   openFrame(stream: Stream, bytesMin: number): FrameSpace | undefined;
@@ -56,7 +61,7 @@ export interface StreamHost {
  *                        v                                              v
  *                     closed <------- RST_STREAM of either end ------ closed
  */
-export class Stream implements UnaryCall, StreamCall, DeadlineEntry {
+export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
   readonly #host: StreamHost;
@@ -161,6 +166,24 @@ export class Stream implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.ended || this.cancelled) return;
     this.#host.sender.sendSpliced(this, message);
     this.#finish();
+  }
+
+  refusesReply(length: number): boolean {
+    if (length <= REPLY_BYTES_MAX) return false;
+    const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
+    this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
+    return true;
+  }
+
+  respondInPieces(length: number): ReplyPieces {
+    if (!this.ended && !this.cancelled) this.#host.sender.beginPieces(this, length);
+    return this;
+  }
+
+  writePieces(parts: readonly MessagePart[]): boolean {
+    if (this.ended || this.cancelled) return false;
+    this.#host.sender.sendPieces(this, parts);
+    return !this.wantsDrain;
   }
 
   fail(code: StatusCode, message: string): void {

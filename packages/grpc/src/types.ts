@@ -99,6 +99,21 @@ export interface UnaryCall extends Call {
   respondCopy(scratch: Uint8Array, length: number): void;
   /** Same, for a message that stands in three pieces, which are copied before the call returns. */
   respondSpliced(message: SplicedMessage): void;
+  /**
+   * Fails the call if no reply of this length can be sent, before it is made. Absent: any can.
+   * @returns whether it did
+   */
+  refusesReply?(length: number): boolean;
+  /** Begins a reply that is made as the client takes it. Absent: the call needs it whole. */
+  respondInPieces?(length: number): ReplyPieces;
+}
+
+/** A reply under way. The call's `fail` ends it amid the message. */
+export interface ReplyPieces extends Pick<StreamCall, "cancelled" | "onCancel" | "onDrain"> {
+  /** The next bytes of the message. @returns false asks the sender to wait for `onDrain` */
+  writePieces(parts: readonly MessagePart[]): boolean;
+  /** Ends the call with OK, once all of the length is written. */
+  end(): void;
 }
 
 /** `bytes[start, end)`, to be written into; valid until `closeFrame`. */

@@ -59,6 +59,13 @@ export const limits = {
   rangeStallRecords: 50,
   /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
   readAheadRecords: 256,
+  /**
+   * Bytes of records behind which those of a range's reply are read while it is sent. Source: a page
+   * of 500 pods has less.
+   */
+  rangeReadBytes: 8 * 1024 ** 2,
+  /** What is read of these at one time. Source: twice what a socket is handed in a turn. */
+  unreadBatchBytes: 1024 ** 2,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
   listedRestsMax: 256,
   /**
@@ -69,8 +76,8 @@ export const limits = {
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
   /**
-   * How long a compaction, or a leader's snapshot, waits for a RangeStream that is in its way. Source:
-   * a client that keeps reading gets a gigabyte in this time; etcd does not wait at all.
+   * How long a compaction, or a leader's snapshot, waits for a RangeStream or a long reply that is in
+   * its way. Source: a client that keeps reading gets a gigabyte in this time.
    */
   lentPinMs: 5_000,
   /** Bytes of records behind which one read of the history takes no further revision. */

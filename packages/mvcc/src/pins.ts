@@ -18,9 +18,15 @@ export class Pins {
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
   readonly #lent = new Map<LentPin, number>();
   readonly #clock: Clock;
+  #isClosed = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** Nothing of the store may be read any more. */
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** @returns releases the pin; call it exactly once */
@@ -43,15 +49,21 @@ export class Pins {
     return pin;
   }
 
-  /** Resolves once no pin below `revision` is held. New ones can't come: such reads are refused. */
+  /** Resolves once no pin below `revision` is held. New reads of these are refused. */
   released(revision: number): Promise<void> {
     if (!this.#isHeldBelow(revision)) return Promise.resolve();
-    const patience = this.#clock.after(limits.lentPinMs, () => {
+    const patience = this.#clock.every(limits.lentPinMs, () => {
       for (const [pin, lent] of this.#lent) if (lent < revision) pin.release();
     });
     return new Promise<void>((resolve) => {
       this.#waiters.push({ below: revision, resolve });
     }).finally(() => patience.clear());
+  }
+
+  /** Resolves once no pin is held. */
+  async close(): Promise<void> {
+    await this.released(Number.POSITIVE_INFINITY);
+    this.#isClosed = true;
   }
 
   #release(revision: number): void {

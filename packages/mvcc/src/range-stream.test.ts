@@ -14,9 +14,9 @@ let waits: (() => void)[];
 const clock: Clock = {
   ...nodeClock,
   nowMs: () => 0,
-  after(delayMs, callback) {
-    if (delayMs === limits.lentPinMs) waits.push(callback);
-    return nodeClock.after(delayMs, callback);
+  every(periodMs, callback) {
+    if (periodMs === limits.lentPinMs) waits.push(callback);
+    return nodeClock.every(periodMs, callback);
   },
 };
 beforeEach(async () => {

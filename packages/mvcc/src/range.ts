@@ -20,6 +20,7 @@ import {
 import { SteppedSort } from "./stepped-sort.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 import { keyAfter } from "./tree-index.js";
+import { UnreadRecords } from "./unread-records.js";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
@@ -29,6 +30,17 @@ export interface RangeAt {
   readonly at: number;
   /** The revision for the reply's header. */
   readonly headerRevision: number;
+}
+
+/** Who waits for a range. */
+export interface RangeReader {
+  /** Once it is true, nothing more is read and the reply is not whole. */
+  readonly cancelled: boolean;
+}
+
+export interface RangeReply extends RawRangeResponse {
+  /** The records behind `kvs`, of a reply above `limits.rangeReadBytes`. */
+  readonly unread?: UnreadRecords;
 }
 
 /** Reads in one go, however long it takes: inside a transaction. */
@@ -53,13 +65,14 @@ export function rangeInChunks(
   state: StoreState,
   request: RangeRequest,
   when: RangeAt,
-  reader?: { readonly cancelled: boolean },
-): RawRangeResponse | Promise<RawRangeResponse> {
+  reader?: RangeReader,
+): RangeReply | Promise<RangeReply> {
   if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
-  const range = new RangeRead(state, request, when, state.rests);
+  const readBytesMax = reader === undefined ? undefined : limits.rangeReadBytes;
+  const range = new RangeRead(state, request, when, { rests: state.rests, readBytesMax });
   if (workAStretch(state, range)) return range.response();
   const release = state.pins.hold(when.at);
-  return new Promise<RawRangeResponse>((resolve, reject) => {
+  return new Promise<RangeReply>((resolve, reject) => {
     const goOn = (): void => {
       try {
         if (reader?.cancelled === true || workAStretch(state, range)) resolve(range.response());
@@ -133,6 +146,9 @@ export class RangeRead {
   /** Between the walk and the reading of what is left. */
   #sort: SteppedSort<RangeItem> | undefined;
   readonly #kvs: RawKeyValue[] = [];
+  /** Of records, that may still be read for `#kvs`; the later ones are `#unread`. */
+  #bytesLeft: number;
+  #unread: UnreadRecords | undefined;
   #count = 0;
   #more = false;
   /** Where the walk goes on; undefined once it is over. */
@@ -140,13 +156,19 @@ export class RangeRead {
   /** What stands behind the last record of the reply. */
   #rest: KeyRange | undefined;
 
-  /** @param rests not within a transaction, which may add to its revision */
-  constructor(state: StoreState, request: RangeRequest, when: RangeAt, rests?: ListedRests) {
+  /** @param options.rests not within a transaction, which may add to its revision */
+  constructor(
+    state: StoreState,
+    request: RangeRequest,
+    when: RangeAt,
+    options: { readonly rests?: ListedRests; readonly readBytesMax?: number } = {},
+  ) {
     this.#state = state;
     this.#request = request;
     this.#when = when;
     this.#range = toKeyRange(request.key, request.rangeEnd);
-    this.#rests = rests;
+    this.#rests = options.rests;
+    this.#bytesLeft = options.readBytesMax ?? Number.POSITIVE_INFINITY;
     this.#next = this.#range.start;
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
@@ -169,14 +191,31 @@ export class RangeRead {
     return this.#materialize(units);
   }
 
-  response(): RawRangeResponse {
-    return {
+  response(): RangeReply {
+    const response = {
       kind: "range",
       revision: this.#when.headerRevision,
       kvs: this.#kvs,
       more: this.#more,
       count: this.#count,
-    };
+    } as const;
+    return this.#unread === undefined ? response : { ...response, unread: this.#unread };
+  }
+
+  /** Records of the reply so far. */
+  get #listed(): number {
+    return this.#kvs.length + (this.#unread?.count ?? 0);
+  }
+
+  #list(main: number, sub: number, isScan: boolean): void {
+    if (this.#bytesLeft <= 0) {
+      this.#unread ??= new UnreadRecords(this.#state, this.#when.at);
+      this.#unread.add(main, sub);
+      return;
+    }
+    const record = this.#state.reader.read(main, sub, isScan);
+    this.#kvs.push(record);
+    this.#bytesLeft -= record.length;
   }
 
   #walk(units: number): void {
@@ -202,6 +241,7 @@ export class RangeRead {
   }
 
   #readAhead(range: KeyRange, units: number): void {
+    if (this.#bytesLeft <= 0) return;
     const keysMax = Math.min(units / limits.rangeFetchUnits, this.#fetchMax - this.#kvs.length);
     readAheadRange(this.#state, range, { at: this.#when.at, keysMax });
   }
@@ -218,15 +258,14 @@ export class RangeRead {
   }
 
   #hasFetched(): boolean {
-    return (this.#readsDirectly ? this.#kvs : this.#items).length >= this.#fetchMax;
+    return (this.#readsDirectly ? this.#listed : this.#items.length) >= this.#fetchMax;
   }
 
   /** @returns whether the key was fetched, not only counted */
   #note(key: () => string): boolean {
     const { main, sub, created, version } = this.#found;
     if (this.#readsDirectly) {
-      const isScan = this.#kvs.length >= limits.rangeScanKeys;
-      this.#kvs.push(this.#state.reader.read(main, sub, isScan));
+      this.#list(main, sub, this.#kvs.length >= limits.rangeScanKeys);
       return true;
     }
     if (!passesFilters(this.#request, this.#found)) return false;
@@ -268,21 +307,21 @@ export class RangeRead {
   }
 
   #materialize(units: number): boolean {
-    const from = this.#kvs.length;
+    const from = this.#listed;
     if (this.#readsDirectly) return true;
     const to = Math.min(this.#items.length, from + units / limits.rangeFetchUnits);
-    if (!this.#request.keysOnly && this.#state.records.isCold) {
+    if (!this.#request.keysOnly && this.#bytesLeft > 0 && this.#state.records.isCold) {
       readAheadRevisions(this.#state, this.#items.slice(from, to));
     }
-    for (let i = from; i < to; i++) this.#kvs.push(this.#keyValueOf(this.#items[i]!));
+    for (let i = from; i < to; i++) this.#listItem(this.#items[i]!);
     return to === this.#items.length;
   }
 
-  #keyValueOf(item: RangeItem): RawKeyValue {
+  #listItem(item: RangeItem): void {
     if (this.#request.keysOnly) {
-      return this.#readsValues ? withoutValue(item.record!) : keyOnly(item);
-    }
-    return item.record ?? this.#state.reader.read(item.main, item.sub);
+      this.#kvs.push(this.#readsValues ? withoutValue(item.record!) : keyOnly(item));
+    } else if (item.record !== undefined) this.#kvs.push(item.record);
+    else this.#list(item.main, item.sub, false);
   }
 }
 

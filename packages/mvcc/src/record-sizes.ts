@@ -31,6 +31,11 @@ export class RecordSizes {
     return { ...this.#put };
   }
 
+  /** The bytes of one record's key and value; 0 when it is not held. */
+  of(main: number, sub: number): number {
+    return this.#byRevision.of(main, sub);
+  }
+
   /** As `SizesByRevision.visitBlock`. */
   visitBlock(
     at: number,

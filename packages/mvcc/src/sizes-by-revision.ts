@@ -1,6 +1,6 @@
 /**
- * The size of each stored record, found by its revision when a compaction deletes it: reading the
- * record for that would cost more than all the rest. About 8 bytes a record, in blocks:
+ * The size of each stored record, found by its revision when a compaction deletes it or a long reply
+ * tells its length: reading the record for that would cost more than all the rest. About 8 bytes a record, in blocks:
  *
  *   firstMain 1000   offsets [0 1 1 2 5]   subs [0 0 1 0 0]   sizes [310 95 0 1200 88]
  *
@@ -19,6 +19,11 @@ export class SizesByRevision {
       this.#blocks.push(block);
     }
     block.add(main, sub, bytes);
+  }
+
+  /** 0 when there is none. */
+  of(main: number, sub: number): number {
+    return this.#blocks[this.#blockOf(main, sub)]?.of(main, sub) ?? 0;
   }
 
   /** Forgets the size that it returns; 0 when there is none. */
@@ -109,7 +114,21 @@ class Block {
     this.#subs[at] = sub;
   }
 
+  of(main: number, sub: number): number {
+    const at = this.#placeOf(main, sub);
+    return at === -1 ? 0 : this.#sizes[at]!;
+  }
+
   take(main: number, sub: number): number {
+    const at = this.#placeOf(main, sub);
+    if (at === -1) return 0;
+    const bytes = this.#sizes[at]!;
+    this.#sizes[at] = 0;
+    if (bytes !== 0) this.left--;
+    return bytes;
+  }
+
+  #placeOf(main: number, sub: number): number {
     const offset = main - this.firstMain;
     let low = 0;
     let high = this.count;
@@ -119,11 +138,8 @@ class Block {
       if (there < offset || (there === offset && this.#subAt(middle) < sub)) low = middle + 1;
       else high = middle;
     }
-    if (low === this.count || this.#offsets[low] !== offset || this.#subAt(low) !== sub) return 0;
-    const bytes = this.#sizes[low]!;
-    this.#sizes[low] = 0;
-    if (bytes !== 0) this.left--;
-    return bytes;
+    const isThere = low < this.count && this.#offsets[low] === offset && this.#subAt(low) === sub;
+    return isThere ? low : -1;
   }
 
   /** Tells `visitor` what was not taken. */

@@ -4,7 +4,6 @@ import {
   type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
-  type RawRangeResponse,
   type RawTxnResponse,
 } from "@kvorum/api";
 import type { Clock, MainRevision } from "@kvorum/base";
@@ -17,7 +16,7 @@ import { type History, readHistory } from "./history.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
 import { Pins } from "./pins.js";
-import { rangeInChunks } from "./range.js";
+import { type RangeReader, type RangeReply, rangeInChunks } from "./range.js";
 import { type RangeChunk, rangeChunks } from "./range-stream.js";
 import { type LatestRecord, readLatest } from "./read-latest.js";
 import { RecordReader } from "./record-reader.js";
@@ -144,13 +143,13 @@ export class Store implements WatchSource {
   /**
    * A read at one revision. Synchronous up to about a thousand quick records; else it goes on over
    * several turns, its revision pinned, and then `request` is borrowed until the promise settles.
-   * @param reader once it is cancelled, nothing more is read and the reply is not whole
+   * @param reader of a reply that is sent; only with one a long reply has `unread` records
    * @throws ApiError futureRevision | compacted
    */
   range(
     request: etcdserverpb.RangeRequest,
-    reader?: { readonly cancelled: boolean },
-  ): RawRangeResponse | Promise<RawRangeResponse> {
+    reader?: RangeReader,
+  ): RangeReply | Promise<RangeReply> {
     const { currentRevision, counters } = this.#state;
     const at = readableRevision(this.#state, request.revision, currentRevision);
     counters.ranges++;
@@ -337,7 +336,7 @@ export class Store implements WatchSource {
     await this.#checkpointer?.stop();
     await this.#compactor.stop();
     await this.#checkpointer?.close();
-    await this.#state.pins.released(Number.POSITIVE_INFINITY);
+    await this.#state.pins.close();
   }
 }
 

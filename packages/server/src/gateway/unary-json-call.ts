@@ -41,20 +41,14 @@ export class UnaryJsonCall implements UnaryCall {
   }
 
   respond(message: Uint8Array): void {
-    if (message.length > this.#context.limits.replyBytesMax) {
-      this.#refuseLength(message.length);
-      return;
-    }
-    if (!this.callEnd.finish(Status.OK)) return;
+    if (this.refusesReply(message.length) || !this.callEnd.finish(Status.OK)) return;
     const { route, response, traffic } = this.#context;
     traffic.sentBytes += message.length;
     respondJson(response, messageToJson(route.json.output, message));
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    const length = lengthOfParts(parts);
-    if (length > this.#context.limits.replyBytesMax) this.#refuseLength(length);
-    else this.respond(bytesOfParts(parts));
+    if (!this.refusesReply(lengthOfParts(parts))) this.respond(bytesOfParts(parts));
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
@@ -71,9 +65,11 @@ export class UnaryJsonCall implements UnaryCall {
     if (this.callEnd.finish(code)) respondRefusal(this.#context.response, { code, message });
   }
 
-  #refuseLength(length: number): void {
+  refusesReply(length: number): boolean {
     const { replyBytesMax } = this.#context.limits;
+    if (length <= replyBytesMax) return false;
     const text = `grpc: received message larger than max (${length} vs. ${replyBytesMax})`;
     this.fail(Status.RESOURCE_EXHAUSTED, text);
+    return true;
   }
 }

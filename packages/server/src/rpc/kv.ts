@@ -1,6 +1,6 @@
 // Step 3 of the write path: validate the request, then quota (4) and propose (5); and the reads.
 import {
-  ApiError,
+  type ApiError,
   apiError,
   decodeDeleteRangeRequest,
   decodeMessage,
@@ -32,7 +32,7 @@ import type { OpenedStore } from "../state/open-store.js";
 import type { WorkTurns } from "../work-turns.js";
 import { answerPermitted } from "./permitted-read.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
-import { fail, type Replier } from "./reply.js";
+import { fail, failRead, type Replier } from "./reply.js";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
@@ -362,9 +362,4 @@ function answer(
     },
     (error: unknown) => failRead(call, error),
   );
-}
-
-function failRead(call: UnaryCall, error: unknown): void {
-  if (!(error instanceof ApiError)) throw error;
-  fail(call, error);
 }

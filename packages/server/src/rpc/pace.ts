@@ -8,7 +8,7 @@ export class Pace {
   #isOver: boolean;
   #wake: (() => void) | undefined;
 
-  constructor(call: StreamCall) {
+  constructor(call: Pick<StreamCall, "cancelled" | "onCancel" | "onDrain">) {
     this.#isOver = call.cancelled;
     const wake = () => {
       const waiting = this.#wake;

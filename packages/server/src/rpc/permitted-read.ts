@@ -1,10 +1,10 @@
-import { ApiError, type ApiErrorName, type RawResponse } from "@kvorum/api";
+import type { ApiErrorName, RawResponse } from "@kvorum/api";
 import type { UnaryCall } from "@kvorum/grpc";
 import { refuse } from "../auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { AuthStore } from "../auth/auth-store.js";
 import type { Identities } from "./identities.js";
-import { fail, type Replier } from "./reply.js";
+import { failRead, type Replier } from "./reply.js";
 
 /**
  * Serves a read with authentication on: the caller is asked for, then what the caller may read, and
@@ -31,10 +31,7 @@ export function answerPermitted(
     };
     const response = read();
     if (response instanceof Promise) {
-      response.then(answer).catch((error: unknown) => {
-        if (!(error instanceof ApiError)) throw error;
-        fail(call, error);
-      });
+      response.then(answer).catch((error: unknown) => failRead(call, error));
     } else {
       answer(response);
     }

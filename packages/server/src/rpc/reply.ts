@@ -1,5 +1,5 @@
 import {
-  type ApiError,
+  ApiError,
   type HeaderEncoder,
   type RawRangeResponse,
   type RawResponse,
@@ -7,7 +7,7 @@ import {
   writeRangeChunk,
   writeResponse,
 } from "@kvorum/api";
-import { type MainRevision, messageOf, type Term, varintSize } from "@kvorum/base";
+import { type Clock, type MainRevision, messageOf, type Term, varintSize } from "@kvorum/base";
 import {
   type SplicedMessage,
   Status,
@@ -15,7 +15,8 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import type { LatestRecord } from "@kvorum/mvcc";
+import type { LatestRecord, RangeReply } from "@kvorum/mvcc";
+import { sendLongReply } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
@@ -31,6 +32,7 @@ const COPIED_BYTES_MAX = 16 * 1024;
 export class Replier {
   readonly #writer = new WireWriter();
   readonly #recordReply = new RecordReply();
+  readonly #clock: Clock;
   readonly #header: HeaderEncoder;
   readonly #term: () => Term;
   readonly #revision: () => MainRevision;
@@ -40,17 +42,19 @@ export class Replier {
    * @param options.revision the store's current revision, for headers that carry no other
    */
   constructor(options: {
+    readonly clock: Clock;
     readonly header: HeaderEncoder;
     readonly term: () => Term;
     readonly revision: () => MainRevision;
   }) {
+    this.#clock = options.clock;
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;
   }
 
   /** Ends a call with a key-value reply. */
-  respond(call: UnaryCall, response: RawResponse): void {
+  respond(call: UnaryCall, response: RawResponse | RangeReply): void {
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
       this.#respondRecords(call, response);
       return;
@@ -61,18 +65,23 @@ export class Replier {
     else call.respond(writer.take());
   }
 
-  #respondRecords(call: UnaryCall, response: RawRangeResponse): void {
+  #respondRecords(call: UnaryCall, response: RangeReply): void {
     const writer = this.#writer;
     const term = this.#term();
     writeResponse(writer, this.#header, term, { ...response, kvs: [] });
     const around = writer.toBytes();
     const headerBytes = this.#header.size(response.revision, term);
     const kvsStart = 1 + varintSize(headerBytes) + headerBytes;
-    call.respondParts([
-      around.subarray(0, kvsStart),
-      new RecordsSource(response.kvs),
-      around.subarray(kvsStart),
-    ]);
+    const before = [around.subarray(0, kvsStart), new RecordsSource(response.kvs)];
+    const after = around.subarray(kvsStart);
+    const { unread } = response;
+    if (unread === undefined) {
+      call.respondParts([...before, after]);
+      return;
+    }
+    sendLongReply(call, { before, unread, after }, this.#clock).catch((error: unknown) =>
+      failRead(call, error),
+    );
   }
 
   /**
@@ -189,6 +198,12 @@ export function fail(
   error: ApiError,
 ): void {
   call.fail(error.code as StatusCode, error.message);
+}
+
+/** As `fail`; what is no refusal is thrown on. */
+export function failRead(call: UnaryCall, error: unknown): void {
+  if (!(error instanceof ApiError)) throw error;
+  fail(call, error);
 }
 
 /** The status of a request message that is no valid protobuf, in grpc-go's words for either kind. */

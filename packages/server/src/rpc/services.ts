@@ -65,6 +65,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids } = options;
   const { proposer, reads } = consensus;
   const replier = new Replier({
+    clock: member.clock,
     header: options.header,
     term: options.term,
     revision: () => opened.store.currentRevision,
