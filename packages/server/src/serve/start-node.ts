@@ -1,3 +1,4 @@
+import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import { etcdserverpb, healthpb, v3electionpb, v3lockpb } from "@kvorum/api";
 import { type Engine, loadEngine } from "@kvorum/backends";
@@ -8,10 +9,12 @@ import type { ListenUrl } from "../config/listen-url.js";
 import { createClientHttp, createMetricsHttp } from "../http/client-http.js";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
 import { connectionLimitOfProcess } from "../listen/connection-limit.js";
+import type { PeerListener } from "../listen/peer-listener.js";
 import { Member } from "../member/member.js";
 import type { MemberOptions } from "../member-options.js";
 import type { Logger } from "../observe/logger.js";
 import { createMetrics, type Metrics } from "../observe/metrics.js";
+import { StartingHandler } from "../peer/starting-handler.js";
 import { StartError } from "../start-error.js";
 import { settleAutoTls } from "../tls/auto-tls.js";
 import type { V2Api } from "../v2/v2-api.js";
@@ -82,12 +85,7 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
-    member = await Member.start(memberOptionsOf(config, parts), (handler) => {
-      for (const port of peerPorts) {
-        port.serve(handler);
-        logger.info("serving peer traffic", { address: port.address });
-      }
-    });
+    member = await Member.start(memberOptionsOf(config, parts), servePeers(peerPorts, options));
   } catch (error) {
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
@@ -100,6 +98,22 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   serveAll(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
   return running({ member, v2, ui }, listening, close);
+}
+
+/** @returns takes the handler of the member once that is there */
+function servePeers(
+  ports: readonly PeerListener[],
+  { config, logger }: NodeOptions,
+): (handler: RequestListener) => void {
+  const starting = config.featureGates.InitialCorruptCheck ? new StartingHandler() : undefined;
+  if (starting !== undefined) for (const port of ports) port.serve(starting.handle);
+  return (handler) => {
+    starting?.handOver(handler);
+    for (const port of ports) {
+      if (starting === undefined) port.serve(handler);
+      logger.info("serving peer traffic", { address: port.address });
+    }
+  };
 }
 
 /** What answers on the node's ports; undefined: switched off. */
