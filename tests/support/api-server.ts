@@ -1,0 +1,62 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { generateKeyPairSync, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { request } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { owned } from "./children.js";
+import { eventually } from "./cluster.js";
+import { lastingPort } from "./cluster-ports.js";
+import { findOnPath, scratchDirectory } from "./processes.js";
+
+/** A real kube-apiserver on loopback, and its administrator's requests. */
+export interface ApiServer {
+  /** @returns the text of the answer @throws Error with that text, from status 300 on */
+  ask(method: string, path: string, body?: unknown): Promise<string>;
+  stop(): Promise<void>;
+}
+
+export function findApiServer(): string | undefined {
+  return process.env.KVORUM_TEST_KUBE_APISERVER || findOnPath("kube-apiserver");
+}
+
+export async function startApiServer(path: string, flags: readonly string[]): Promise<ApiServer> {
+  const directory = scratchDirectory("apiserver");
+  const [port, token] = [await lastingPort(), randomUUID()];
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  writeFileSync(join(directory, "sa.key"), privateKey.export({ type: "sec1", format: "pem" }));
+  writeFileSync(join(directory, "tokens"), `${token},admin,1,system:masters\n`);
+  const args = [
+    ...["--bind-address=127.0.0.1", `--secure-port=${port}`, "--cert-dir=."],
+    // It refuses to advertise loopback to pods.
+    ...["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"],
+    ...["--service-account-key-file=sa.key", "--service-account-signing-key-file=sa.key"],
+    ...["--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.96.0.0/12"],
+    ...["--token-auth-file=tokens", ...flags],
+  ];
+  const child: ChildProcess = owned(
+    spawn(path, args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] }),
+  );
+  const [log, exited] = [text(child.stderr!), once(child, "exit")];
+  const ask: ApiServer["ask"] = async (method, page, body) => {
+    const ca = readFileSync(join(directory, "apiserver.crt"));
+    const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+    const asked = request({ host: "127.0.0.1", port, path: page, method, headers, ca });
+    const [response] = await once(asked.end(body && JSON.stringify(body)), "response");
+    const answer = await text(response);
+    if (response.statusCode < 300) return answer;
+    throw new Error(`${method} ${page}: ${response.statusCode} ${answer}`);
+  };
+  const stop = async () => {
+    child.kill("SIGKILL");
+    await exited;
+  };
+  try {
+    await eventually("a ready API server", 60_000, () => ask("GET", "/readyz"));
+  } catch (cause) {
+    await stop();
+    throw new Error(`kube-apiserver did not start:\n${await log}`, { cause });
+  }
+  return { ask, stop };
+}
