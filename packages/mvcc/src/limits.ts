@@ -60,8 +60,9 @@ export const limits = {
   /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
   readAheadRecords: 256,
   /**
-   * Bytes of records behind which those of a range's reply are read while it is sent. Source: a page
-   * of 500 pods has less.
+   * Bytes that a range takes from the engine before its reply is begun; the rest is read while that
+   * is sent. Cached records don't count: putting them off made a range of 100,000 small keys take
+   * 1.6 times the processor time. Source: a page of 500 pods has less.
    */
   rangeReadBytes: 8 * 1024 ** 2,
   /** What is read of these at one time. Source: twice what a socket is handed in a turn. */

@@ -39,7 +39,7 @@ export interface RangeReader {
 }
 
 export interface RangeReply extends RawRangeResponse {
-  /** The records behind `kvs`, of a reply above `limits.rangeReadBytes`. */
+  /** The records behind `kvs`, once these have taken `limits.rangeReadBytes`. */
   readonly unread?: UnreadRecords;
 }
 
@@ -146,7 +146,7 @@ export class RangeRead {
   /** Between the walk and the reading of what is left. */
   #sort: SteppedSort<RangeItem> | undefined;
   readonly #kvs: RawKeyValue[] = [];
-  /** Of records, that may still be read for `#kvs`; the later ones are `#unread`. */
+  /** Of records, that `#kvs` may still take from the engine; the later ones are `#unread`. */
   #bytesLeft: number;
   #unread: UnreadRecords | undefined;
   #count = 0;
@@ -213,9 +213,10 @@ export class RangeRead {
       this.#unread.add(main, sub);
       return;
     }
-    const record = this.#state.reader.read(main, sub, isScan);
-    this.#kvs.push(record);
-    this.#bytesLeft -= record.length;
+    const { reader } = this.#state;
+    const before = reader.engineBytes;
+    this.#kvs.push(reader.read(main, sub, isScan));
+    this.#bytesLeft -= reader.engineBytes - before;
   }
 
   #walk(units: number): void {

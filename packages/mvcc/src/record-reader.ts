@@ -19,6 +19,8 @@ export interface RecordReaderOptions {
 export class RecordReader {
   readonly cache: ValueCache;
   readonly latest: LatestRecords;
+  /** Of all records that it has taken from the engine. */
+  engineBytes = 0;
   readonly #records: RecordStore;
 
   constructor(records: RecordStore, { cacheBytes, isWatched }: RecordReaderOptions) {
@@ -66,7 +68,10 @@ export class RecordReader {
 
   #stored(main: number, sub: number): RawKeyValue {
     const stored = this.#records.engineRecord(main, sub);
-    if (stored !== undefined) return stored;
-    throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+    if (stored === undefined) {
+      throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+    }
+    this.engineBytes += stored.length;
+    return stored;
   }
 }

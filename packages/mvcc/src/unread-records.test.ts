@@ -57,6 +57,12 @@ test.each([
   expect({ more, count }).toEqual({ more: whole.more, count: whole.count });
 });
 
+test("what is in memory anyway is not put off", async () => {
+  for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(50_000)));
+  const { kvs, unread } = await begin();
+  expect([kvs.length, unread]).toEqual([KEYS, undefined]);
+});
+
 test("a compaction that takes none of its records lets a reply end", async () => {
   const { store } = opened;
   const whole = await store.range(requestOf());
