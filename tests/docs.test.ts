@@ -18,7 +18,10 @@ const pages = [
 const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 
 /** Flags that belong to other programs. */
-const FOREIGN_FLAGS = new Set(["disable-console-intercept", "strip-components", "health-cmd"]);
+const FOREIGN_FLAGS = new Set([
+  ...["disable-console-intercept", "strip-components", "health-cmd"],
+  ...["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"],
+]);
 
 /** All that the programs of the workspace are made of, as one text. */
 function programs(): string {
