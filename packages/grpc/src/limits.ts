@@ -106,7 +106,7 @@ export interface TransportLimits {
   readonly requestBodyBytesMax: number;
 }
 
-/** The longest reply. Source: etcd's maxSendBytes, and the most that its clients take. */
+/** The longest reply. Source: etcd's maxSendBytes. */
 export const REPLY_BYTES_MAX = 2 ** 31 - 1;
 
 const KIB = 1024;

@@ -66,7 +66,7 @@ interface Sealed {
  * - A seal follows the first write after `commitIntervalMs`, or as soon as the active generation
  *   holds `commitOpsMax` operations or a flush waits; a commit under way delays all three.
  * - A trickle of writes is gathered for up to `commitDelayMsMax`: the log has made it durable, and a
- *   commit costs two syncs and a thread's turn however little it holds.
+ *   commit costs a sync and a thread's turn however little it holds.
  * - A full generation is sealed at once and waits for its turn: an engine holds what it commits several
  *   times over, so a slow one must not be given all that came meanwhile in one go.
  * - After a fault the sealed generations stay readable and nothing is committed any more.
