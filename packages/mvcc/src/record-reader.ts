@@ -19,7 +19,7 @@ export interface RecordReaderOptions {
 export class RecordReader {
   readonly cache: ValueCache;
   readonly latest: LatestRecords;
-  /** Of all records that it has taken from the engine. */
+  /** Bytes of all records that it has taken from the engine so far; only this class changes it. */
   engineBytes = 0;
   readonly #records: RecordStore;
 

@@ -53,7 +53,10 @@ export class Replier {
     this.#revision = options.revision;
   }
 
-  /** Ends a call with a key-value reply. */
+  /**
+   * Ends a call with a key-value reply. One with unread records ends it later, at the client's pace,
+   * or fails it as `UnreadRecords.batches` says.
+   */
   respond(call: UnaryCall, response: RawResponse | RangeReply): void {
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
       this.#respondRecords(call, response);
