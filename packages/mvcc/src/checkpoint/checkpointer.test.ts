@@ -6,8 +6,9 @@ import {
   type ScanBatch,
   type View,
 } from "@kvorum/backends";
-import { MemoryFileSystem } from "@kvorum/base";
-import { beforeEach, describe, expect, test } from "vitest";
+import { type Clock, MemoryFileSystem, type Timer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { revisionKeyMain } from "../revision-key.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, putOf, rangeOf } from "../testing/requests.js";
@@ -21,6 +22,21 @@ beforeEach(() => {
   lines = [];
 });
 
+// A store that has crashed is never closed. Its timers would wake it amid the tests of another file.
+const timers: Timer[] = [];
+const kept = (timer: Timer): Timer => {
+  timers.push(timer);
+  return timer;
+};
+const clock: Clock = {
+  ...nodeClock,
+  after: (delayMs, callback) => kept(nodeClock.after(delayMs, callback)),
+  every: (periodMs, callback) => kept(nodeClock.every(periodMs, callback)),
+};
+afterEach(() => {
+  for (const timer of timers.splice(0)) timer.clear();
+});
+
 function open(
   disk: MemoryDisk,
   checkpoints: Partial<CheckpointOptions> = { sinceBytesMin: 1 },
@@ -28,7 +44,7 @@ function open(
   const log = (message: string, fields: Readonly<Record<string, unknown>>) =>
     void lines.push({ message, fields });
   const fixed = { fs, path: PATH, lookIntervalMs: 1 };
-  return openStore({ disk, store: { log, checkpoints: { ...fixed, ...checkpoints } } });
+  return openStore({ disk, store: { clock, log, checkpoints: { ...fixed, ...checkpoints } } });
 }
 
 async function line(message: string) {
