@@ -1,12 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import { Client, op } from "@kvorum/client";
+import { afterAll, assert, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 import { grpcFrame } from "../support/raw-grpc.js";
 
-/** Ranges of many megabytes, and clients that don't take them. */
+/** Replies and watch responses of many megabytes, and clients that don't take them. */
 
 const pairs = Array.from({ length: 400 }, (_, i) => {
   return [`k${100 + i}`, randomBytes(60_000 + i)] as const;
@@ -17,26 +19,34 @@ let client: Client;
 beforeAll(async () => {
   node = await startKvorum("lmdb", { args: ["--cache-bytes", "1000000"] });
   client = new Client({ endpoints: [node.endpoint] });
-  for (const [key, value] of pairs) await client.kv.put(key, value);
+  await fill();
 });
 afterAll(async () => {
   await client.close();
   await node.stop();
 });
 
+async function fill(): Promise<void> {
+  for (const [key, value] of pairs) await client.kv.put(key, value);
+}
+
+const valuesOf = (kvs: readonly { readonly value: Uint8Array }[]) => kvs.map(({ value }) => value);
+
 const isOf = (expected: typeof pairs, values: readonly Uint8Array[]): boolean =>
   Buffer.concat(values).equals(Buffer.concat(expected.map(([, value]) => value)));
 
-/** Asks for all keys, and reads nothing until it is told to. */
-async function stall(method: "Range" | "RangeStream") {
+/** Of a RangeRequest, a DeleteRangeRequest or a WatchCreateRequest: from "k" to "l". */
+const ALL = "\x0a\x01k\x12\x01l";
+
+/** Makes a call, and reads nothing until it is told to. */
+async function stall(method: string, request = ALL) {
   const session = connect(`http://${node.endpoint}`);
   onTestFinished(() => session.destroy());
   const stream = session.request({
-    ...{ ":method": "POST", ":path": `/etcdserverpb.KV/${method}` },
+    ...{ ":method": "POST", ":path": `/etcdserverpb.${method}` },
     ...{ "content-type": "application/grpc", te: "trailers" },
   });
-  // A RangeRequest from "k" to "l".
-  stream.end(grpcFrame(Buffer.from("\x0a\x01k\x12\x01l")));
+  stream.end(grpcFrame(Buffer.from(request)));
   await once(stream, "response");
   return async (): Promise<string> => {
     const [trailers] = await once(stream.resume(), "trailers");
@@ -65,11 +75,71 @@ test("in JSON too, up to the gateway's bound", async () => {
   expect(await (await ask(0)).text()).toMatch(/larger than max \(24\d{6} vs. 16777216\)/);
 });
 
+test("of a transaction, and to those who watch it, in gRPC and in JSON", async () => {
+  onTestFinished(fill);
+  const startRevision = (await client.kv.get("k")).header.revision + 1;
+  const options = { prefix: true, prevKv: true };
+  const watchers = [false, true].map((fragment) =>
+    client.watch("k", { ...options, fragment, startRevision }),
+  );
+  const { succeeded, results } = await client.kv.txn({
+    success: [
+      op.get("k", { prefix: true }),
+      op.put("j", "between"),
+      op.txn({ success: [op.delete("k", options), op.get("j")] }),
+    ],
+  });
+  assert(succeeded);
+  const [all, , nested] = results;
+  assert(nested.succeeded);
+  const [deleted, between] = nested.results;
+  expect([isOf(pairs, valuesOf(all.kvs)), isOf(pairs, valuesOf(deleted.prevKvs))]).toEqual([
+    true,
+    true,
+  ]);
+  expect([all.count, deleted.deleted, String(between.kvs[0]!.value)]).toEqual([
+    400,
+    400,
+    "between",
+  ]);
+  for (const watcher of watchers) {
+    const { value } = await watcher[Symbol.asyncIterator]().next();
+    expect(isOf(pairs, valuesOf(value!.events.map(({ prevKv }) => prevKv!)))).toBe(true);
+    watcher.cancel();
+  }
+  const create_request = {
+    key: btoa("k"),
+    range_end: btoa("l"),
+    prev_kv: true,
+    start_revision: startRevision,
+  };
+  const { body } = await fetch(`http://${node.endpoint}/v3/watch`, {
+    method: "POST",
+    body: JSON.stringify({ create_request }),
+  });
+  const input = Readable.fromWeb(body!);
+  onTestFinished(() => void input.destroy());
+  const lines = createInterface({ input })[Symbol.asyncIterator]();
+  await lines.next();
+  const events: { prev_kv: { value: string } }[] = JSON.parse((await lines.next()).value).result
+    .events;
+  expect(
+    isOf(
+      pairs,
+      events.map(({ prev_kv }) => Buffer.from(prev_kv.value, "base64")),
+    ),
+  ).toBe(true);
+});
+
 test("hold up no compaction when their clients stop reading", async () => {
-  const [range, stream] = [await stall("Range"), await stall("RangeStream")];
-  const [key, value] = pairs.at(-1)!;
-  const { header } = await client.kv.put(key, value);
-  await client.kv.compact(header!.revision, { physical: true });
+  const reads = [await stall("KV/Range"), await stall("KV/RangeStream")];
+  // Both with prev_kv.
+  const watch = await stall("Watch/Watch", `\x0a\x08${ALL}\x30\x01`);
+  const deletion = await stall("KV/DeleteRange", `${ALL}\x18\x01`);
+  const { header } = await client.kv.get("k");
+  await client.kv.compact(header.revision, { physical: true });
   const compacted = "11 etcdserver: mvcc: required revision has been compacted";
-  expect([await range(), await stream()]).toEqual([compacted, compacted]);
+  expect(await Promise.all(reads.map((read) => read()))).toEqual([compacted, compacted]);
+  const timedOut = "14 etcdserver: request timed out";
+  expect([await watch(), await deletion()]).toEqual([timedOut, timedOut]);
 });

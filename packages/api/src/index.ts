@@ -26,7 +26,7 @@ export {
   decodeRangeRequest,
   decodeTxnRequest,
 } from "./codec/requests.js";
-export { HeaderEncoder, writeRangeChunk, writeResponse } from "./codec/responses.js";
+export { type Gap, HeaderEncoder, writeRangeChunk, writeResponse } from "./codec/responses.js";
 export { WireError, WireReader } from "./codec/wire-reader.js";
 export { WireWriter } from "./codec/wire-writer.js";
 export { ApiError, type ApiErrorName, apiError, apiErrorName, apiErrorText } from "./errors.js";
@@ -52,4 +52,5 @@ export type {
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
+  UnreadList,
 } from "./raw.js";

@@ -9,11 +9,30 @@ import type { MainRevision } from "@kvorum/base";
 /** An encoded `mvccpb.KeyValue`. */
 export type RawKeyValue = Uint8Array;
 
+/** The later records of a long reply, which are still in the store and read while it is sent. */
+export interface UnreadList {
+  readonly count: number;
+  /** Of all of them in a message, each behind a tag of one byte and its length. */
+  readonly listBytes: number;
+  /**
+   * Makes a compaction and the store's closing wait for them, a few seconds at most.
+   * @returns ends that
+   */
+  keep(): () => void;
+  /**
+   * The records in their order, about a mebibyte at a time.
+   * @throws ApiError compacted when a record has gone since; timeout when the store has
+   */
+  batches(): Generator<RawKeyValue[], void, void>;
+}
+
 export interface RawRangeResponse {
   readonly kind: "range";
   /** For the header: the store's revision when the read was made. */
   readonly revision: MainRevision;
   readonly kvs: readonly RawKeyValue[];
+  /** What follows `kvs`. */
+  readonly unread?: UnreadList;
   readonly more: boolean;
   readonly count: number;
 }
@@ -22,6 +41,8 @@ export interface RawPutResponse {
   readonly kind: "put";
   readonly revision: MainRevision;
   readonly prevKv: RawKeyValue | undefined;
+  /** In place of `prevKv`, in a transaction with a long reply. */
+  readonly unread?: UnreadList;
 }
 
 export interface RawDeleteRangeResponse {
@@ -29,6 +50,8 @@ export interface RawDeleteRangeResponse {
   readonly revision: MainRevision;
   readonly deleted: number;
   readonly prevKvs: readonly RawKeyValue[];
+  /** What follows `prevKvs`. */
+  readonly unread?: UnreadList;
 }
 
 export interface RawTxnResponse {

@@ -149,11 +149,13 @@ describe("sending", () => {
     expect(sizes).toEqual([20_000, 20_000, 10_005]);
   });
 
-  it("fails a stream whose sender ignores a slow client", async () => {
+  it("fails a stream whose sender ignores a slow client, and tells the sender", async () => {
     const methods = echoMethods();
+    let cancels = 0;
     methods.set("/test.Echo/Flood", {
       kind: "stream",
       open: (call) => {
+        call.onCancel = () => cancels++;
         for (let i = 0; i < 100; i++) call.write(Buffer.alloc(20_000));
       },
     });
@@ -162,6 +164,7 @@ describe("sending", () => {
     const trailers = await client.trailers(1);
     expect(trailers.get("grpc-status")).toBe("8");
     expect(client.body(1).length).toBeLessThan(100_000);
+    expect(cancels).toBe(1);
   });
 
   it("asks to wait and calls onDrain when the client takes on more", async () => {

@@ -180,6 +180,12 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     return this;
   }
 
+  beginPieces(length: number): void {
+    if (this.ended || this.cancelled) return;
+    this.#host.sender.beginPieces(this, length);
+    this.head.method?.observer?.sent(1);
+  }
+
   writePieces(parts: readonly MessagePart[]): boolean {
     if (this.ended || this.cancelled) return false;
     this.#host.sender.sendPieces(this, parts);
@@ -289,6 +295,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
         Status.RESOURCE_EXHAUSTED,
         `grpc: the client reads too slowly, more than ${streamQueueBytesMax} bytes are queued`,
       );
+      this.onCancel?.();
       return false;
     }
     return !this.wantsDrain;

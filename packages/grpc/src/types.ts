@@ -136,12 +136,18 @@ export interface StreamCall extends Call {
   /**
    * Sends one message. False asks the sender to wait for `onDrain`: the flow-control window or the
    * socket is full. The message is queued all the same; a sender that ignores this and goes on past
-   * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED. The bytes must not change
+   * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED and is told by `onCancel`. The bytes must not change
    * afterwards, but several calls may share them. After the call's end it sends nothing: false.
    */
   write(message: Uint8Array): boolean;
   /** Same, for a message that stands in several pieces, in order. */
   writeParts(parts: readonly MessagePart[]): boolean;
+  /** As that of a unary call. */
+  refusesReply(length: number): boolean;
+  /** Begins a message that is made as the client takes it. No other may be sent before its end. */
+  beginPieces(length: number): void;
+  /** Its next bytes; as `write`. The call's `fail` ends it amid the message. */
+  writePieces(parts: readonly MessagePart[]): boolean;
   /**
    * Many messages at once: `scratch[0, length)` holds them back to back, each behind gRPC's prefix (a
    * zero byte, then its length in four bytes, big-endian). Copied before the call returns.

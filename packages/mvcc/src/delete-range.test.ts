@@ -2,7 +2,7 @@ import type { RawRangeResponse } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type FakeLeases, type OpenedStore, openStore } from "./testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
+import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
 /** Enough for an index of many nodes. */
 const KEYS = 3_000;
@@ -53,7 +53,7 @@ test("deletes every key of an index of many nodes, as one revision", async () =>
   expect(attached(leases)).toBe(0);
   expect(sink.told).toHaveLength(1);
   const zero = { create: 0, mod: before + 1, version: 0, value: "", lease: 0n };
-  expect(sink.told[0]!.events.map(({ kv, ...event }) => ({ ...event, kv: plain(kv) }))).toEqual(
+  expect(sink.told[0]!.events.map(plainEvent)).toEqual(
     [...values.keys()].map((key, sub) => ({
       ...{ type: "delete", key, isCreate: false, kv: { ...zero, key } },
       revision: { main: before + 1, sub },

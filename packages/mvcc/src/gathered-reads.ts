@@ -1,4 +1,3 @@
-import type { RawKeyValue } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { limits } from "./limits.js";
@@ -94,21 +93,6 @@ export function readAheadRevisions(
   revisions: readonly Revision[],
 ): void {
   records.readAhead(revisions.filter((revision) => !reader.holds(revision)));
-}
-
-/**
- * The stored bytes of many revisions, in their order; fetched in groups, and not cached.
- * @throws as `RecordReader.read`
- */
-export function readTogether(state: StoreState, revisions: readonly Revision[]): RawKeyValue[] {
-  const { reader, records } = state;
-  const read: RawKeyValue[] = [];
-  for (let from = 0; from < revisions.length; from += limits.readAheadRecords) {
-    const group = revisions.slice(from, from + limits.readAheadRecords);
-    if (records.isCold) readAheadRevisions(state, group);
-    for (const { main, sub } of group) read.push(reader.readOnce(main, sub));
-  }
-  return read;
 }
 
 function noRevision(): FoundRevision {

@@ -1,6 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { BatchCursor } from "./batch-cursor.js";
-import { encodeDeleted, KeyValueReader } from "./key-value.js";
+import { DeleteEvent, kvBytesOf } from "./delete-event.js";
+import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
@@ -59,7 +60,7 @@ function fromMemory(state: StoreState, from: number, revisionsMax: number): Hist
     if (bytes >= limits.historyBytesMax) break;
     while (g + 1 < held.length && held[g + 1]!.firstMain! <= main) g++;
     const events = eventsOf(held[g]!, main);
-    for (const { kv } of events) bytes += kv.length;
+    for (const event of events) bytes += kvBytesOf(event);
     if (events.length > 0) revisions.push({ main, events });
   }
   return { revisions, next: main };
@@ -118,9 +119,6 @@ function toEvent(
 ): StoreEvent {
   const { createRevision } = reader.read(record);
   const key = reader.keyText();
-  if (!isTombstone) {
-    return { type: "put", key, revision, kv: record, isCreate: createRevision === revision.main };
-  }
-  const kv = encodeDeleted(key, revision.main);
-  return { type: "delete", key, revision, kv, isCreate: false };
+  if (isTombstone) return new DeleteEvent(key, revision.main, revision.sub);
+  return { type: "put", key, revision, kv: record, isCreate: createRevision === revision.main };
 }

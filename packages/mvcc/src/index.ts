@@ -23,7 +23,6 @@ export {
   type RenewRefusal,
 } from "./lease/lessor.js";
 export { limits as mvccLimits } from "./limits.js";
-export type { RangeReply } from "./range.js";
 export type { RangeChunk } from "./range-stream.js";
 export type { LatestRecord } from "./read-latest.js";
 export { RecordSizes, type RecordTotal } from "./record-sizes.js";
@@ -40,7 +39,6 @@ export type {
   WatchSink,
   WatchSource,
 } from "./types.js";
-export type { UnreadRecords } from "./unread-records.js";
-export type { WatchCounters, WatchOutput } from "./watch/output.js";
+export type { ResponsePiece, WatchCounters, WatchOutput } from "./watch/output.js";
 export { WatchHub, type WatchHubOptions } from "./watch/watch-hub.js";
 export { WatchStream, type WatchStreamOptions } from "./watch/watch-stream.js";

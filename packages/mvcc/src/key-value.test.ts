@@ -61,7 +61,7 @@ test.each([1, 2, 127, 128, 300])("writes a key of %d bytes as one of many fields
   const fields = { key, createRevision: 0, modRevision: 0, version: 0, ...empty };
   expect(bytes.subarray(3)).toEqual(encodeKeyValue(fields));
   for (const modRevision of [1, 300, 2 ** 40]) {
-    const deleted = encodeDeleted(text, modRevision, new Slab());
+    const deleted = encodeDeleted(text, modRevision);
     expect(deleted).toEqual(encodeKeyValue({ ...fields, modRevision }));
   }
 });

@@ -101,10 +101,13 @@ export function writeKeyAlone(key: string, bytes: Buffer, start: number): number
   return keyStart;
 }
 
+export function sizeOfDeleted(key: string, modRevision: number): number {
+  return sizeOfKeyAlone(key) + 1 + varintSize(modRevision);
+}
+
 /** What watchers are told of a deleted key: a KeyValue with nothing but these two fields. */
-export function encodeDeleted(key: string, modRevision: number, slab?: Slab): Buffer {
-  const size = sizeOfKeyAlone(key) + 1 + varintSize(modRevision);
-  const bytes = slab === undefined ? Buffer.allocUnsafe(size) : slab.take(size);
+export function encodeDeleted(key: string, modRevision: number): Buffer {
+  const bytes = Buffer.allocUnsafe(sizeOfDeleted(key, modRevision));
   const keyEnd = writeKeyAlone(key, bytes, 0) + key.length;
   bytes[keyEnd] = TAG_MOD_REVISION;
   writeVarint(bytes, keyEnd + 1, modRevision);

@@ -60,11 +60,11 @@ export const limits = {
   /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
   readAheadRecords: 256,
   /**
-   * Bytes that a range takes from the engine before its reply is begun; the rest is read while that
-   * is sent. Cached records don't count: putting them off made a range of 100,000 small keys take
-   * 1.6 times the processor time. Source: a page of 500 pods has less.
+   * Bytes of records that a reply or a watch's response holds before it is begun; the rest is read
+   * while it is sent. Of a plain range cached records don't count: putting them off made one of 100,000
+   * small keys take 1.6 times the processor time. Source: a page of 500 pods has less.
    */
-  rangeReadBytes: 8 * 1024 ** 2,
+  replyReadBytes: 8 * 1024 ** 2,
   /** What is read of these at one time. Source: twice what a socket is handed in a turn. */
   unreadBatchBytes: 1024 ** 2,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
@@ -74,6 +74,10 @@ export const limits = {
    * well below a page of Kubernetes' lists, which has 500.
    */
   rangeScanKeys: 32,
+  /** Records of one run of a sort by value. Source: they are sorted in some ten milliseconds. */
+  sortRunRecords: 4_096,
+  /** Their bytes. Source: twenty of the longest values, so the merge holds a twentieth of all at most. */
+  sortRunBytes: 32 * 1024 ** 2,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
   /**

@@ -1,5 +1,5 @@
 import { etcdserverpb, type RawKeyValue } from "@kvorum/api";
-import { compareBytes, latin1ToBytes } from "@kvorum/base";
+import { latin1ToBytes } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { encodeKeyValue, KeyValueReader } from "./key-value.js";
 
@@ -10,10 +10,8 @@ export interface IndexedItem extends Readonly<FoundRevision> {
 
 /** One key of a range before its record is spliced into the reply. */
 export interface RangeItem extends IndexedItem {
-  /** Read ahead when the order or the reply is made from it. */
-  readonly record: RawKeyValue | undefined;
-  /** A view of the record, for the order by value. */
-  readonly value: Uint8Array;
+  /** The KeyValue of keys_only, where it was made of the record. */
+  readonly bare: RawKeyValue | undefined;
 }
 
 export type ItemOrder = (left: RangeItem, right: RangeItem) => number;
@@ -50,7 +48,7 @@ export function passesFilters(request: RangeRequest, { main, created }: FoundRev
 }
 
 /**
- * The order of a reply that isn't by key, for a stable sort: items of equal rank stay in key order,
+ * The order of a reply by what the index knows, for a stable sort: items of equal rank stay in key order,
  * which etcd leaves open. NONE means ASCEND then.
  */
 export function orderOfItems({ sortOrder, sortTarget }: RangeRequest): ItemOrder {
@@ -82,7 +80,7 @@ export function withoutValue(record: RawKeyValue): RawKeyValue {
   return encodeKeyValue({ key, createRevision, modRevision, version, value: NO_VALUE, lease });
 }
 
-export const NO_VALUE = Buffer.alloc(0);
+const NO_VALUE = Buffer.alloc(0);
 const reader = new KeyValueReader();
 
 function comparatorOf(target: etcdserverpb.RangeRequest_SortTarget): ItemOrder {
@@ -93,8 +91,6 @@ function comparatorOf(target: etcdserverpb.RangeRequest_SortTarget): ItemOrder {
       return (left, right) => left.created - right.created;
     case SortTarget.MOD:
       return (left, right) => left.main - right.main;
-    case SortTarget.VALUE:
-      return (left, right) => compareBytes(left.value, right.value);
     default:
       return () => 0;
   }

@@ -7,6 +7,7 @@ import { rangeNow } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering, keyOnly } from "./range-items.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { keyAfter } from "./tree-index.js";
+import { replyRoom } from "./unread-records.js";
 
 /** One message of a RangeStream. */
 export interface RangeChunk {
@@ -19,7 +20,7 @@ export interface RangeChunk {
 
 /**
  * See `Store.rangeChunks`. With another sort target than the key, and no order, the range is sorted
- * as a whole and comes in one chunk, as Range answers it. etcd does so up to its first chunk; of a
+ * as a whole, as Range answers it. etcd does so up to its first chunk; of a
  * longer range it sorts each chunk by itself and then loses its place, which nobody can want.
  * Source: etcd 3.7, EtcdServer.rangeStream.
  */
@@ -34,16 +35,16 @@ export function* rangeChunks(
   const at = readableRevision(state, request.revision, revision);
   const pin = state.pins.lend(at);
   try {
-    if (request.countOnly) {
-      const { count } = rangeNow(state, request, { at, headerRevision: revision });
-      yield { kvs: [], last: { revision, more: false, count } };
-      return;
-    }
-    // The whole range when one key or a negative limit is asked for, as etcd does.
+    // One chunk when one key or a negative limit is asked for, as of etcd, unless that is long.
     const isSorted = request.sortTarget !== etcdserverpb.RangeRequest_SortTarget.KEY;
-    if (request.rangeEnd.length === 0 || request.limit < 0 || isSorted) {
-      const { kvs, more, count } = rangeNow(state, request, { at, headerRevision: revision });
-      yield { kvs, last: { revision, more, count } };
+    if (request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted) {
+      const when = { at, headerRevision: revision };
+      const { kvs, unread, more, count } = rangeNow(state, request, when, replyRoom());
+      if (unread !== undefined) {
+        yield { kvs, last: undefined };
+        for (const later of unread.batches()) yield { kvs: later, last: undefined };
+      }
+      yield { kvs: unread === undefined ? kvs : [], last: { revision, more, count } };
       return;
     }
     for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax })) {

@@ -10,17 +10,16 @@ import {
   type IndexedItem,
   isDefaultOrdering,
   keyOnly,
-  NO_VALUE,
   orderOfItems,
   passesFilters,
   type RangeItem,
-  valueOfRecord,
   withoutValue,
 } from "./range-items.js";
 import { SteppedSort } from "./stepped-sort.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 import { keyAfter } from "./tree-index.js";
-import { UnreadRecords } from "./unread-records.js";
+import { type ReplyRoom, replyRoom, UnreadRecords } from "./unread-records.js";
+import { ValueSort } from "./value-sort.js";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
@@ -38,19 +37,27 @@ export interface RangeReader {
   readonly cancelled: boolean;
 }
 
-export interface RangeReply extends RawRangeResponse {
-  /** The records behind `kvs`, once these have taken `limits.rangeReadBytes`. */
-  readonly unread?: UnreadRecords;
+interface RangeReadOptions {
+  readonly room: ReplyRoom;
+  /** Records that are in memory anyway take none of the room. */
+  readonly sparesCached?: boolean;
+  /** Not within a transaction, which may add to its revision. */
+  readonly rests?: ListedRests;
 }
 
-/** Reads in one go, however long it takes: inside a transaction. */
+/** Walks the range in one go, however long it takes: inside a transaction. */
 export function rangeNow(
   state: StoreState,
   request: RangeRequest,
   when: RangeAt,
+  room: ReplyRoom,
 ): RawRangeResponse {
-  if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
-  const range = new RangeRead(state, request, when);
+  if (request.rangeEnd.length === 0 && room.bytesLeft > 0) {
+    const response = rangeOneKey(state, request, when);
+    room.bytesLeft -= response.kvs[0]?.length ?? 0;
+    return response;
+  }
+  const range = new RangeRead(state, request, when, { room });
   // Each step fetches its records from the disk together.
   while (!range.step(STEP_UNITS));
   return range.response();
@@ -66,13 +73,17 @@ export function rangeInChunks(
   request: RangeRequest,
   when: RangeAt,
   reader?: RangeReader,
-): RangeReply | Promise<RangeReply> {
+): RawRangeResponse | Promise<RawRangeResponse> {
   if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
-  const readBytesMax = reader === undefined ? undefined : limits.rangeReadBytes;
-  const range = new RangeRead(state, request, when, { rests: state.rests, readBytesMax });
+  const room = reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyRoom();
+  const range = new RangeRead(state, request, when, {
+    room,
+    sparesCached: true,
+    rests: state.rests,
+  });
   if (workAStretch(state, range)) return range.response();
   const release = state.pins.hold(when.at);
-  return new Promise<RangeReply>((resolve, reject) => {
+  return new Promise<RawRangeResponse>((resolve, reject) => {
     const goOn = (): void => {
       try {
         if (reader?.cancelled === true || workAStretch(state, range)) resolve(range.response());
@@ -130,7 +141,7 @@ const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
  * records of the first keys as it passes them (when the reply holds them in key order) or notes
  * items, which are then filtered by the index's own data, sorted, cut and only then read.
  */
-export class RangeRead {
+class RangeRead {
   readonly #state: StoreState;
   readonly #request: RangeRequest;
   readonly #when: RangeAt;
@@ -140,14 +151,16 @@ export class RangeRead {
   readonly #fetchMax: number;
   readonly #limit: number;
   readonly #readsDirectly: boolean;
-  readonly #readsValues: boolean;
+  readonly #byValue: ValueSort | undefined;
   readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
   #items: RangeItem[] = [];
   /** Between the walk and the reading of what is left. */
-  #sort: SteppedSort<RangeItem> | undefined;
+  #sort: SteppedSort<RangeItem> | ValueSort | undefined;
+  /** Keys that have passed the filters. */
+  #noted = 0;
   readonly #kvs: RawKeyValue[] = [];
-  /** Of records, that `#kvs` may still take from the engine; the later ones are `#unread`. */
-  #bytesLeft: number;
+  readonly #room: ReplyRoom;
+  readonly #sparesCached: boolean;
   #unread: UnreadRecords | undefined;
   #count = 0;
   #more = false;
@@ -156,25 +169,24 @@ export class RangeRead {
   /** What stands behind the last record of the reply. */
   #rest: KeyRange | undefined;
 
-  /** @param options.rests not within a transaction, which may add to its revision */
-  constructor(
-    state: StoreState,
-    request: RangeRequest,
-    when: RangeAt,
-    options: { readonly rests?: ListedRests; readonly readBytesMax?: number } = {},
-  ) {
+  constructor(state: StoreState, request: RangeRequest, when: RangeAt, options: RangeReadOptions) {
     this.#state = state;
     this.#request = request;
     this.#when = when;
-    this.#range = toKeyRange(request.key, request.rangeEnd);
+    const { start, end } = toKeyRange(request.key, request.rangeEnd);
+    this.#range = { start, end: request.rangeEnd.length === 0 ? keyAfter(start) : end };
     this.#rests = options.rests;
-    this.#bytesLeft = options.readBytesMax ?? Number.POSITIVE_INFINITY;
+    this.#room = options.room;
+    this.#sparesCached = options.sparesCached ?? false;
     this.#next = this.#range.start;
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
     this.#readsDirectly = !fetchesAll && isSortedByKey && !request.keysOnly;
-    this.#readsValues = request.sortTarget === SortTarget.VALUE;
+    if (request.sortTarget === SortTarget.VALUE) {
+      const isDescending = request.sortOrder === SortOrder.DESCEND;
+      this.#byValue = new ValueSort({ reader: state.reader, isDescending, itemsMax: this.#limit });
+    }
     if (request.countOnly) this.#fetchMax = 0;
     else if (this.#readsDirectly) this.#fetchMax = this.#limit;
     else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit + 1;
@@ -191,7 +203,7 @@ export class RangeRead {
     return this.#materialize(units);
   }
 
-  response(): RangeReply {
+  response(): RawRangeResponse {
     const response = {
       kind: "range",
       revision: this.#when.headerRevision,
@@ -208,15 +220,16 @@ export class RangeRead {
   }
 
   #list(main: number, sub: number, isScan: boolean): void {
-    if (this.#bytesLeft <= 0) {
+    if (this.#room.bytesLeft <= 0) {
       this.#unread ??= new UnreadRecords(this.#state, this.#when.at);
       this.#unread.add(main, sub);
       return;
     }
     const { reader } = this.#state;
     const before = reader.engineBytes;
-    this.#kvs.push(reader.read(main, sub, isScan));
-    this.#bytesLeft -= reader.engineBytes - before;
+    const record = reader.read(main, sub, isScan);
+    this.#kvs.push(record);
+    this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
   }
 
   #walk(units: number): void {
@@ -224,7 +237,10 @@ export class RangeRead {
     if (!this.#hasFetched()) {
       const range = { start: this.#next!, end: this.#range.end };
       this.#next = undefined;
-      if (this.#readsDirectly || this.#readsValues) this.#readAhead(range, units);
+      const isReading = this.#readsDirectly
+        ? this.#room.bytesLeft > 0
+        : this.#byValue !== undefined;
+      if (isReading) this.#readAhead(range, units);
       this.#state.index.visit(range, this.#when.at, this.#found, (key) => {
         this.#count++;
         left -= this.#note(key) ? limits.rangeFetchUnits : 1;
@@ -242,7 +258,6 @@ export class RangeRead {
   }
 
   #readAhead(range: KeyRange, units: number): void {
-    if (this.#bytesLeft <= 0) return;
     const keysMax = Math.min(units / limits.rangeFetchUnits, this.#fetchMax - this.#kvs.length);
     readAheadRange(this.#state, range, { at: this.#when.at, keysMax });
   }
@@ -259,7 +274,7 @@ export class RangeRead {
   }
 
   #hasFetched(): boolean {
-    return (this.#readsDirectly ? this.#listed : this.#items.length) >= this.#fetchMax;
+    return (this.#readsDirectly ? this.#listed : this.#noted) >= this.#fetchMax;
   }
 
   /** @returns whether the key was fetched, not only counted */
@@ -270,9 +285,12 @@ export class RangeRead {
       return true;
     }
     if (!passesFilters(this.#request, this.#found)) return false;
-    const record = this.#readsValues ? this.#state.reader.read(main, sub) : undefined;
-    const value = record === undefined ? NO_VALUE : valueOfRecord(record);
-    this.#items.push({ key: key(), main, sub, created, version, record, value });
+    this.#noted++;
+    const record = this.#byValue && this.#state.reader.read(main, sub, true);
+    const bare = record && this.#request.keysOnly ? withoutValue(record) : undefined;
+    const item = { key: key(), main, sub, created, version, bare };
+    if (record === undefined) this.#items.push(item);
+    else this.#byValue!.add(item, record);
     return true;
   }
 
@@ -291,7 +309,7 @@ export class RangeRead {
         return true;
       }
       if (sortTarget !== SortTarget.KEY) {
-        this.#sort = new SteppedSort(this.#items, orderOfItems(this.#request));
+        this.#sort = this.#byValue ?? new SteppedSort(this.#items, orderOfItems(this.#request));
       } else if (sortOrder === SortOrder.DESCEND) {
         // Keys are distinct and the items come in key order.
         this.#items.reverse();
@@ -302,7 +320,7 @@ export class RangeRead {
       this.#items = this.#sort.items;
       this.#sort = undefined;
     }
-    this.#more = this.#items.length > this.#limit;
+    this.#more = this.#noted > this.#limit;
     if (this.#more) this.#items.length = this.#limit;
     return true;
   }
@@ -311,7 +329,7 @@ export class RangeRead {
     const from = this.#listed;
     if (this.#readsDirectly) return true;
     const to = Math.min(this.#items.length, from + units / limits.rangeFetchUnits);
-    if (!this.#request.keysOnly && this.#bytesLeft > 0 && this.#state.records.isCold) {
+    if (!this.#request.keysOnly && this.#room.bytesLeft > 0 && this.#state.records.isCold) {
       readAheadRevisions(this.#state, this.#items.slice(from, to));
     }
     for (let i = from; i < to; i++) this.#listItem(this.#items[i]!);
@@ -319,9 +337,7 @@ export class RangeRead {
   }
 
   #listItem(item: RangeItem): void {
-    if (this.#request.keysOnly) {
-      this.#kvs.push(this.#readsValues ? withoutValue(item.record!) : keyOnly(item));
-    } else if (item.record !== undefined) this.#kvs.push(item.record);
+    if (this.#request.keysOnly) this.#kvs.push(item.bare ?? keyOnly(item));
     else this.#list(item.main, item.sub, false);
   }
 }

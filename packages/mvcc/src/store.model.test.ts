@@ -17,7 +17,7 @@ import {
 } from "./testing/model-store.js";
 import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.js";
 import { RandomRequests } from "./testing/random-requests.js";
-import { plain, rangeOf } from "./testing/requests.js";
+import { plain, plainEvent, rangeOf } from "./testing/requests.js";
 
 const RUNS = 6;
 const STEPS = 400;
@@ -131,7 +131,7 @@ function revoke(opened: OpenedStore, model: Model, random: RandomRequests): void
 function compareEvents({ sink }: OpenedStore, model: Model, before: number): void {
   const expected = model.changes.slice(before).map(eventOf);
   const told = sink.told.flatMap(({ events }) => events);
-  expect(told.map((event) => ({ ...event, kv: plain(event.kv) }))).toEqual(expected);
+  expect(told.map(plainEvent)).toEqual(expected);
 }
 
 function eventOf({ isTombstone, sub, ...kv }: Model["changes"][number]) {
@@ -215,7 +215,7 @@ async function compareHistory(opened: OpenedStore, model: Model, random: RandomR
     next = history.next;
   }
   const expected = model.changes.filter((change) => change.mod >= from).map(eventOf);
-  expect(seen.map((event) => ({ ...event, kv: plain(event.kv) }))).toEqual(expected);
+  expect(seen.map(plainEvent)).toEqual(expected);
 }
 
 /** Both give equal results, or both refuse with the same error. @returns what the store gave */

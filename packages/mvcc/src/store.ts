@@ -4,6 +4,7 @@ import {
   type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
+  type RawRangeResponse,
   type RawTxnResponse,
 } from "@kvorum/api";
 import type { Clock, MainRevision } from "@kvorum/base";
@@ -16,7 +17,7 @@ import { type History, readHistory } from "./history.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
 import { Pins } from "./pins.js";
-import { type RangeReader, type RangeReply, rangeInChunks } from "./range.js";
+import { type RangeReader, rangeInChunks } from "./range.js";
 import { type RangeChunk, rangeChunks } from "./range-stream.js";
 import { type LatestRecord, readLatest } from "./read-latest.js";
 import { RecordReader } from "./record-reader.js";
@@ -31,7 +32,8 @@ import {
   type StoreTimings,
 } from "./store-state.js";
 import { applyTxn, checkTxn, chooseBranches, hasManyOperations, readTxn } from "./txn-apply.js";
-import type { KeyAt, LeaseAttachments, WatchSink, WatchSource } from "./types.js";
+import type { KeyAt, LeaseAttachments, UnreadKeyValues, WatchSink, WatchSource } from "./types.js";
+import { UnreadRecords } from "./unread-records.js";
 import { checkPut, WriteTransaction } from "./write-transaction.js";
 
 export interface StoreOptions {
@@ -64,7 +66,8 @@ export interface StoreStat extends Readonly<StoreCounters> {
 /**
  * The multi-version store: keys, revisions, transactions, compaction (etcd's mvcc). Writes are
  * synchronous and serial; each one that changes anything makes one main revision. Request objects
- * and their bytes are borrowed for the call; replies hold stored bytes, which nobody may change.
+ * and their bytes are borrowed for the call; replies hold stored bytes, which nobody may change,
+ * and long ones leave their later records `unread`.
  */
 export class Store implements WatchSource {
   readonly #state: StoreState;
@@ -149,7 +152,7 @@ export class Store implements WatchSource {
   range(
     request: etcdserverpb.RangeRequest,
     reader?: RangeReader,
-  ): RangeReply | Promise<RangeReply> {
+  ): RawRangeResponse | Promise<RawRangeResponse> {
     const { currentRevision, counters } = this.#state;
     const at = readableRevision(this.#state, request.revision, currentRevision);
     counters.ranges++;
@@ -288,6 +291,10 @@ export class Store implements WatchSource {
       return undefined;
     }
     return this.#state.reader.readOnce(found.main, found.sub);
+  }
+
+  unreadAt(main: MainRevision): UnreadKeyValues {
+    return new UnreadRecords(this.#state, main);
   }
 
   get isCold(): boolean {

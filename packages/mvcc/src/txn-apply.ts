@@ -8,6 +8,7 @@ import {
 import { rangeNow } from "./range.js";
 import { readableRevision, type StoreState } from "./store-state.js";
 import { holdAll } from "./txn-compare.js";
+import { type ReplyRoom, replyRoom } from "./unread-records.js";
 import { checkPut, type WriteTransaction } from "./write-transaction.js";
 
 /** A transaction whose branches are chosen: `nested` belong to the txn requests, in order. */
@@ -70,7 +71,7 @@ export function applyTxn(
   for (const { request } of requests) {
     switch (request?.$case) {
       case "requestRange":
-        responses.push(rangeInTxn(state, request.value, transaction.revision));
+        responses.push(rangeInTxn(state, request.value, transaction.revision, transaction));
         break;
       case "requestPut":
         responses.push(transaction.put(request.value));
@@ -90,9 +91,10 @@ export function applyTxn(
 export function readTxn(state: StoreState, { succeeded, requests }: ChosenTxn): RawTxnResponse {
   const revision = state.currentRevision;
   const responses: RawResponse[] = [];
+  const room = replyRoom();
   for (const { request } of requests) {
     if (request?.$case !== "requestRange") throw apiError("keyNotFound");
-    responses.push(rangeInTxn(state, request.value, revision));
+    responses.push(rangeInTxn(state, request.value, revision, room));
   }
   return { kind: "txn", revision, succeeded, responses };
 }
@@ -101,10 +103,11 @@ function rangeInTxn(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
   current: number,
+  room: ReplyRoom,
 ): RawRangeResponse {
   const at = readableRevision(state, request.revision, current);
   state.counters.ranges++;
-  return rangeNow(state, request, { at, headerRevision: current });
+  return rangeNow(state, request, { at, headerRevision: current }, room);
 }
 
 /** Unlike a plain range a negative revision is refused, unless the store was never compacted. */

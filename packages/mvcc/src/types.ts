@@ -1,4 +1,4 @@
-import type { RawKeyValue } from "@kvorum/api";
+import type { RawKeyValue, UnreadList } from "@kvorum/api";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
@@ -38,6 +38,12 @@ export interface KeyAt {
   readonly main: MainRevision;
 }
 
+/** The KeyValues that some keys had at one revision, named now and read later. */
+export interface UnreadKeyValues extends UnreadList {
+  /** @returns the length of its KeyValue; undefined, and nothing is added, when absent or compacted */
+  addKey(key: string): number | undefined;
+}
+
 /**
  * What the watch hub asks of the store. Implemented by `Store`; the hub's tests use a fake.
  */
@@ -56,6 +62,8 @@ export interface WatchSource {
   ): Promise<{ readonly revisions: readonly RevisionEvents[]; readonly next: MainRevision }>;
   /** The KeyValue of `key` as of `main`; undefined when absent or compacted. Synchronous. */
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
+  /** An empty list of KeyValues as of `main`. */
+  unreadAt(main: MainRevision): UnreadKeyValues;
   /** Records came from the disk lately, so that `readAhead` pays. Cheap. */
   readonly isCold: boolean;
   /**

@@ -1,10 +1,10 @@
-import { etcdserverpb, type RawKeyValue } from "@kvorum/api";
+import { etcdserverpb, type RawKeyValue, type RawResponse } from "@kvorum/api";
 import { type Clock, varintSize } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
-import { putOf, rangeOf } from "./testing/requests.js";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
 
@@ -47,7 +47,7 @@ test.each([
   const reads = vi.spyOn(opened.buffered, "engineRecord");
   const { kvs, unread, more, count } = await begin(requestOf(options));
   expect(reads.mock.calls.length).toBeLessThanOrEqual(kvs.length);
-  expect(Buffer.concat(kvs.slice(0, -1)).length).toBeLessThan(limits.rangeReadBytes);
+  expect(Buffer.concat(kvs.slice(0, -1)).length).toBeLessThan(limits.replyReadBytes);
   const batches = [...unread!.batches()];
   expect(batches.length).toBeGreaterThan(2);
   const later = batches.flat();
@@ -67,6 +67,7 @@ test("a compaction that takes none of its records lets a reply end", async () =>
   const { store } = opened;
   const whole = await store.range(requestOf());
   const { kvs, unread } = await begin();
+  unread!.keep();
   const batches = unread!.batches();
   const first = batches.next().value!;
   store.put(putOf("k100", "sent already"));
@@ -89,3 +90,96 @@ test("nothing is read of a store that was closed", async () => {
   await opened.store.close();
   for (const batches of [begun, waiting]) expect(() => batches.next()).toThrow("timed out");
 });
+
+/** The lists of a reply in their order, as they were read at once and as a whole. */
+function listsOf(response: RawResponse): { read: RawKeyValue[]; whole: RawKeyValue[] }[] {
+  if (response.kind === "txn") return response.responses.flatMap(listsOf);
+  const one = response.kind === "put" && response.prevKv ? [response.prevKv] : [];
+  const read = "kvs" in response ? response.kvs : "prevKvs" in response ? response.prevKvs : one;
+  const later = [...(response.unread?.batches() ?? [])].flat();
+  return [{ read: [...read], whole: [...read, ...later] }];
+}
+
+const readBytesOf = (lists: ReturnType<typeof listsOf>): number =>
+  Buffer.concat(lists.flatMap(({ read }) => read)).length;
+
+const ALL = { key: "k", rangeEnd: "l" };
+const LONGEST = 51_000;
+
+test("a range that is sorted by value holds no more of them than another", async () => {
+  const valueAt = (record: RawKeyValue) => Buffer.from(plain(record).value);
+  const { kvs } = await opened.store.range(requestOf());
+  const expected = kvs.toSorted((left, right) => valueAt(right).compare(valueAt(left)));
+  const lists = listsOf(await begin(requestOf({ sortTarget: By.VALUE, sortOrder: Order.DESCEND })));
+  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + 2 * LONGEST);
+  expect(isSame(lists[0]!.whole, expected)).toBe(true);
+});
+
+test("a deletion reads only the first of its old values", async () => {
+  const before = await opened.store.range(requestOf());
+  const lists = listsOf(opened.store.deleteRange(deleteOf(ALL, { prevKv: true })));
+  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  expect(isSame(lists[0]!.whole, before.kvs)).toBe(true);
+});
+
+test("the operations of a transaction share the room, and each sees those before it", async () => {
+  const { kvs } = await opened.store.range(requestOf());
+  const single = op.range(rangeOf({ key: "k101" }));
+  const lists = listsOf(
+    opened.store.txn(
+      txnOf([
+        op.range(requestOf()),
+        op.put(putOf("k101", "new", { prevKv: true })),
+        op.put(putOf("l", "first", { prevKv: true })),
+        op.txn(txnOf([single, op.delete(deleteOf({ ...ALL, key: "k200" }, { prevKv: true }))])),
+        op.range(rangeOf({ key: "k200" })),
+      ]),
+    ),
+  );
+  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  const [all, replaced, created, written, deleted, gone] = lists.map(({ whole }) => whole);
+  const areSame = [
+    isSame(all!, kvs),
+    isSame(replaced!, [kvs[1]!]),
+    isSame(deleted!, kvs.slice(100)),
+  ];
+  expect(areSame).toEqual([true, true, true]);
+  expect([created, written!.map(plain), gone]).toMatchObject([[], [{ value: "new" }], []]);
+});
+
+test("so do the single keys of one that only reads", () => {
+  const request = rangeOf({ key: "k107" });
+  const lists = listsOf(opened.store.readTxn(txnOf(Array(500).fill(op.range(request)))));
+  expect(readBytesOf(lists)).toBeLessThan(limits.replyReadBytes + LONGEST);
+  expect(lists.map(({ whole }) => whole.map(plain)[0]!.value.length)).toEqual(
+    Array(500).fill(50_001),
+  );
+});
+
+test("what a transaction has read and replaced is kept from a compaction at its revision", async () => {
+  const { store } = opened;
+  const [range] = store
+    .txn(txnOf([op.put(putOf("a", "")), op.range(requestOf()), op.delete(deleteOf(ALL))]))
+    .responses.slice(1);
+  const waits = vi.spyOn(clock, "every");
+  if (range?.kind === "range") range.unread!.keep();
+  await store.compact(store.currentRevision).done;
+  expect(waits).toHaveBeenCalledWith(limits.lentPinMs, expect.anything());
+});
+
+test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
+  "a stream of %o comes in chunks",
+  async (options) => {
+    const { kvs, count } = await opened.store.range(requestOf(options));
+    const chunks = [...opened.store.rangeChunks(requestOf(options), 1_000)];
+    const longest = Math.max(...chunks.map((chunk) => Buffer.concat(chunk.kvs).length));
+    expect(longest).toBeLessThan(limits.replyReadBytes + LONGEST);
+    expect(
+      isSame(
+        chunks.flatMap((chunk) => chunk.kvs),
+        kvs,
+      ),
+    ).toBe(true);
+    expect(chunks.flatMap(({ last }) => last?.count ?? [])).toEqual([count]);
+  },
+);

@@ -6,10 +6,9 @@ import {
   type RawPutResponse,
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
+import { DeleteEvent } from "./delete-event.js";
 import type { FoundRevision } from "./found-revision.js";
-import { readTogether } from "./gathered-reads.js";
 import {
-  encodeDeleted,
   encodeKeyValue,
   KeyValueReader,
   sizeOfKeyAlone,
@@ -17,15 +16,19 @@ import {
   writeKeyAlone,
   writeKeyValue,
 } from "./key-value.js";
+import { limits } from "./limits.js";
+import { readPrevious } from "./previous-records.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 import type { Revision, StoreEvent } from "./types.js";
+import type { ReplyRoom } from "./unread-records.js";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads
  * that follow within the transaction; `end` makes them the current revision and tells the watchers.
  * Nothing here is undone: whatever can be refused is refused before the first change.
  */
-export class WriteTransaction {
+export class WriteTransaction implements ReplyRoom {
+  bytesLeft: number = limits.replyReadBytes;
   readonly #state: StoreState;
   readonly #main: number;
   readonly #isWatched: boolean;
@@ -47,10 +50,12 @@ export class WriteTransaction {
   /** `checkPut` has passed. The request's bytes are copied. */
   put(request: etcdserverpb.PutRequest): RawPutResponse {
     let { value, lease } = request;
-    let prevKv: RawKeyValue | undefined;
-    if (request.prevKv || request.ignoreValue || request.ignoreLease) {
-      const previous = this.#read(bytesToLatin1(request.key));
-      if (request.prevKv) prevKv = previous;
+    const old = request.prevKv
+      ? readPrevious(this.#state, this.#find(request.key), this)
+      : undefined;
+    const prevKv = old?.prevKvs[0];
+    if (request.ignoreValue || request.ignoreLease) {
+      const previous = prevKv ?? this.#read(request.key);
       // A delete up to "\0" earlier in the same transaction may have removed the key that the check
       // has seen; etcd crashes then, here it counts as empty.
       if (previous === undefined) previousKv.read(EMPTY);
@@ -59,7 +64,8 @@ export class WriteTransaction {
       if (request.ignoreLease) lease = previousKv.lease;
     }
     this.#put(request.key, value, lease);
-    return { kind: "put", revision: this.#main, prevKv };
+    const response = { kind: "put", revision: this.#main, prevKv } as const;
+    return old?.unread === undefined ? response : { ...response, unread: old.unread };
   }
 
   deleteRange(request: etcdserverpb.DeleteRangeRequest): RawDeleteRangeResponse {
@@ -84,8 +90,9 @@ export class WriteTransaction {
       });
     }
     const deleted = this.#sub - subBefore;
-    const prevKvs = readTogether(this.#state, previous);
-    return { kind: "deleteRange", revision: this.revision, deleted, prevKvs };
+    const { prevKvs, unread } = readPrevious(this.#state, previous, this);
+    const response = { kind: "deleteRange", revision: this.revision, deleted, prevKvs } as const;
+    return unread === undefined ? response : { ...response, unread };
   }
 
   /** Deletes a key that exists. */
@@ -105,7 +112,7 @@ export class WriteTransaction {
 
   /** What is left to do once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, counters, slab } = this.#state;
+    const { records, reader, leases, counters } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
@@ -113,9 +120,7 @@ export class WriteTransaction {
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
     counters.deletes++;
-    if (!this.#isWatched) return;
-    const kv = encodeDeleted(key, main, slab);
-    this.#note({ type: "delete", key, revision: { main, sub }, kv, isCreate: false });
+    if (this.#isWatched) this.#note(new DeleteEvent(key, main, sub));
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {
@@ -152,9 +157,15 @@ export class WriteTransaction {
     else this.#events.push(event);
   }
 
-  #read(key: string): RawKeyValue | undefined {
-    const isFound = this.#state.index.find(key, this.revision, found);
-    return isFound ? this.#state.reader.readOnce(found.main, found.sub) : undefined;
+  /** The key's newest revision, or none. */
+  #find(key: Uint8Array): readonly Revision[] {
+    const isFound = this.#state.index.find(bytesToLatin1(key), this.revision, found);
+    return isFound ? [{ main: found.main, sub: found.sub }] : [];
+  }
+
+  #read(key: Uint8Array): RawKeyValue | undefined {
+    const [newest] = this.#find(key);
+    return newest && this.#state.reader.readOnce(newest.main, newest.sub);
   }
 }
 

@@ -11,6 +11,7 @@ import type {
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
+  UnreadList,
 } from "../raw.js";
 import { WireWriter } from "./wire-writer.js";
 
@@ -53,19 +54,39 @@ export class HeaderEncoder {
   }
 }
 
-/** A reply with its full header (field 1), left in `writer`. */
+/** Where unread records belong in an encoded reply, whose lengths count them already. */
+export interface Gap {
+  readonly at: number;
+  /** Stands before each record and its length. */
+  readonly tag: number;
+  readonly unread: UnreadList;
+}
+
+/** Of the reply that is being written; nearly always there are none. */
+let gaps: Gap[] | undefined;
+
+/** Room that is made for a reply at once. Unread records need none, and the writer grows by itself. */
+const RESERVED_BYTES_MAX = 1024 ** 2;
+
+/**
+ * A reply with its full header (field 1), left in `writer`.
+ * @returns in their order; undefined when the reply is whole
+ */
 export function writeResponse(
   writer: WireWriter,
   header: HeaderEncoder,
   term: Term,
   response: RawResponse,
-): void {
+): readonly Gap[] | undefined {
   writer.reset();
-  writer.reserve(bodySize(response) + 64);
+  writer.reserve(Math.min(bodySize(response), RESERVED_BYTES_MAX) + 64);
   writer.byte(0x0a);
   writer.varint(header.size(response.revision, term));
   header.write(writer, response.revision, term);
   writeBody(writer, response);
+  const left = gaps;
+  gaps = undefined;
+  return left;
 }
 
 /**
@@ -74,7 +95,7 @@ export function writeResponse(
  */
 export function writeRangeChunk(
   writer: WireWriter,
-  response: RawRangeResponse,
+  response: Omit<RawRangeResponse, "unread">,
   header?: { readonly encoder: HeaderEncoder; readonly term: Term },
 ): void {
   const headerSize = header === undefined ? 0 : header.encoder.size(response.revision, header.term);
@@ -109,12 +130,15 @@ function delimitedSize(length: number): number {
 /** Bytes of all fields but the header. */
 function bodySize(response: RawResponse): number {
   switch (response.kind) {
-    case "range":
-      return listSize(response.kvs) + (response.more ? 2 : 0) + numberFieldSize(response.count);
+    case "range": {
+      const { kvs, unread, more, count } = response;
+      return listSize(kvs, unread) + (more ? 2 : 0) + numberFieldSize(count);
+    }
     case "put":
-      return response.prevKv === undefined ? 0 : delimitedSize(response.prevKv.length);
+      if (response.prevKv === undefined) return response.unread?.listBytes ?? 0;
+      return delimitedSize(response.prevKv.length);
     case "deleteRange":
-      return numberFieldSize(response.deleted) + listSize(response.prevKvs);
+      return numberFieldSize(response.deleted) + listSize(response.prevKvs, response.unread);
     case "txn": {
       let size = response.succeeded ? 2 : 0;
       for (const inner of response.responses)
@@ -124,8 +148,8 @@ function bodySize(response: RawResponse): number {
   }
 }
 
-function listSize(items: readonly Uint8Array[]): number {
-  let size = 0;
+function listSize(items: readonly Uint8Array[], unread: UnreadList | undefined): number {
+  let size = unread?.listBytes ?? 0;
   for (let i = 0; i < items.length; i++) size += delimitedSize(items[i]!.length);
   return size;
 }
@@ -147,8 +171,15 @@ function writeBody(writer: WireWriter, response: RawResponse): void {
   }
 }
 
+function leaveGap({ length: at }: WireWriter, tag: number, unread: UnreadList | undefined): void {
+  if (unread === undefined) return;
+  gaps ??= [];
+  gaps.push({ at, tag, unread });
+}
+
 function writeRangeBody(writer: WireWriter, response: RawRangeResponse): void {
   writer.list(0x12, response.kvs);
+  leaveGap(writer, 0x12, response.unread);
   if (response.more) {
     writer.byte(0x18);
     writer.byte(1);
@@ -158,11 +189,13 @@ function writeRangeBody(writer: WireWriter, response: RawRangeResponse): void {
 
 function writePutBody(writer: WireWriter, response: RawPutResponse): void {
   if (response.prevKv !== undefined) writer.delimited(0x12, response.prevKv);
+  else leaveGap(writer, 0x12, response.unread);
 }
 
 function writeDeleteRangeBody(writer: WireWriter, response: RawDeleteRangeResponse): void {
   writeNumberField(writer, 0x10, response.deleted);
   writer.list(0x1a, response.prevKvs);
+  leaveGap(writer, 0x1a, response.unread);
 }
 
 function writeTxnBody(writer: WireWriter, response: RawTxnResponse): void {

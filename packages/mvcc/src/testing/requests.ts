@@ -1,5 +1,6 @@
 import { etcdserverpb, mvccpb, type RawKeyValue } from "@kvorum/api";
 import { utf8 } from "@kvorum/base";
+import type { StoreEvent } from "../types.js";
 
 type Partially<Message> = { readonly [Field in keyof Message]?: Message[Field] };
 type Texts = { readonly key: string; readonly rangeEnd?: string };
@@ -75,4 +76,9 @@ export function plain(raw: RawKeyValue): PlainKeyValue {
     value: Buffer.from(kv.value).toString("latin1"),
     lease: kv.lease,
   };
+}
+
+/** An event with all its fields as its own, and its KeyValue decoded. */
+export function plainEvent({ type, key, revision, kv, isCreate }: StoreEvent) {
+  return { type, key, revision, kv: plain(kv), isCreate };
 }

@@ -1,5 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
 import { watchLimits } from "./limits.js";
+import type { UnreadEvents } from "./unread-events.js";
 
 /** The events of one response, for any number of watchers that were given everything up to `from`. */
 export class Batch {
@@ -10,6 +11,10 @@ export class Batch {
   readonly head: Uint8Array;
   /** Encoded elements of `WatchResponse.events`; never empty. */
   readonly events: readonly Uint8Array[];
+  /** What follows them in a long response. `parts` and `body` are of batches without. */
+  readonly unread: UnreadEvents | undefined;
+  /** Of all events, the unread ones too. */
+  readonly count: number;
   readonly bodyLength: number;
   /** Length of a response to watcher 0, whose id field is left out. */
   readonly length: number;
@@ -23,18 +28,19 @@ export class Batch {
     readonly from: MainRevision;
     readonly next: MainRevision;
     readonly head: Uint8Array;
-    readonly events: readonly Uint8Array[];
+    readonly encoded: Pick<Batch, "events" | "unread"> & { readonly bytes: number };
     readonly isShared: boolean;
   }) {
     this.from = options.from;
     this.next = options.next;
     this.head = options.head;
-    this.events = options.events;
+    const { events, bytes, unread } = options.encoded;
+    this.events = events;
+    this.unread = unread;
     this.isShared = options.isShared;
-    let length = 0;
-    for (const event of options.events) length += event.length;
-    this.bodyLength = length;
-    this.length = options.head.length + length;
+    this.count = events.length + (unread?.count ?? 0);
+    this.bodyLength = bytes + (unread?.bodyLength ?? 0);
+    this.length = options.head.length + this.bodyLength;
   }
 
   /**
@@ -42,8 +48,7 @@ export class Batch {
    * responses of all watchers that are behind, each of which would hold a copy of a mebibyte.
    */
   get parts(): readonly Uint8Array[] {
-    const areLarge = this.bodyLength >= this.events.length * watchLimits.joinedEventBytesMax;
-    return areLarge ? this.events : [this.body];
+    return areLarge(this.events, this.bodyLength) ? this.events : [this.body];
   }
 
   /** All events back to back; made once, and for a single event not even copied. */
@@ -54,6 +59,11 @@ export class Batch {
     }
     return this.#body;
   }
+}
+
+/** Whether events of these bytes in all are better handed over one by one than joined. */
+export function areLarge(events: readonly Uint8Array[], bytes: number): boolean {
+  return bytes >= events.length * watchLimits.joinedEventBytesMax;
 }
 
 /** What a `RepeatRing` knows of a batch. */

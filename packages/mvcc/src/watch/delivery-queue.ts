@@ -3,8 +3,8 @@ import type { FrameWriter } from "./frame-writer.js";
 import { watchLimits } from "./limits.js";
 import type { FrameSpace, WatchCounters, WatchOutput } from "./output.js";
 import { type Delivery, responseSize } from "./recipients.js";
+import { piecesOf, wholeResponses } from "./response-pieces.js";
 import type { Recipients, Watcher } from "./watcher.js";
-import { FRAGMENT_FIELD } from "./wire.js";
 
 /** gRPC's message prefix: compressed flag and length. */
 const PREFIX_BYTES = 5;
@@ -53,7 +53,7 @@ export class DeliveryQueue {
     this.#recipients.push(recipients);
     this.#batches.push(batch);
     this.#bytes += batch.bodyLength;
-    this.#counters.pendingEvents += recipients.count * batch.events.length;
+    this.#counters.pendingEvents += recipients.count * batch.count;
   }
 
   /** Adds a watcher to the newest delivery if that has the same content and form. */
@@ -69,7 +69,7 @@ export class DeliveryQueue {
     if (!sameForm) return false;
     last.watchers.push(watcher);
     last.count++;
-    this.#counters.pendingEvents += batch.events.length;
+    this.#counters.pendingEvents += batch.count;
     return true;
   }
 
@@ -101,7 +101,7 @@ export class DeliveryQueue {
       const recipients = this.#recipients[i]!;
       const batch = this.#batches[i]!;
       const sent = i === this.#head ? this.#sent : 0;
-      this.#counters.pendingEvents -= (recipients.count - sent) * batch.events.length;
+      this.#counters.pendingEvents -= (recipients.count - sent) * batch.count;
       taken.push({ recipients, batch, sent });
     }
     this.#recipients = [];
@@ -155,9 +155,7 @@ export class DeliveryQueue {
     const isSplit = mustSplit(recipients, batch, options.fragmentBytes);
     for (let left = recipients.count - this.#sent; left > 0; left--) {
       const watcher = recipients.watchers[this.#sent]!;
-      const isOpen = isSplit
-        ? writeFragments(watcher, batch, options)
-        : options.output.write([batch.head, watcher.idField, ...batch.parts]);
+      const isOpen = writeTo(watcher, batch, isSplit, options);
       if (this.#isClosed) return false;
       this.#counters.bytesSent += size;
       this.#advance(recipients, batch, 1);
@@ -168,7 +166,7 @@ export class DeliveryQueue {
 
   /** Notes that `count` more watchers were given what is at the head of the queue. */
   #advance(recipients: Recipients, batch: Batch, count: number): void {
-    const events = count * batch.events.length;
+    const events = count * batch.count;
     this.#counters.pendingEvents -= events;
     this.#counters.eventsSent += events;
     if (recipients.progressNotify) {
@@ -199,6 +197,7 @@ export class DeliveryQueue {
 function isSingle(recipients: Recipients, batch: Batch, options: FlushOptions): boolean {
   return (
     options.output.writeFramed === undefined ||
+    batch.unread !== undefined ||
     batch.bodyLength > watchLimits.copiedBodyBytesMax ||
     mustSplit(recipients, batch, options.fragmentBytes)
   );
@@ -206,29 +205,27 @@ function isSingle(recipients: Recipients, batch: Batch, options: FlushOptions): 
 
 function mustSplit(recipients: Recipients, batch: Batch, fragmentBytes: number): boolean {
   const isLong = responseSize(recipients, batch) >= fragmentBytes;
-  return recipients.fragment && batch.events.length > 1 && isLong;
+  return recipients.fragment && batch.count > 1 && isLong;
 }
 
-/**
- * Sends a batch as several responses, each below the limit unless a single event is above it; all
- * but the last say that more follows. They are sent even if the output asks to wait in between.
- */
-function writeFragments(watcher: Watcher, batch: Batch, options: FlushOptions): boolean {
-  const { events, head } = batch;
-  const overhead = head.length + watcher.idField.length + FRAGMENT_FIELD.length;
-  let isOpen = true;
-  let start = 0;
-  while (start < events.length) {
-    let end = start + 1;
-    let size = overhead + events[start]!.length;
-    while (end < events.length && size + events[end]!.length < options.fragmentBytes) {
-      size += events[end]!.length;
-      end++;
-    }
-    const more = end < events.length ? [FRAGMENT_FIELD] : [];
-    const parts = [head, watcher.idField, ...more, ...events.slice(start, end)];
-    isOpen = options.output.write(parts) && isOpen;
-    start = end;
+/** @returns false when the output asks to wait */
+function writeTo(
+  { idField }: Watcher,
+  batch: Batch,
+  isSplit: boolean,
+  options: FlushOptions,
+): boolean {
+  const { output } = options;
+  const addressee = { idField, fragmentBytes: isSplit ? options.fragmentBytes : undefined };
+  const isLong = batch.unread !== undefined;
+  if (isLong && output.writeLong !== undefined) {
+    output.writeLong(piecesOf(batch, addressee));
+    return false;
   }
+  if (!isLong && !isSplit) return output.write([batch.head, idField, ...batch.parts]);
+  // All are sent, even if the output asks to wait in between.
+  let isOpen = true;
+  for (const parts of wholeResponses(piecesOf(batch, addressee)))
+    isOpen = output.write(parts) && isOpen;
   return isOpen;
 }

@@ -1,4 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
+import { kvBytesOf } from "../delete-event.js";
 import type { RevisionEvents, StoreEvent, WatchSource } from "../types.js";
 import { watchLimits } from "./limits.js";
 import { encodeEventField } from "./wire.js";
@@ -9,7 +10,7 @@ export class LoggedEvent {
   /** Its previous value was read, or asked of the disk. */
   isPreviousFetched = false;
   #plain: Uint8Array | undefined;
-  #withPrevious: Uint8Array | undefined;
+  #withPrevious: Uint8Array | WeakRef<Uint8Array> | undefined;
 
   constructor(event: StoreEvent) {
     this.event = event;
@@ -23,16 +24,18 @@ export class LoggedEvent {
 
   /** The same with prev_kv, where the key existed before and that is not compacted. */
   withPrevious(source: WatchSource): Uint8Array {
-    if (this.#withPrevious === undefined) {
-      const { event } = this;
-      this.isPreviousFetched = true;
-      const previous = event.isCreate
-        ? undefined
-        : source.keyValueAt(event.key, event.revision.main - 1);
-      this.#withPrevious =
-        previous === undefined ? this.plain() : encodeEventField(event, previous);
-    }
-    return this.#withPrevious;
+    const kept = this.#withPrevious;
+    const made = kept instanceof WeakRef ? kept.deref() : kept;
+    if (made !== undefined) return made;
+    const { event } = this;
+    this.isPreviousFetched = true;
+    const previous = event.isCreate
+      ? undefined
+      : source.keyValueAt(event.key, event.revision.main - 1);
+    const bytes = previous === undefined ? this.plain() : encodeEventField(event, previous);
+    const isLong = previous !== undefined && previous.length > watchLimits.keptPreviousBytesMax;
+    this.#withPrevious = isLong ? new WeakRef(bytes) : bytes;
+    return bytes;
   }
 }
 
@@ -149,6 +152,6 @@ export function lowerBound(
 /** KeyValue bytes of a revision. */
 function revisionBytes(revision: RevisionEvents): number {
   let bytes = 0;
-  for (const { kv } of revision.events) bytes += kv.length;
+  for (const event of revision.events) bytes += kvBytesOf(event);
   return bytes;
 }

@@ -25,8 +25,12 @@ const ROSTERS = [roster(0, 1), roster(1, 9), roster(1, 9), roster(5, 9), roster(
 
 function batchOf(revision: number, bodyLength: number, isShared = true): Batch {
   const head = encodeHead(Uint8Array.of(0x18, revision & 0x7f));
-  const events = [Buffer.alloc(bodyLength, revision)];
-  return new Batch({ from: revision, next: revision + 1, head, events, isShared });
+  const encoded = {
+    events: [Buffer.alloc(bodyLength, revision)],
+    bytes: bodyLength,
+    unread: undefined,
+  };
+  return new Batch({ from: revision, next: revision + 1, head, encoded, isShared });
 }
 
 function deliveryOf(batch: Batch, { fields, ids }: Roster, sent = 0): Delivery {

@@ -31,12 +31,24 @@ export const watchLimits = {
   recentRevisionsMax: 4_096,
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
+  /**
+   * An event with a longer old value is kept encoded only while a response has it. The bounds of recent
+   * revisions and of reads of the history don't count old values, and a deletion is short without.
+   */
+  keptPreviousBytesMax: 16 * 1024,
   /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */
   slicesMax: 3,
   /** They go when none was asked for in this time, or at most twice that. */
   sliceIdleMs: 1_000,
   /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */
   joinedEventBytesMax: 1_024,
+  /**
+   * Events of a response that are encoded at once, and of a longer one at a time while it is sent.
+   * Source: some twenty milliseconds.
+   */
+  pieceEventsMax: 10_000,
+  /** Of a response with unread events, so much goes to the output at a time. */
+  pieceBytes: 1 << 20,
   /** Responses are handed to the transport in chunks of at most this. */
   chunkBytes: 64 * 1024,
   /** Above this a response's events are handed over as they are, not copied for each watcher. */

@@ -5,6 +5,14 @@ export interface FrameSpace {
   readonly end: number;
 }
 
+/** The next bytes of what is long to send. */
+export interface ResponsePiece {
+  /** Set where a response begins: the length of all of it. */
+  readonly responseBytes?: number;
+  /** May be none, when much was read for a response that is not complete yet. */
+  readonly parts: readonly Uint8Array[];
+}
+
 /**
  * Where a watch stream's encoded WatchResponses go: one gRPC call, one JSON stream, or a test.
  * The methods queue what they are given even when they return false, which asks the stream to wait
@@ -14,6 +22,13 @@ export interface FrameSpace {
 export interface WatchOutput {
   /** One response in several pieces. The bytes are shared with other streams: never change them. */
   write(parts: readonly Uint8Array[]): boolean;
+  /**
+   * A response of many megabytes, or its fragments, to be pulled at the client's pace and returned if
+   * that is given up. The stream waits for `drained`, which is due after the last piece; what it writes
+   * meanwhile must follow that. A pull may throw an ApiError, after which the stream can only end.
+   * Without this method it is made at once, and goes through `write`.
+   */
+  writeLong?(pieces: Generator<ResponsePiece, void, void>): void;
   /**
    * Many responses at once: `bytes[0, length)` holds them back to back, each behind gRPC's message
    * prefix (a zero byte, then its length in four bytes, big-endian). The memory is borrowed until

@@ -5,14 +5,16 @@ import type { LoggedEvent } from "./event-log.js";
 /**
  * The same events. While the store comes from the disk, their previous values are fetched before, many
  * at a time: one by one each would stop the event loop until its pages have come.
+ * @param areWanted false once the values of the later events will not be read now
  */
 export function* withPreviousAhead(
   events: Iterable<LoggedEvent>,
   source: WatchSource,
+  areWanted: () => boolean,
 ): Generator<LoggedEvent, void> {
   let group: LoggedEvent[] = [];
   for (const logged of events) {
-    if (group.length === 0 && !source.isCold) yield logged;
+    if (group.length === 0 && !(source.isCold && areWanted())) yield logged;
     else if (group.push(logged) === limits.readAheadRecords) {
       yield* fetched(group, source);
       group = [];

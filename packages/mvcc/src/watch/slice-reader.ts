@@ -1,9 +1,9 @@
 import type { MainRevision } from "@kvorum/base";
 import type { WatchSource } from "../types.js";
 import { Batch } from "./batch.js";
+import { EncodedEvents, passes } from "./encoded-events.js";
 import { type LoggedEvent, type LogSlice, lowerBound } from "./event-log.js";
 import { watchLimits } from "./limits.js";
-import { withPreviousAhead } from "./previous-ahead.js";
 import { selects } from "./selector.js";
 import type { ResponseKind } from "./watcher.js";
 
@@ -47,29 +47,26 @@ export class SliceReader {
   }
 
   #read(kind: ResponseKind, from: MainRevision): Portion {
-    const events: Uint8Array[] = [];
+    const encoded = new EncodedEvents();
     let next = this.slice.next;
-    let bytes = 0;
     let revisions = 0;
     let current = -1;
     const matches = this.#matches(kind, from);
-    for (const logged of kind.prevKv ? withPreviousAhead(matches, this.#source) : matches) {
+    for (const logged of kind.prevKv ? encoded.ahead(matches, this.#source) : matches) {
       const { main } = logged.event.revision;
       if (main !== current) {
         // A revision is never split: the response ends before one, not within it.
-        if (revisions >= watchLimits.revisionsPerBatchMax || bytes >= BYTES_MAX) {
+        if (revisions >= watchLimits.revisionsPerBatchMax || encoded.isFull) {
           next = main;
           break;
         }
         current = main;
         revisions++;
       }
-      const encoded = encodedFor(kind, logged, this.#source);
-      events.push(encoded);
-      bytes += encoded.length;
+      encoded.add(kind, logged, this.#source);
     }
-    if (events.length === 0) return { batch: undefined, next };
-    return { batch: new Batch({ from, next, head: this.#head, events, isShared: false }), next };
+    if (encoded.events.length === 0) return { batch: undefined, next };
+    return { batch: new Batch({ from, next, head: this.#head, encoded, isShared: false }), next };
   }
 
   *#matches(kind: ResponseKind, from: MainRevision): Iterable<LoggedEvent> {
@@ -104,35 +101,5 @@ export class SliceReader {
   }
 }
 
-/** The wire bytes of those `events` that `kind` lets through. */
-export function encodeEvents(
-  kind: ResponseKind,
-  events: readonly LoggedEvent[],
-  source: WatchSource,
-): Uint8Array[] {
-  const encoded: Uint8Array[] = [];
-  // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
-  const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
-  const wanted = isLong ? withPreviousAhead(passing(kind, events), source) : events;
-  for (const logged of wanted) {
-    if (passes(kind, logged)) encoded.push(encodedFor(kind, logged, source));
-  }
-  return encoded;
-}
-
-const BYTES_MAX = watchLimits.catchUpResponseBytesMax;
-
 /** A few watchers read the slice through; for more an index by key is worth its making. */
 const SCANS_BEFORE_INDEX = 4;
-
-function passes(kind: ResponseKind, logged: LoggedEvent): boolean {
-  return !(logged.event.type === "put" ? kind.noPut : kind.noDelete);
-}
-
-function passing(kind: ResponseKind, events: readonly LoggedEvent[]): LoggedEvent[] {
-  return events.filter((logged) => passes(kind, logged));
-}
-
-function encodedFor(kind: ResponseKind, logged: LoggedEvent, source: WatchSource): Uint8Array {
-  return kind.prevKv ? logged.withPrevious(source) : logged.plain();
-}

@@ -3,13 +3,13 @@ import type { KeyAt, RevisionEvents, WatchSink, WatchSource } from "../types.js"
 import { Batch } from "./batch.js";
 import { CatchUp } from "./catch-up.js";
 import { DirtyStreams } from "./dirty-streams.js";
+import { encodeEvents } from "./encoded-events.js";
 import { EventLog, LoggedEvent } from "./event-log.js";
 import { FrameWriter } from "./frame-writer.js";
 import { FutureWatchers } from "./future-watchers.js";
 import { watchLimits } from "./limits.js";
 import type { WatchCounters } from "./output.js";
 import { SelectorIndex } from "./selector-index.js";
-import { encodeEvents } from "./slice-reader.js";
 import type { WatchCore } from "./watch-core.js";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
 import type { Cohort, HubStream, Selector } from "./watcher.js";
@@ -174,12 +174,12 @@ export class WatchHub implements WatchSink {
     for (const selector of this.#touched) {
       for (const kind of selector.kinds) {
         if (kind.cohorts.length === 0) continue;
-        const events = encodeEvents(kind, selector.matched, this.#source);
-        if (events.length === 0) continue;
+        const encoded = encodeEvents(kind, selector.matched, this.#source);
+        if (encoded.events.length === 0) continue;
         head ??= encodeHead(this.#header(main));
         const { cohorts } = kind;
         const isShared = areOfSeveralStreams(cohorts);
-        const batch = new Batch({ from: main, next: main + 1, head, events, isShared });
+        const batch = new Batch({ from: main, next: main + 1, head, encoded, isShared });
         for (const cohort of cohorts) cohort.stream.deliver(cohort, batch);
       }
       selector.matched.length = 0;

@@ -1,5 +1,6 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
+import { kvBytesOf } from "../delete-event.js";
 import type { StoreEvent } from "../types.js";
 
 /**
@@ -34,19 +35,29 @@ export const FRAGMENT_FIELD: Uint8Array = Uint8Array.of(TAG_FRAGMENT, 1);
  */
 export function encodeEventField(event: StoreEvent, prevKv: RawKeyValue | undefined): Uint8Array {
   const { kv } = event;
-  const isDelete = event.type === "delete";
-  let length = (isDelete ? 2 : 0) + 1 + varintSize(kv.length) + kv.length;
-  if (prevKv !== undefined) length += 1 + varintSize(prevKv.length) + prevKv.length;
+  const length = eventBytes(event, prevKv?.length);
   const bytes = Buffer.allocUnsafe(1 + varintSize(length) + length);
   bytes[0] = TAG_EVENTS;
   let at = writeVarint(bytes, 1, length);
-  if (isDelete) {
+  if (event.type === "delete") {
     bytes[at++] = TAG_EVENT_TYPE;
     bytes[at++] = EVENT_DELETE;
   }
   at = writeBytesField(bytes, at, TAG_EVENT_KV, kv);
   if (prevKv !== undefined) writeBytesField(bytes, at, TAG_EVENT_PREV_KV, prevKv);
   return bytes;
+}
+
+/** The length of what `encodeEventField` makes. */
+export function eventFieldBytes(event: StoreEvent, prevKvBytes: number | undefined): number {
+  const length = eventBytes(event, prevKvBytes);
+  return 1 + varintSize(length) + length;
+}
+
+function eventBytes(event: StoreEvent, prevKvBytes: number | undefined): number {
+  const kvBytes = kvBytesOf(event);
+  const length = (event.type === "delete" ? 2 : 0) + 1 + varintSize(kvBytes) + kvBytes;
+  return prevKvBytes === undefined ? length : length + 1 + varintSize(prevKvBytes) + prevKvBytes;
 }
 
 /** The header field of a response. `header` is an encoded ResponseHeader. */

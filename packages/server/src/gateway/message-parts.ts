@@ -16,6 +16,11 @@ export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   return bytes;
 }
 
+/** What etcd's gateway says of a message that it does not take. */
+export function tooLongText(length: number, lengthMax: number): string {
+  return `grpc: received message larger than max (${length} vs. ${lengthMax})`;
+}
+
 /** A zero byte, then the length of the message in four. */
 const PREFIX_BYTES = 5;
 

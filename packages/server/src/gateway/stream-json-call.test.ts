@@ -118,6 +118,7 @@ describe("a call of streams", () => {
 
   it("is cancelled when its client goes, or does not read", async () => {
     let mayGoOn: boolean | undefined;
+    let isTold = false;
     const cancelled = new Promise<void>((resolve) => {
       void serve(
         {
@@ -132,6 +133,9 @@ describe("a call of streams", () => {
               const message = etcdserverpb.SnapshotResponse.encode(
                 etcdserverpb.SnapshotResponse.fromPartial({ blob: Buffer.alloc(8_000_000) }),
               ).finish();
+              call.onCancel = () => {
+                isTold = true;
+              };
               mayGoOn = call.write(message);
             },
           },
@@ -151,7 +155,7 @@ describe("a call of streams", () => {
     await cancelled;
     expect(ended).toEqual([[WATCH, Status.CANCELLED]]);
     const answer = await ask("/v3/maintenance/snapshot", "");
-    expect(mayGoOn).toBe(false);
+    expect([mayGoOn, isTold]).toEqual([false, true]);
     expect(answer.body).toMatch(/\{"error":\{"code":8,"message":"too many messages wait/);
   });
 });

@@ -9,7 +9,7 @@ import {
 } from "@kvorum/grpc";
 import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
-import { bytesOfParts, messagesOfFrames } from "./message-parts.js";
+import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.js";
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
 
@@ -28,6 +28,9 @@ export class StreamJsonCall implements StreamCall {
   state: unknown = undefined;
   readonly #context: CallContext;
   readonly #received: Buffer[] = [];
+  /** Of a message that comes in pieces, which becomes JSON as a whole. */
+  #pieces: MessagePart[] = [];
+  #pieceBytesLeft = 0;
   #isPaused = false;
   #isHalfClosed = false;
 
@@ -86,12 +89,30 @@ export class StreamJsonCall implements StreamCall {
     route.method.observer?.sent(1);
     if (response.writableLength > this.#context.limits.streamQueueBytesMax) {
       this.fail(Status.RESOURCE_EXHAUSTED, "too many messages wait for the client");
+      this.onCancel?.();
     }
     return mayGoOn;
   }
 
   writeParts(parts: readonly MessagePart[]): boolean {
     return this.write(bytesOfParts(parts));
+  }
+
+  refusesReply(length: number): boolean {
+    const { streamQueueBytesMax } = this.#context.limits;
+    if (length <= streamQueueBytesMax) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, streamQueueBytesMax));
+    return true;
+  }
+
+  beginPieces(length: number): void {
+    this.#pieceBytesLeft = length;
+  }
+
+  writePieces(parts: readonly MessagePart[]): boolean {
+    this.#pieces = this.#pieces.concat(parts);
+    this.#pieceBytesLeft -= lengthOfParts(parts);
+    return this.#pieceBytesLeft > 0 || this.writeParts(this.#pieces.splice(0));
   }
 
   writeFramed(scratch: Uint8Array, length: number): boolean {

@@ -10,7 +10,7 @@ import {
 } from "@kvorum/grpc";
 import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
-import { bytesOfParts, lengthOfParts } from "./message-parts.js";
+import { bytesOfParts, lengthOfParts, tooLongText } from "./message-parts.js";
 import type { Refusal } from "./refusal.js";
 import { respondJson, respondRefusal } from "./reply.js";
 
@@ -68,8 +68,7 @@ export class UnaryJsonCall implements UnaryCall {
   refusesReply(length: number): boolean {
     const { replyBytesMax } = this.#context.limits;
     if (length <= replyBytesMax) return false;
-    const text = `grpc: received message larger than max (${length} vs. ${replyBytesMax})`;
-    this.fail(Status.RESOURCE_EXHAUSTED, text);
+    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
     return true;
   }
 }

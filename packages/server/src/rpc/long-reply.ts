@@ -1,59 +1,69 @@
+import type { Gap } from "@kvorum/api";
 import { assert, type Clock } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
-import type { UnreadRecords } from "@kvorum/mvcc";
 import { Pace } from "./pace.js";
 import { RecordsSource } from "./records-source.js";
 
-/** A range's reply of which some records are still in the store. */
-export interface LongReply {
-  /** The header, and the records that were read. */
-  readonly before: readonly MessagePart[];
-  readonly unread: UnreadRecords;
-  readonly after: Uint8Array;
+/** A reply of which some records are still in the store, in its order. */
+export type LongReply = readonly (MessagePart | Gap)[];
+
+/** The encoded reply from `start` on, with its gaps between the bytes. */
+export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): LongReply {
+  const reply = gaps.flatMap((gap, i) => [bytes.subarray(gaps[i - 1]?.at ?? start, gap.at), gap]);
+  return [...reply, bytes.subarray(gaps.at(-1)!.at)];
 }
 
 /**
  * Sends it at the pace of its client. One that is too long for the call is refused before any more
  * of it is read.
- * @throws as `UnreadRecords.batches`
+ * @throws as `UnreadList.batches`
  */
 export async function sendLongReply(
   call: UnaryCall,
-  { before, unread, after }: LongReply,
+  reply: LongReply,
   clock: Clock,
 ): Promise<void> {
-  const lengthBefore = before.reduce((sum, { length }) => sum + length, 0);
-  const length = lengthBefore + unread.listBytes + after.length;
+  let length = 0;
+  for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
   if (call.cancelled || call.refusesReply?.(length) === true) return;
   const turn = () => new Promise<void>((resolve) => clock.soon(resolve));
-  const reply = call.respondInPieces?.(length);
-  if (reply === undefined) {
-    const parts = [...before];
-    for (const records of sourcesOf(unread)) {
-      parts.push(records);
+  const pieces = call.respondInPieces?.(length);
+  if (pieces === undefined) {
+    const parts: MessagePart[] = [];
+    for (const part of partsOf(reply)) {
+      parts.push(part);
       await turn();
       if (call.cancelled) return;
     }
-    call.respondParts([...parts, after]);
+    call.respondParts(parts);
     return;
   }
-  const pace = new Pace(reply);
-  let mayGoOn = reply.writePieces(before);
-  // Leaving the loop returns the batches, which gives their revision free.
-  for (const records of sourcesOf(unread)) {
-    await (mayGoOn ? turn() : pace.drained());
+  const pace = new Pace(pieces);
+  // Leaving the loop returns the generator, which gives the revisions free.
+  for (const part of partsOf(reply)) {
+    await (pieces.writePieces([part]) ? turn() : pace.drained());
     if (pace.isOver) return;
-    mayGoOn = reply.writePieces([records]);
   }
-  reply.writePieces([after]);
-  reply.end();
+  pieces.end();
+}
+
+function* partsOf(reply: LongReply): Generator<MessagePart, void, void> {
+  const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
+  try {
+    for (const part of reply) {
+      if ("unread" in part) yield* sourcesOf(part);
+      else if (part.length > 0) yield part;
+    }
+  } finally {
+    for (const release of releases) release();
+  }
 }
 
 /** The message's length was told beforehand, so the records must come to it exactly. */
-function* sourcesOf(unread: UnreadRecords): Generator<RecordsSource, void, void> {
+function* sourcesOf({ unread, tag }: Gap): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches()) {
-    const source = new RecordsSource(batch);
+    const source = new RecordsSource(batch, tag);
     left -= source.length;
     assert(left >= 0, "records are no longer than their sizes say");
     yield source;

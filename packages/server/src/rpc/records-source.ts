@@ -5,8 +5,10 @@ import type { MessageSource } from "@kvorum/grpc";
 /** A length of 4 GiB and more is no message's. */
 const FIELD_HEAD_BYTES_MAX = 6;
 
+const TAG_KVS = 0x12;
+
 /**
- * The list `kvs` of a range's reply, each record behind tag and length. Records are copied once,
+ * A list of a reply, such as `kvs` of a range, each record behind tag and length. Records are copied once,
  * when there is room in the output:
  *
  *     | 12 length record | 12 length rec        first call
@@ -15,14 +17,16 @@ const FIELD_HEAD_BYTES_MAX = 6;
 export class RecordsSource implements MessageSource {
   readonly length: number;
   readonly #records: readonly RawKeyValue[];
+  readonly #tag: number;
   /** The first record of which something is left. */
   #next = 0;
   /** Bytes of it, with its head, that are gone already. */
   #gone = 0;
 
   /** @param records stored bytes, which nobody changes */
-  constructor(records: readonly RawKeyValue[]) {
+  constructor(records: readonly RawKeyValue[], tag = TAG_KVS) {
     this.#records = records;
+    this.#tag = tag;
     let length = 0;
     for (let i = 0; i < records.length; i++) length += fieldBytes(records[i]!);
     this.length = length;
@@ -39,7 +43,7 @@ export class RecordsSource implements MessageSource {
         offset = this.#copyPart(into, offset, end);
         continue;
       }
-      offset = writeHead(into, offset, record.length);
+      offset = this.#writeHead(into, offset, record.length);
       into.set(record, offset);
       offset += record.length;
       this.#next++;
@@ -49,7 +53,7 @@ export class RecordsSource implements MessageSource {
   /** Copies what is left of a record, as far as there is room. @returns where it ends */
   #copyPart(into: Uint8Array, at: number, end: number): number {
     const record = this.#records[this.#next]!;
-    const headBytes = writeHead(head, 0, record.length);
+    const headBytes = this.#writeHead(head, 0, record.length);
     let offset = at;
     while (offset < end && this.#gone < headBytes) into[offset++] = head[this.#gone++]!;
     const from = this.#gone - headBytes;
@@ -64,6 +68,11 @@ export class RecordsSource implements MessageSource {
     }
     return offset + Math.max(0, count);
   }
+
+  #writeHead(into: Uint8Array, at: number, length: number): number {
+    into[at] = this.#tag;
+    return writeVarint(into, at + 1, length);
+  }
 }
 
 /** Whether the list is longer than `bytes`, found without looking at all of a long one. */
@@ -77,9 +86,4 @@ const head = new Uint8Array(FIELD_HEAD_BYTES_MAX);
 
 function fieldBytes(record: RawKeyValue): number {
   return 1 + varintSize(record.length) + record.length;
-}
-
-function writeHead(into: Uint8Array, at: number, length: number): number {
-  into[at] = 0x12;
-  return writeVarint(into, at + 1, length);
 }

@@ -1,5 +1,6 @@
 import {
   ApiError,
+  apiError,
   type HeaderEncoder,
   type RawRangeResponse,
   type RawResponse,
@@ -15,8 +16,8 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import type { LatestRecord, RangeReply } from "@kvorum/mvcc";
-import { sendLongReply } from "./long-reply.js";
+import type { LatestRecord } from "@kvorum/mvcc";
+import { type LongReply, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
@@ -55,36 +56,38 @@ export class Replier {
 
   /**
    * Ends a call with a key-value reply. One with unread records ends it later, at the client's pace,
-   * or fails it as `UnreadRecords.batches` says.
+   * or fails it as `UnreadList.batches` says; that of anything but a range with a time-out, since
+   * another error would say that nothing was written.
    */
-  respond(call: UnaryCall, response: RawResponse | RangeReply): void {
+  respond(call: UnaryCall, response: RawResponse): void {
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
       this.#respondRecords(call, response);
       return;
     }
     const writer = this.#writer;
-    writeResponse(writer, this.#header, this.#term(), response);
-    if (writer.length <= COPIED_BYTES_MAX) call.respondCopy(writer.buffer, writer.length);
+    const gaps = writeResponse(writer, this.#header, this.#term(), response);
+    if (gaps !== undefined) this.#respondLong(call, withGaps(writer.take(), gaps), response.kind);
+    else if (writer.length <= COPIED_BYTES_MAX) call.respondCopy(writer.buffer, writer.length);
     else call.respond(writer.take());
   }
 
-  #respondRecords(call: UnaryCall, response: RangeReply): void {
+  #respondRecords(call: UnaryCall, response: RawRangeResponse): void {
     const writer = this.#writer;
     const term = this.#term();
-    writeResponse(writer, this.#header, term, { ...response, kvs: [] });
+    const gaps = writeResponse(writer, this.#header, term, { ...response, kvs: [] });
     const around = writer.toBytes();
     const headerBytes = this.#header.size(response.revision, term);
     const kvsStart = 1 + varintSize(headerBytes) + headerBytes;
     const before = [around.subarray(0, kvsStart), new RecordsSource(response.kvs)];
-    const after = around.subarray(kvsStart);
-    const { unread } = response;
-    if (unread === undefined) {
-      call.respondParts([...before, after]);
-      return;
-    }
-    sendLongReply(call, { before, unread, after }, this.#clock).catch((error: unknown) =>
-      failRead(call, error),
-    );
+    if (gaps === undefined) call.respondParts([...before, around.subarray(kvsStart)]);
+    else this.#respondLong(call, [...before, ...withGaps(around, gaps, kvsStart)], "range");
+  }
+
+  #respondLong(call: UnaryCall, reply: LongReply, kind: RawResponse["kind"]): void {
+    sendLongReply(call, reply, this.#clock).catch((error: unknown) => {
+      const mayHaveWritten = kind !== "range" && error instanceof ApiError;
+      failRead(call, mayHaveWritten ? apiError("timeout") : error);
+    });
   }
 
   /**

@@ -85,6 +85,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
       progressIntervalMs: member.watchProgressIntervalMs,
       prng: member.prng,
+      clock: member.clock,
     }),
     new ClusterService({ membership: options.membership, reads, replier, auth, identities }),
     new MaintenanceService({

@@ -9,10 +9,18 @@ import { WatchService } from "./watch.js";
 const { WatchRequest } = etcdserverpb;
 
 it("a stream is a feed as long as it has few watchers", async () => {
-  const { watchHub: hub, auth } = await openContent(new SimulatedClock());
+  const clock = new SimulatedClock();
+  const { watchHub: hub, auth } = await openContent(clock);
   const identities = { areNeeded: false } as Identities;
   const limits = { fragmentBytes: 1_000, progressIntervalMs: 1_000 };
-  const service = new WatchService({ hub, auth, identities, prng: createPrng(1), ...limits });
+  const service = new WatchService({
+    hub,
+    auth,
+    identities,
+    clock,
+    prng: createPrng(1),
+    ...limits,
+  });
   const [, method] = service.methods()[0]!;
   const call = { peer: {}, writeParts: () => true } as unknown as StreamCall;
   if (method.kind === "stream") method.open(call);

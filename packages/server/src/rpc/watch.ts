@@ -1,11 +1,12 @@
 import { ApiError, type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
-import type { Prng } from "@kvorum/base";
+import type { Clock, Prng } from "@kvorum/base";
 import type { Method, StreamCall } from "@kvorum/grpc";
 import type { WatchHub, WatchStream } from "@kvorum/mvcc";
 import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { AuthStore } from "../auth/auth-store.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
+import { CallWatchOutput } from "./watch-output.js";
 
 export interface WatchServiceOptions {
   readonly hub: WatchHub;
@@ -16,6 +17,7 @@ export interface WatchServiceOptions {
   /** --watch-progress-notify-interval; up to a tenth is added for each stream. */
   readonly progressIntervalMs: number;
   readonly prng: Prng;
+  readonly clock: Clock;
 }
 
 /** etcdserverpb.Watch: the hub's streams on the transport's. */
@@ -32,20 +34,19 @@ export class WatchService {
 
   /** A client that half-closes keeps its watches; the stream ends when the client goes. */
   #open(call: StreamCall): void {
-    const { hub, fragmentBytes, progressIntervalMs, prng } = this.#options;
+    const { hub, fragmentBytes, progressIntervalMs, prng, clock } = this.#options;
+    const output: CallWatchOutput = new CallWatchOutput({
+      call,
+      clock,
+      onDrained: () => stream.drained(),
+      onEnd: () => stream.close(),
+    });
     const stream = hub.openStream({
-      output: {
-        write: (parts) => call.writeParts(parts),
-        writeFramed: (bytes, length, responses) => call.writeFramed(bytes, length, responses),
-        openFrame: (bytesMin) => call.openFrame(bytesMin),
-        closeFrame: (length, responses) => call.closeFrame(length, responses),
-      },
+      output,
       group: call.peer,
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
-    call.onDrain = () => stream.drained();
-    call.onCancel = () => stream.close();
     call.onMessage = (message) => {
       try {
         const { requestUnion } = decodeMessage(etcdserverpb.WatchRequest, message);
@@ -65,7 +66,7 @@ export class WatchService {
         }
         call.isFeed = stream.canKeepPace;
       } catch (error) {
-        stream.close();
+        output.end();
         failWith(call, error);
       }
     };

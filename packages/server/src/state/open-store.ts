@@ -101,6 +101,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       },
       history: (from, revisionsMax) => opened.store.history(from, revisionsMax),
       keyValueAt: (key, main) => opened.store.keyValueAt(key, main),
+      unreadAt: (main) => opened.store.unreadAt(main),
       readAhead: (wanted) => opened.store.readAhead(wanted),
     },
     clock: options.clock,

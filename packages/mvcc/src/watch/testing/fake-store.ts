@@ -1,6 +1,13 @@
 import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
-import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../../types.js";
+import type {
+  KeyAt,
+  RevisionEvents,
+  StoreEvent,
+  UnreadKeyValues,
+  WatchSink,
+  WatchSource,
+} from "../../types.js";
 
 export type Change =
   | { readonly type: "put"; readonly key: string; readonly value: string }
@@ -79,6 +86,10 @@ export class FakeStore implements WatchSource {
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {
     return main < this.compactRevision ? undefined : this.keyValueEver(key, main);
+  }
+
+  unreadAt(main: MainRevision): UnreadKeyValues {
+    throw new Error(`the old values of revision ${main + 1} are too long for a fake store`);
   }
 
   readAhead(wanted: readonly KeyAt[]): void {

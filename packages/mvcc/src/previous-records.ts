@@ -1,0 +1,37 @@
+import type { RawKeyValue } from "@kvorum/api";
+import { readAheadRevisions } from "./gathered-reads.js";
+import { limits } from "./limits.js";
+import type { StoreState } from "./store-state.js";
+import type { Revision } from "./types.js";
+import { type ReplyRoom, UnreadRecords } from "./unread-records.js";
+
+/** The old records of a deletion, for `prev_kv`. */
+export interface PreviousRecords {
+  readonly prevKvs: readonly RawKeyValue[];
+  readonly unread?: UnreadRecords;
+}
+
+/**
+ * Reads as many as there is room for, fetched in groups and not cached, and notes the others.
+ * @throws as `RecordReader.read`
+ */
+export function readPrevious(
+  state: StoreState,
+  revisions: readonly Revision[],
+  room: ReplyRoom,
+): PreviousRecords {
+  const prevKvs: RawKeyValue[] = [];
+  let i = 0;
+  for (; i < revisions.length && room.bytesLeft > 0; i++) {
+    if (i % limits.readAheadRecords === 0 && state.records.isCold) {
+      readAheadRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
+    }
+    const record = state.reader.readOnce(revisions[i]!.main, revisions[i]!.sub);
+    room.bytesLeft -= record.length;
+    prevKvs.push(record);
+  }
+  if (i === revisions.length) return { prevKvs };
+  const unread = new UnreadRecords(state, state.currentRevision);
+  for (const { main, sub } of revisions.slice(i)) unread.add(main, sub);
+  return { prevKvs, unread };
+}

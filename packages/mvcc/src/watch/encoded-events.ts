@@ -1,0 +1,66 @@
+import { limits } from "../limits.js";
+import type { WatchSource } from "../types.js";
+import type { LoggedEvent } from "./event-log.js";
+import { watchLimits } from "./limits.js";
+import { withPreviousAhead } from "./previous-ahead.js";
+import { UnreadEvents } from "./unread-events.js";
+import type { ResponseKind } from "./watcher.js";
+
+/** The events of one response while they are gathered. */
+export class EncodedEvents {
+  /** Elements of `WatchResponse.events`. */
+  readonly events: Uint8Array[] = [];
+  bytes = 0;
+  /** What follows them, once they are long or many. */
+  unread: UnreadEvents | undefined;
+
+  /** No later revision should be added; once there are unread events, none may. */
+  get isFull(): boolean {
+    return (
+      this.unread !== undefined ||
+      this.bytes >= watchLimits.catchUpResponseBytesMax ||
+      this.events.length >= watchLimits.pieceEventsMax
+    );
+  }
+
+  add(kind: ResponseKind, logged: LoggedEvent, source: WatchSource): void {
+    if (this.bytes >= limits.replyReadBytes || this.events.length >= watchLimits.pieceEventsMax) {
+      const { event } = logged;
+      this.unread ??= new UnreadEvents(
+        kind.prevKv ? source.unreadAt(event.revision.main - 1) : undefined,
+      );
+      this.unread.add(event);
+      return;
+    }
+    const encoded = kind.prevKv ? logged.withPrevious(source) : logged.plain();
+    this.events.push(encoded);
+    this.bytes += encoded.length;
+  }
+
+  /** The same events, for `add`; the old values that it will read are fetched before. */
+  ahead(events: Iterable<LoggedEvent>, source: WatchSource): Iterable<LoggedEvent> {
+    return withPreviousAhead(events, source, () => this.unread === undefined);
+  }
+}
+
+/** Those of one revision's `events` that `kind` lets through. */
+export function encodeEvents(
+  kind: ResponseKind,
+  events: readonly LoggedEvent[],
+  source: WatchSource,
+): EncodedEvents {
+  const encoded = new EncodedEvents();
+  // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
+  const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
+  const wanted = isLong ? encoded.ahead(passing(kind, events), source) : events;
+  for (const logged of wanted) if (passes(kind, logged)) encoded.add(kind, logged, source);
+  return encoded;
+}
+
+export function passes(kind: ResponseKind, logged: LoggedEvent): boolean {
+  return !(logged.event.type === "put" ? kind.noPut : kind.noDelete);
+}
+
+function passing(kind: ResponseKind, events: readonly LoggedEvent[]): LoggedEvent[] {
+  return events.filter((logged) => passes(kind, logged));
+}

@@ -1,0 +1,71 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { expect, test, vi } from "vitest";
+import { LoggedEvent } from "./event-log.js";
+import { watchLimits } from "./limits.js";
+import type { ResponsePiece } from "./output.js";
+import { FakeOutput } from "./testing/fake-output.js";
+import { FakeStore } from "./testing/fake-store.js";
+import { createRequest } from "./testing/requests.js";
+import { StreamHarness } from "./testing/stream-harness.js";
+
+const KEYS = Array.from({ length: 2.5 * watchLimits.pieceEventsMax }, (_, i) => `k${100_000 + i}`);
+const CHANGES = KEYS.map((key) => ({ type: "put", key, value: "v" }) as const);
+const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
+
+test.each([false, true])(
+  "many events come whole to an output that takes no pieces; fragment %s",
+  async (fragment) => {
+    const harness = new StreamHarness();
+    harness.create("k", { rangeEnd: "l", fragment });
+    harness.store.apply(CHANGES);
+    await harness.settle();
+    const responses = harness.output.take();
+    expect(responses.flatMap(({ events }) => events.map(({ kv }) => textOf(kv!.key)))).toEqual(
+      KEYS,
+    );
+    expect(responses.length > 1).toBe(fragment);
+  },
+);
+
+test("another gets them in pieces, also from the history", async () => {
+  const harness = new StreamHarness();
+  harness.store.put("k", "before");
+  harness.store.apply(CHANGES);
+  harness.store.put("k", "after");
+  const pieces: ResponsePiece[] = [];
+  const writeLong = (long: Iterable<ResponsePiece>) => void pieces.push(...long);
+  const output = Object.assign(new FakeOutput(), { writeLong });
+  const stream = harness.open(output);
+  stream.create(createRequest("k", { rangeEnd: "l", startRevision: 1 }));
+  await harness.settle();
+  const bytes = Buffer.concat(pieces.flatMap(({ parts }) => parts));
+  expect(pieces.map(({ responseBytes }) => responseBytes)).toEqual([
+    bytes.length,
+    undefined,
+    undefined,
+    undefined,
+  ]);
+  expect(output.take().flatMap(({ events }) => events)).toEqual([]);
+  stream.drained();
+  await harness.settle();
+  expect(output.take().map(({ events }) => textOf(events[0]!.kv!.value))).toEqual(["after"]);
+});
+
+test.each([
+  [watchLimits.keptPreviousBytesMax / 2, 1],
+  [watchLimits.keptPreviousBytesMax * 2, 2],
+])("an old value of %i bytes that no response has is read %i times", async (bytes, times) => {
+  const store = new FakeStore();
+  store.put("k", "v".repeat(bytes));
+  store.put("k", "new");
+  const logged = new LoggedEvent(store.all.at(-1)!.events[0]!);
+  const reads = vi.spyOn(store, "keyValueAt");
+  expect(new Set([logged.withPrevious(store), logged.withPrevious(store)]).size).toBe(1);
+  await turn();
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect(logged.withPrevious(store).length).toBeGreaterThan(bytes);
+  expect(reads).toHaveBeenCalledTimes(times);
+});

@@ -1,0 +1,119 @@
+import { ApiError, apiError } from "@kvorum/api";
+import type { Clock } from "@kvorum/base";
+import { type FrameSpace, Status, type StreamCall } from "@kvorum/grpc";
+import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
+import { fail } from "./reply.js";
+
+/**
+ * Answers to a client's requests that may wait behind a long response. Source: about as many as fit
+ * into what the transport queues for a stream.
+ */
+const WAITING_RESPONSES_MAX = 100_000;
+
+export interface CallWatchOutputOptions {
+  readonly call: StreamCall;
+  readonly clock: Clock;
+  /** The stream may write again. */
+  readonly onDrained: () => void;
+  /** The call has ended. */
+  readonly onEnd: () => void;
+}
+
+/**
+ * A watch stream's responses on their way into its call, whose `onDrain` and `onCancel` it owns. A long
+ * one goes a piece a turn, as far as the client takes them, and holds up those behind it.
+ */
+export class CallWatchOutput implements WatchOutput {
+  readonly #options: CallWatchOutputOptions;
+  readonly #call: StreamCall;
+  #long: Generator<ResponsePiece, void, void> | undefined;
+  #isTurnDue = false;
+  #waiting: (readonly Uint8Array[])[] = [];
+
+  constructor(options: CallWatchOutputOptions) {
+    this.#options = options;
+    this.#call = options.call;
+    this.#call.onCancel = () => this.end();
+    this.#call.onDrain = () => {
+      if (this.#long === undefined) options.onDrained();
+      else this.#goOnSoon();
+    };
+  }
+
+  write(parts: readonly Uint8Array[]): boolean {
+    if (this.#long === undefined) return this.#call.writeParts(parts);
+    if (this.#waiting.push(parts) > WAITING_RESPONSES_MAX) {
+      const text = `the client reads too slowly, more than ${WAITING_RESPONSES_MAX} responses wait`;
+      this.#call.fail(Status.RESOURCE_EXHAUSTED, text);
+      this.end();
+    }
+    return false;
+  }
+
+  writeLong(pieces: Generator<ResponsePiece, void, void>): void {
+    this.#long = pieces;
+    // At once, so that no compaction comes before its old values are kept.
+    this.#goOn();
+  }
+
+  writeFramed(bytes: Uint8Array, length: number, responses: number): boolean {
+    return this.#call.writeFramed(bytes, length, responses);
+  }
+
+  openFrame(bytesMin: number): FrameSpace | undefined {
+    return this.#call.openFrame(bytesMin);
+  }
+
+  closeFrame(length: number, responses: number): boolean {
+    return this.#call.closeFrame(length, responses);
+  }
+
+  /** Gives up what is not sent yet; the call has ended, or is about to. */
+  end(): void {
+    this.#long?.return();
+    this.#long = undefined;
+    this.#waiting = [];
+    this.#options.onEnd();
+  }
+
+  #goOnSoon(): void {
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    this.#options.clock.soon(() => {
+      this.#isTurnDue = false;
+      this.#goOn();
+    });
+  }
+
+  #goOn(): void {
+    if (this.#long === undefined) return;
+    try {
+      const next = this.#long.next();
+      if (next.done) this.#sendWaiting();
+      else this.#send(next.value);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      // After this status a client watches again from where it stands, and learns of a compaction then.
+      fail(this.#call, apiError("timeout"));
+      this.end();
+    }
+  }
+
+  #send({ responseBytes, parts }: ResponsePiece): void {
+    if (responseBytes !== undefined) {
+      if (this.#call.refusesReply(responseBytes)) {
+        this.end();
+        return;
+      }
+      this.#call.beginPieces(responseBytes);
+    }
+    if (parts.length === 0 || this.#call.writePieces(parts)) this.#goOnSoon();
+  }
+
+  #sendWaiting(): void {
+    this.#long = undefined;
+    let mayGoOn = true;
+    for (const parts of this.#waiting.splice(0)) mayGoOn = this.#call.writeParts(parts);
+    if (mayGoOn) this.#options.onDrained();
+  }
+}
