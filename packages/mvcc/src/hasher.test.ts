@@ -16,6 +16,17 @@ const hashes = async (revision: number) => {
   return [hash, compactRevision];
 };
 
+test("a caller is told how far the hash has come, and may end it", async () => {
+  for (let i = 0; i < 500; i++) opened.store.put(putOf(`k${i}`, "v".repeat(10_000)));
+  const shares: number[] = [];
+  const onProgress = (readBytes: number, totalBytes: number) => {
+    shares.push(readBytes / totalBytes);
+    if (readBytes > totalBytes / 2) throw new Error("enough");
+  };
+  await expect(opened.store.hashKv(0, { cancelled: false, onProgress })).rejects.toThrow("enough");
+  expect([shares[0], shares.at(-1)! < 1]).toEqual([0, true]);
+});
+
 test("CRC-32C of etcd's check text", () => {
   const gather = new CrcGatherer();
   for (const digit of "123456789") gather.add(Buffer.from(digit));

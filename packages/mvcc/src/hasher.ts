@@ -27,6 +27,8 @@ export interface Hashes {
 /** Who waits for a hash. It reads the whole store and holds compactions up, so it ends with its caller. */
 export interface HashCaller {
   readonly cancelled: boolean;
+  /** Told how far HashKV has come; what it throws ends that. */
+  onProgress?(readBytes: number, totalBytes: number): void;
 }
 
 /**
@@ -117,12 +119,16 @@ export class Hasher {
       try {
         const keepsNothing = await this.#keepsNothing(revision);
         const hasher = new RevisionHasher({ compactRevision, revision, keepsNothing, keeps });
+        const totalBytes = records.sizes.heldBytes;
+        let readBytes = 0;
         for await (const batch of view.scan("key")) {
           checkWaiting(caller);
+          caller?.onProgress?.(readBytes, totalBytes);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
             cursor.moveTo(i);
             hasher.add(cursor);
+            readBytes += cursor.bytes;
             if (i % limits.hashChunkRecords === limits.hashChunkRecords - 1) await turn(clock);
           }
           hasher.endBatch();

@@ -25,6 +25,7 @@ import type {
 } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { Membership } from "./membership.js";
+import { timedCaller } from "./timed-caller.js";
 
 export interface PeerAnswersOptions {
   readonly opened: OpenedStore;
@@ -79,7 +80,9 @@ export class PeerAnswers implements PeerQueries {
 
   async hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer> {
     try {
-      return { kind: "hash", ...(await this.#options.opened.store.hashKv(revision, caller)) };
+      const { opened, clock, consensus } = this.#options;
+      const timed = timedCaller(caller, clock, consensus.requestTimeoutMs);
+      return { kind: "hash", ...(await opened.store.hashKv(revision, timed)) };
     } catch (error) {
       switch (error instanceof ApiError ? error.message : "") {
         case apiErrorText("compacted"):
