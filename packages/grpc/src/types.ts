@@ -136,8 +136,9 @@ export interface StreamCall extends Call {
   /**
    * Sends one message. False asks the sender to wait for `onDrain`: the flow-control window or the
    * socket is full. The message is queued all the same; a sender that ignores this and goes on past
-   * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED and is told by `onCancel`. The bytes must not change
-   * afterwards, but several calls may share them. After the call's end it sends nothing: false.
+   * `streamQueueBytesMax` has its call failed with RESOURCE_EXHAUSTED, and `onCancel` called. The
+   * bytes must not change afterwards, but several calls may share them. After the call's end it sends
+   * nothing: false.
    */
   write(message: Uint8Array): boolean;
   /** Same, for a message that stands in several pieces, in order. */

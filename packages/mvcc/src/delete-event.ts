@@ -3,7 +3,7 @@ import type { MainRevision } from "@kvorum/base";
 import { encodeDeleted, sizeOfDeleted } from "./key-value.js";
 import type { Revision, StoreEvent } from "./types.js";
 
-/** One revision may have millions of these, so what follows from their three fields is made when asked for. */
+/** A revision may have millions of these, so they make what follows from their fields on demand. */
 export class DeleteEvent implements StoreEvent {
   readonly key: string;
   readonly #main: MainRevision;

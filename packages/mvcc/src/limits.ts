@@ -76,7 +76,7 @@ export const limits = {
   rangeScanKeys: 32,
   /** Records of one run of a sort by value. Source: they are sorted in some ten milliseconds. */
   sortRunRecords: 4_096,
-  /** Their bytes. Source: twenty of the longest values, so the merge holds a twentieth of all at most. */
+  /** Their bytes. Source: twenty of the longest values, so that the merge holds a twentieth of all. */
   sortRunBytes: 32 * 1024 ** 2,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,

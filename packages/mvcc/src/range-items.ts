@@ -48,8 +48,8 @@ export function passesFilters(request: RangeRequest, { main, created }: FoundRev
 }
 
 /**
- * The order of a reply by what the index knows, for a stable sort: items of equal rank stay in key order,
- * which etcd leaves open. NONE means ASCEND then.
+ * The order of a reply by what the index knows, for a stable sort: items of equal rank stay in key
+ * order, which etcd leaves open. NONE means ASCEND then.
  */
 export function orderOfItems({ sortOrder, sortTarget }: RangeRequest): ItemOrder {
   const compare = comparatorOf(sortTarget);

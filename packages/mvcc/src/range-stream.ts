@@ -20,8 +20,8 @@ export interface RangeChunk {
 
 /**
  * See `Store.rangeChunks`. With another sort target than the key, and no order, the range is sorted
- * as a whole, as Range answers it. etcd does so up to its first chunk; of a
- * longer range it sorts each chunk by itself and then loses its place, which nobody can want.
+ * as a whole, as Range answers it. etcd does so up to its first chunk; of a longer range it sorts each
+ * chunk by itself and then loses its place, which nobody can want.
  * Source: etcd 3.7, EtcdServer.rangeStream.
  */
 export function* rangeChunks(

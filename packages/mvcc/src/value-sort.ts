@@ -19,8 +19,9 @@ interface Head {
 }
 
 /**
- * Sorts the items of a range by their values, stably, without holding all of these. What comes is sorted
- * in runs, of which only the order is kept. The merge reads the values again, one of each run at a time.
+ * Sorts the items of a range by their values, stably, without holding all of these. What comes is
+ * sorted in runs, of which only the order is kept. The merge reads the values again, one of each run
+ * at a time.
  */
 export class ValueSort {
   /** In order once `step` has returned true. */
@@ -72,7 +73,7 @@ export class ValueSort {
     this.#unsortedBytes = 0;
   }
 
-  /** Puts an item among the heads, if its run reaches that far. Of equal ones the earlier run's is first. */
+  /** Puts an item among the heads, if there is one. Of equal ones the earlier run's comes first. */
   #lineUp(run: number, at: number): void {
     const item = this.#runs[run]![at];
     if (item === undefined) return;

@@ -32,8 +32,9 @@ export const watchLimits = {
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
   /**
-   * An event with a longer old value is kept encoded only while a response has it. The bounds of recent
-   * revisions and of reads of the history don't count old values, and a deletion is short without.
+   * An event with a longer old value is kept encoded only while a response has it. The bounds of
+   * recent revisions and of reads of the history don't count old values, which is all that makes a
+   * deletion long.
    */
   keptPreviousBytesMax: 16 * 1024,
   /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */

@@ -43,7 +43,7 @@ export function wholeResponses(pieces: Iterable<ResponsePiece>): Uint8Array[][] 
   return responses;
 }
 
-/** Each is below the limit unless a single event is above it; all but the last say that more follows. */
+/** Each is below the limit unless one event is above it; all but the last say that more follows. */
 function* fragmentsOf(
   groups: Iterable<readonly Uint8Array[]>,
   before: readonly Uint8Array[],

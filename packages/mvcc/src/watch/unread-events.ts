@@ -3,8 +3,8 @@ import { watchLimits } from "./limits.js";
 import { encodeEventField, eventFieldBytes } from "./wire.js";
 
 /**
- * The later events of a long revision, as when many keys are deleted at once. They are encoded, and their
- * old values read, for each response anew, while it is sent.
+ * The later events of a long revision, as when many keys are deleted at once. They are encoded, and
+ * their old values read, for each response anew, while it is sent.
  */
 export class UnreadEvents {
   /** Of the events as they will be encoded. */

@@ -56,8 +56,8 @@ export class Replier {
 
   /**
    * Ends a call with a key-value reply. One with unread records ends it later, at the client's pace,
-   * or fails it as `UnreadList.batches` says; that of anything but a range with a time-out, since
-   * another error would say that nothing was written.
+   * or fails it: a range as `UnreadList.batches` says, anything else with a time-out, since another
+   * error would say that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
