@@ -193,3 +193,40 @@ test("finds each of many revisions, before and after compactions", () => {
   ]);
   expect(seen(index, 620)).toBeUndefined();
 });
+
+describe("a key that is deleted after its only put", () => {
+  const put = { main: 5, sub: 1, created: 3, version: 4 };
+  const life = { created: 3, version: 5, mains: [5, 8], subs: [1, 2], isEnded: true };
+  const deleted = () => {
+    const index = new KeyIndex("k", put, 7n);
+    index.tombstone(8, 2);
+    return index;
+  };
+  const compacted = (index: KeyIndex, at: number) => {
+    const dead: unknown[] = [];
+    return [index.compact(at, { add: (...revision) => dead.push(revision) }), ...dead];
+  };
+
+  test.each([deleted, () => KeyIndex.ofGenerations("k", [life], 0n)])(
+    "is found, and compacted in steps",
+    (make) => {
+      const index = make();
+      const found = { main: 0, sub: 0, created: 0, version: 0 };
+      expect([4, 5, 7, 8].map((at) => index.find(at, found))).toEqual([false, true, true, false]);
+      expect([found, index.generationsAt(8)]).toEqual([put, [life]]);
+      expect(compacted(index, 7)).toEqual([true]);
+      expect(compacted(index, 8)).toEqual([true, [5, 1, false]]);
+      const alone = [{ ...life, mains: [8], subs: [2] }];
+      expect([index.find(7, found), index.generationsAt(8)]).toEqual([false, alone]);
+      expect(KeyIndex.ofGenerations("k", alone, 0n).generationsAt(8)).toEqual(alone);
+      expect(compacted(index, 9)).toEqual([false, [8, 2, true]]);
+    },
+  );
+
+  test("keeps that life when it is put again", () => {
+    const index = deleted();
+    index.put(9, 0, 0n);
+    const next = { created: 9, version: 1, mains: [9], subs: [0], isEnded: false };
+    expect(index.generationsAt(9)).toEqual([life, next]);
+  });
+});

@@ -1,6 +1,6 @@
 import type { DeadRevisionSink, EndedGeneration } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
-import { KeyHistory, type KeyPast } from "./key-history.js";
+import { DeletedPut, FORGOTTEN, KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 
 /** A key's KeyIndex, or the main revision of one that was put once, at sub 0 and without a lease. */
@@ -61,6 +61,12 @@ export class KeyIndex {
     const newest = { main: mains.at(-1)!, sub: subs.at(-1)!, created, version };
     const index = new KeyIndex(key, newest, lease);
     if (generations.length === 1 && mains.length === 1 && !isEnded) return index;
+    if (generations.length === 1 && mains.length <= 2 && isEnded) {
+      const main = mains.length === 2 ? mains[0]! : FORGOTTEN;
+      index.#past = new DeletedPut({ main, sub: subs[0]!, created, version: version - 1 });
+      endAt(index, index.main, index.sub);
+      return index;
+    }
     const history = new KeyHistory();
     for (const { isEnded: isOver, ...generation } of generations) {
       if (isOver) history.end(generation);
@@ -95,13 +101,14 @@ export class KeyIndex {
 
   put(main: number, sub: number, lease: bigint): void {
     if (this.created === NOT_LIVE) {
+      if (this.#past instanceof DeletedPut) this.#past = KeyHistory.of(this.#past, this);
       this.created = main;
       this.version = 1;
     } else {
       const past = this.#past;
       if (past === undefined && this.sub === 0) this.#past = this.main;
       else {
-        const history = KeyHistory.of(past);
+        const history = KeyHistory.of(past, this);
         history.push(this.main, this.sub);
         this.#past = history;
       }
@@ -114,7 +121,12 @@ export class KeyIndex {
 
   /** Ends the live generation, which must exist. */
   tombstone(main: number, sub: number): void {
-    const history = KeyHistory.of(this.#past);
+    if (this.#past === undefined) {
+      this.#past = new DeletedPut(this);
+      endAt(this, main, sub);
+      return;
+    }
+    const history = KeyHistory.of(this.#past, this);
     // Literals, because they are of exact size, and one request may delete all keys.
     let mains = [this.main, main];
     let subs = [this.sub, sub];
@@ -130,9 +142,13 @@ export class KeyIndex {
 
   /** Ends a life of which a compaction has left nothing else, for a restore. */
   tombstoneAlone(main: number, sub: number): void {
-    const history = KeyHistory.of(this.#past);
-    history.end({ created: 0, version: 1, mains: [main], subs: [sub] });
-    this.#past = history;
+    if (this.#past === undefined) {
+      this.#past = new DeletedPut({ main: FORGOTTEN, sub: 0, created: 0, version: 0 });
+    } else {
+      const history = KeyHistory.of(this.#past, this);
+      history.end({ created: 0, version: 1, mains: [main], subs: [sub] });
+      this.#past = history;
+    }
     endAt(this, main, sub);
   }
 
@@ -148,7 +164,15 @@ export class KeyIndex {
     }
     const past = this.#past;
     if (past === undefined) return false;
-    if (typeof past !== "number") return past.find(at, isLive ? this : undefined, into);
+    if (past instanceof KeyHistory) return past.find(at, isLive ? this : undefined, into);
+    if (past instanceof DeletedPut) {
+      if (past.main === FORGOTTEN || at < past.main || at >= this.main) return false;
+      into.main = past.main;
+      into.sub = past.sub;
+      into.created = past.created;
+      into.version = past.version;
+      return true;
+    }
     if (past > at) return false;
     into.main = past;
     into.sub = 0;
@@ -165,6 +189,13 @@ export class KeyIndex {
    */
   compact(at: number, dead: DeadRevisionSink): boolean {
     const past = this.#past;
+    if (past instanceof DeletedPut) {
+      if (this.main > at) return true;
+      if (past.main !== FORGOTTEN) dead.add(past.main, past.sub, false);
+      past.main = FORGOTTEN;
+      if (this.main < at) dead.add(this.main, this.sub, true);
+      return this.main === at;
+    }
     if (typeof past === "number") {
       if (this.main > at) return true;
       dead.add(past, 0, false);
@@ -183,7 +214,7 @@ export class KeyIndex {
     visitor: (tombstone: Tombstone) => void,
   ): void {
     if (typeof this.#past !== "object") return;
-    for (const { mains, subs } of this.#past.ended ?? []) {
+    for (const { mains, subs } of KeyHistory.of(this.#past, this).ended ?? []) {
       const main = mains.at(-1)!;
       if (main >= at) return;
       if (main > above) visitor({ key: this.key, main, sub: subs.at(-1)! });
@@ -195,7 +226,8 @@ export class KeyIndex {
    * `compact` would keep, but never a tombstone.
    */
   keep(at: number, into: FoundRevision): boolean {
-    const ended = typeof this.#past === "object" ? this.#past.ended : undefined;
+    const ended =
+      typeof this.#past === "object" ? KeyHistory.of(this.#past, this).ended : undefined;
     const last = ended?.find((candidate) => candidate.mains.at(-1)! >= at);
     // Without one only the live generation can be found: every ended one is over before `at`.
     if (last === undefined) return this.created !== NOT_LIVE && this.find(at, into);
@@ -208,7 +240,7 @@ export class KeyIndex {
 
   /** Its lives as they were at revision `at`, oldest first. */
   generationsAt(at: number): Generation[] {
-    const history = KeyHistory.of(this.#past);
+    const history = KeyHistory.of(this.#past, this);
     const generations: Generation[] = [];
     for (const generation of history.ended ?? []) addUpTo(generations, at, generation, true);
     if (this.created === NOT_LIVE) return generations;
