@@ -47,6 +47,11 @@ export const serverLimits = {
   logPiecesMax: 4,
   /** Entries of the log that are forgotten together, once no member needs them. */
   logTrimEntries: 500,
+  /**
+   * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
+   * reads them in about a second.
+   */
+  snapshotSegments: 4,
   /** Bytes of committed entries in one Ready. */
   raftCommittedBytesMax: 4 * 1024 * 1024,
   /** How often expired leases are looked for. Source: etcd lessor. */

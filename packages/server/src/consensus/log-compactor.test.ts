@@ -17,6 +17,7 @@ let applied: { index: number; term: number };
 let failing: string;
 let isLogNeeded: boolean;
 let matchedByAll: number;
+let segmentEntries: number;
 const unload = vi.fn();
 let unloaded: RawNode["unloaded"];
 
@@ -28,6 +29,7 @@ beforeEach(() => {
   failing = "";
   isLogNeeded = false;
   matchedByAll = 0;
+  segmentEntries = Number.POSITIVE_INFINITY;
 });
 
 function open(isPersistent = true): LogCompactor {
@@ -71,7 +73,8 @@ function open(isPersistent = true): LogCompactor {
         saveSnapshot: ({ index }) => step(`record ${index}`),
         releaseTo: (index) => void events.push(`release ${index}`),
         purge: (max) => step(`purge ${max} wal`).then(() => []),
-      } as Pick<Wal, "saveSnapshot" | "releaseTo" | "purge"> as Wal,
+        segmentsBetween: (after, upTo) => Math.floor((upTo - after) / segmentEntries),
+      } as Partial<Wal> as Wal,
       snaps: {
         save: ({ index, members }) =>
           step(`file ${index} of ${members.length} members`).then(() => ""),
@@ -115,6 +118,17 @@ test("more than the count of entries make a snapshot: engine, file, record, and 
   expect(events).toEqual(SNAPSHOT_AT_101);
   await reach(compactor, 2 * COUNT + 2);
   expect(events.slice(5, 7)).toEqual(["flush", "file 202 of 0 members"]);
+});
+
+test("long entries make snapshots in between, which leave the log to the followers", async () => {
+  segmentEntries = 60 / serverLimits.snapshotSegments;
+  const compactor = open();
+  await reach(compactor, 59);
+  expect(events).toEqual([]);
+  await reach(compactor, 60);
+  expect(events.splice(0)).toEqual(["flush", "file 60 of 0 members", "record 60", "release 60"]);
+  await reach(compactor, COUNT + 1);
+  expect(events).toEqual(SNAPSHOT_AT_101);
 });
 
 test("while a member gets a snapshot, the entries behind it stay", async () => {

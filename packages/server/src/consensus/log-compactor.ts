@@ -24,7 +24,9 @@ export interface LogCompactorOptions {
 
 /**
  * Keeps the log short: every `snapshotCountEntries` applied entries the engine's content becomes the
- * snapshot (a record in the WAL and a small .snap file), and older entries and segments may go.
+ * snapshot (a record in the WAL and a small .snap file), and older entries and segments may go. A
+ * start reads the log from the last snapshot on, so long entries make some in between, which take no
+ * entry from a follower.
  *
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
  * durably committed.
@@ -35,6 +37,8 @@ export class LogCompactor {
   readonly #options: LogCompactorOptions;
   readonly #purgeTimer: Timer;
   #snapshotIndex: LogIndex;
+  /** Of the last snapshot that was not made for long entries. */
+  #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;
   #running: Promise<void> | undefined;
@@ -42,21 +46,24 @@ export class LogCompactor {
   constructor(options: LogCompactorOptions, snapshotIndex: LogIndex) {
     this.#options = options;
     this.#snapshotIndex = snapshotIndex;
+    this.#countedIndex = snapshotIndex;
     this.#trimmedTo = snapshotIndex;
     this.#purgeTimer = options.member.clock.every(serverLimits.purgeMs, () => this.#purge());
   }
 
   /** Called after each batch of applied entries. */
   applied(index: LogIndex): void {
-    const { member, node, isPersistent } = this.#options;
+    const { member, node, wal, isPersistent } = this.#options;
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
     node.unload(serverLimits.logMemoryBytesMax);
     if (!isPersistent) return;
     this.#trim(index);
     if (this.#running !== undefined) return;
-    if (index - this.#snapshotIndex <= member.snapshotCountEntries) return;
-    this.#running = this.#snapshot()
+    const isCountReached = index - this.#countedIndex > member.snapshotCountEntries;
+    const isLong = wal.segmentsBetween(this.#snapshotIndex, index) >= serverLimits.snapshotSegments;
+    if (!isCountReached && !isLong) return;
+    this.#running = this.#snapshot(isCountReached)
       .catch((error: unknown) => member.onFault(error))
       .finally(() => {
         this.#running = undefined;
@@ -78,6 +85,7 @@ export class LogCompactor {
     const { index, term, confState } = metadata;
     await this.#running;
     this.#snapshotIndex = index;
+    this.#countedIndex = index;
     await snaps.save({ index, term, confState, ...decodeMembership(data) });
     await wal.saveSnapshot({ index, term, confState });
   }
@@ -99,7 +107,7 @@ export class LogCompactor {
     node.compact(compactTo);
   }
 
-  async #snapshot(): Promise<void> {
+  async #snapshot(isCountReached: boolean): Promise<void> {
     const { member, node, wal, snaps, flush, applied } = this.#options;
     const { index, term } = applied();
     const confState = this.#options.confState();
@@ -115,12 +123,17 @@ export class LogCompactor {
     await wal.saveSnapshot({ index, term, confState });
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
-    const compactTo = index - member.snapshotCatchUpEntries;
-    if (this.#options.isLogNeeded()) {
-      member.logger.info("skip compaction since there is an inflight snapshot");
-    } else if (compactTo > 0) node.compact(compactTo);
+    if (isCountReached) this.#compactAt(index);
     // A start needs none before `index`, but followers may, and memory hasn't all of them.
     wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
+  }
+
+  #compactAt(index: LogIndex): void {
+    const { member, node, isLogNeeded } = this.#options;
+    this.#countedIndex = index;
+    const compactTo = index - member.snapshotCatchUpEntries;
+    if (isLogNeeded()) member.logger.info("skip compaction since there is an inflight snapshot");
+    else if (compactTo > 0) node.compact(compactTo);
   }
 
   #purge(): void {

@@ -357,6 +357,15 @@ describe("segments", () => {
     expect(await codeOf(openWal(fs))).toBe("NOT_FOUND");
   });
 
+  test("are counted by their first entries", async () => {
+    const fs = await newFileSystem();
+    const wal = await fill(fs, 40);
+    const firsts = (await segments(fs)).map((name) => Number.parseInt(name.slice(17, 33), 16));
+    const [after, upTo] = [firsts[1]!, firsts[4]!];
+    expect([upTo - 1, upTo].map((index) => wal.segmentsBetween(after, index))).toEqual([2, 3]);
+    await wal.close();
+  });
+
   test("a missing one is refused", async () => {
     const fs = await newFileSystem();
     await (await fill(fs, 40)).close();

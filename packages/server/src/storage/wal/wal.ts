@@ -180,6 +180,15 @@ export class Wal {
     return batch.settled;
   }
 
+  /** How many segments begin with an entry above `after`, and not above `upTo`. */
+  segmentsBetween(after: LogIndex, upTo: LogIndex): number {
+    let count = 0;
+    for (let i = this.#held.length - 1; i >= 0 && this.#held[i]!.index > after; i--) {
+      if (this.#held[i]!.index <= upTo) count++;
+    }
+    return count;
+  }
+
   /**
    * Gives up the segments that a start from a snapshot at `index` doesn't need: all before the last
    * one whose first index is below `index`. `purge` may then remove them.
