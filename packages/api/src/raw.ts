@@ -16,7 +16,7 @@ export interface UnreadList {
   readonly listBytes: number;
   /**
    * Makes a compaction and the store's closing wait for them, a few seconds at most.
-   * @returns ends that
+   * @returns gives them free; it must be called
    */
   keep(): () => void;
   /**

@@ -57,7 +57,10 @@ interface Call {
   readonly deadlineMs: number;
   /** The client reset the stream, the connection went away, or the deadline passed. */
   readonly cancelled: boolean;
-  /** Called at most once, when `cancelled` becomes true before the call was ended. */
+  /**
+   * Called at most once: when `cancelled` becomes true before the call was ended, or when a stream is
+   * failed because its client reads too slowly.
+   */
   onCancel: (() => void) | undefined;
   /** Free for interceptors and handlers, for example a start time. */
   startMs: number;

@@ -11,6 +11,7 @@ import type { Revision } from "./types.js";
 /** What a key has besides its newest revision; a number is one older put alone, at sub 0. */
 export type KeyPast = number | DeletedPut | KeyHistory;
 
+/** In place of the revision of a put that a compaction has removed. */
 export const FORGOTTEN = -1;
 
 /**

@@ -5,7 +5,7 @@ import type { StoreState } from "./store-state.js";
 import type { Revision } from "./types.js";
 import { type ReplyRoom, UnreadRecords } from "./unread-records.js";
 
-/** The old records of a deletion, for `prev_kv`. */
+/** The old records of a deletion or a put, for `prev_kv`. */
 export interface PreviousRecords {
   readonly prevKvs: readonly RawKeyValue[];
   readonly unread?: UnreadRecords;

@@ -39,6 +39,7 @@ export class ValueSort {
     this.#options = options;
   }
 
+  /** Items come in key order. The record is held until its run is sorted. */
   add(item: RangeItem, record: RawKeyValue): void {
     this.#unsortedBytes += record.length;
     const count = this.#unsorted.push({ item, value: valueOfRecord(record) });

@@ -49,7 +49,7 @@ export const serverLimits = {
   logTrimEntries: 500,
   /**
    * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
-   * reads them in about a second.
+   * read some 200 MB of the log a second.
    */
   snapshotSegments: 4,
   /** Bytes of committed entries in one Ready. */

@@ -56,6 +56,7 @@ export class HeaderEncoder {
 
 /** Where unread records belong in an encoded reply, whose lengths count them already. */
 export interface Gap {
+  /** Bytes of the reply before them. */
   readonly at: number;
   /** Stands before each record and its length. */
   readonly tag: number;
@@ -70,7 +71,7 @@ const RESERVED_BYTES_MAX = 1024 ** 2;
 
 /**
  * A reply with its full header (field 1), left in `writer`.
- * @returns in their order; undefined when the reply is whole
+ * @returns its gaps in their order; undefined when the reply is whole
  */
 export function writeResponse(
   writer: WireWriter,

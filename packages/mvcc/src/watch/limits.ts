@@ -45,7 +45,7 @@ export const watchLimits = {
   joinedEventBytesMax: 1_024,
   /**
    * Events of a response that are encoded at once, and of a longer one at a time while it is sent.
-   * Source: some twenty milliseconds.
+   * Source: an estimate of twenty milliseconds of work.
    */
   pieceEventsMax: 10_000,
   /** Of a response with unread events, so much goes to the output at a time. */
