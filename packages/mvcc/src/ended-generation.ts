@@ -15,24 +15,55 @@ export interface DeadRevisionSink {
   add(main: number, sub: number, isTombstone: boolean): void;
 }
 
+/** Takes the revisions in `[from, to)` of some keys; positional, because they are many. */
+export interface ChangeSink {
+  readonly from: number;
+  /** It may become lower with each one. */
+  readonly to: number;
+  /** No further key is wanted. */
+  readonly isDone: boolean;
+  add(key: string, main: number, sub: number, isTombstone: boolean): void;
+}
+
+/** The place of the first life whose tombstone is at or after `at`; behind the last if none is. */
+export function firstEndedFrom(ended: readonly EndedGeneration[], at: number): number {
+  let low = 0;
+  let high = ended.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (ended[middle]!.mains.at(-1)! < at) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Tells `sink` its revisions of lives that are over, oldest first. */
+export function visitEnded(key: string, ended: readonly EndedGeneration[], sink: ChangeSink): void {
+  for (let g = firstEndedFrom(ended, sink.from); g < ended.length; g++) {
+    const { mains, subs } = ended[g]!;
+    for (let i = lastAtOrBelow(mains, mains.length, sink.from - 1) + 1; i < mains.length; i++) {
+      if (mains[i]! >= sink.to) return;
+      sink.add(key, mains[i]!, subs[i]!, i === mains.length - 1);
+    }
+  }
+}
+
 /** What a read at `at` sees of lives that are over. @returns false when the key did not exist */
 export function findEnded(
   ended: readonly EndedGeneration[],
   at: number,
   into: FoundRevision,
 ): boolean {
-  for (let g = ended.length - 1; g >= 0; g--) {
-    const { mains, subs, created, version } = ended[g]!;
-    if (mains[mains.length - 1]! <= at) return false;
-    if (mains[0]! > at) continue;
-    const i = lastAtOrBelow(mains, mains.length, at);
-    into.main = mains[i]!;
-    into.sub = subs[i]!;
-    into.created = created;
-    into.version = version - (mains.length - 1 - i);
-    return true;
-  }
-  return false;
+  // The usual case: the key is deleted by then.
+  if (ended.at(-1)!.mains.at(-1)! <= at) return false;
+  const { mains, subs, created, version } = ended[firstEndedFrom(ended, at + 1)]!;
+  const i = lastAtOrBelow(mains, mains.length, at);
+  if (i === -1) return false;
+  into.main = mains[i]!;
+  into.sub = subs[i]!;
+  into.created = created;
+  into.version = version - (mains.length - 1 - i);
+  return true;
 }
 
 /**
@@ -44,8 +75,7 @@ export function compactEnded(
   at: number,
   dead: DeadRevisionSink,
 ): EndedGeneration[] {
-  const found = ended.findIndex(({ mains }) => mains.at(-1)! >= at);
-  const gone = found === -1 ? ended.length : found;
+  const gone = firstEndedFrom(ended, at);
   for (let g = 0; g < gone; g++) tell(ended[g]!, ended[g]!.mains.length, dead);
   const left = ended.slice(gone);
   const [first] = left;

@@ -5,14 +5,8 @@ import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
-import type { RevisionEvents, StoreEvent } from "./types.js";
+import type { History, RevisionEvents, StoreEvent } from "./types.js";
 import type { WriteGeneration } from "./write-generation.js";
-
-export interface History {
-  readonly revisions: readonly RevisionEvents[];
-  /** The first revision not looked at. */
-  readonly next: number;
-}
 
 /**
  * The events from revision `from` on: from memory where the buffers and the value cache still hold
@@ -112,7 +106,8 @@ class EventCollector {
 
 const reader = new KeyValueReader();
 
-function toEvent(
+/** The event that a stored record stands for; takes over `record`. */
+export function toEvent(
   revision: StoreEvent["revision"],
   record: RawKeyValue,
   isTombstone: boolean,

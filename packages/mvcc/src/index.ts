@@ -11,7 +11,7 @@ export type { Compaction } from "./compactor.js";
 export { MvccError, type MvccErrorCode } from "./error.js";
 export type { GatheredRead } from "./gathered-reads.js";
 export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
-export type { History } from "./history.js";
+
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
 export { LeaseTime } from "./lease/lease-time.js";
 export {
@@ -32,6 +32,7 @@ export { Slab } from "./slab.js";
 export { Store, type StoreOptions, type StoreStat } from "./store.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
 export type {
+  History,
   LeaseAttachments,
   Revision,
   RevisionEvents,

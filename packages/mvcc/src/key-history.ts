@@ -1,8 +1,10 @@
 import {
+  type ChangeSink,
   compactEnded,
   type DeadRevisionSink,
   type EndedGeneration,
   findEnded,
+  visitEnded,
 } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
@@ -84,6 +86,17 @@ export class KeyHistory {
       return true;
     }
     return this.ended !== undefined && findEnded(this.ended, at, into);
+  }
+
+  /** Tells `sink` its revisions, oldest first. */
+  visit(key: string, sink: ChangeSink): void {
+    const { ended, mains, count } = this;
+    if (ended !== undefined) visitEnded(key, ended, sink);
+    if (mains === undefined) return;
+    const first = lastAtOrBelow(mains, count, sink.from - 1) + 1;
+    for (let i = first; i < count && mains[i]! < sink.to; i++) {
+      sink.add(key, mains[i]!, this.subAt(i), false);
+    }
   }
 
   /** The live generation ends with these as its last revisions; both lists are the caller's. */

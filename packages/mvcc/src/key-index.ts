@@ -1,4 +1,9 @@
-import type { DeadRevisionSink, EndedGeneration } from "./ended-generation.js";
+import {
+  type ChangeSink,
+  type DeadRevisionSink,
+  type EndedGeneration,
+  firstEndedFrom,
+} from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { DeletedPut, FORGOTTEN, KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
@@ -181,6 +186,14 @@ export class KeyIndex {
     return true;
   }
 
+  /** Tells `sink` the key's revisions, oldest first. */
+  visitChanges(sink: ChangeSink): void {
+    const { key, main, sub } = this;
+    if (main < sink.from) return;
+    if (this.#past !== undefined) KeyHistory.of(this.#past, this).visit(key, sink);
+    if (this.isLive && main < sink.to) sink.add(key, main, sub, false);
+  }
+
   /**
    * Forgets what a compaction at `at` drops, and tells `dead` in ascending order. The first
    * generation that ended at or after `at`, or else the last, keeps its newest revision at or below
@@ -228,7 +241,7 @@ export class KeyIndex {
   keep(at: number, into: FoundRevision): boolean {
     const ended =
       typeof this.#past === "object" ? KeyHistory.of(this.#past, this).ended : undefined;
-    const last = ended?.find((candidate) => candidate.mains.at(-1)! >= at);
+    const last = ended?.[firstEndedFrom(ended, at)];
     // Without one only the live generation can be found: every ended one is over before `at`.
     if (last === undefined) return this.created !== NOT_LIVE && this.find(at, into);
     const i = lastAtOrBelow(last.mains, last.mains.length, at);

@@ -87,6 +87,19 @@ export const limits = {
   lentPinMs: 5_000,
   /** Bytes of records behind which one read of the history takes no further revision. */
   historyBytesMax: 8 * 1024 ** 2,
+  /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
+  indexedEventsMax: 1_000,
+  /** Their bytes behind which it takes no further revision. Source: one response of a watch. */
+  indexedBytesMax: 1024 ** 2,
+  /** Keys of a range up to which the index is asked. Source: an estimate of ten milliseconds. */
+  indexedKeysMax: 200_000,
+  /** Keys that the index passes in the time in which a scan takes one revision. Source: an estimate. */
+  indexedKeysPerRevision: 32,
+  /**
+   * Revisions that a scan takes in the time in which one record is read alone. Source: leveldb unpacks
+   * a block of about four of a cluster's objects for it.
+   */
+  indexedEventRevisions: 4,
   /** Keys that one synchronous stretch of a search through the index looks at. */
   indexSearchKeys: 2_000,
   /** Keys and dead revisions that one step of an index compaction looks at. */

@@ -13,9 +13,11 @@ import { type Compaction, Compactor } from "./compactor.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
-import { type History, readHistory } from "./history.js";
+import { readHistory } from "./history.js";
+import { readIndexedHistory } from "./indexed-history.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
+import type { KeyRange } from "./packed/key-tree.js";
 import { Pins } from "./pins.js";
 import { type RangeReader, rangeInChunks } from "./range.js";
 import { type RangeChunk, rangeChunks } from "./range-stream.js";
@@ -32,7 +34,14 @@ import {
   type StoreTimings,
 } from "./store-state.js";
 import { applyTxn, checkTxn, chooseBranches, hasManyOperations, readTxn } from "./txn-apply.js";
-import type { KeyAt, LeaseAttachments, UnreadKeyValues, WatchSink, WatchSource } from "./types.js";
+import type {
+  History,
+  KeyAt,
+  LeaseAttachments,
+  UnreadKeyValues,
+  WatchSink,
+  WatchSource,
+} from "./types.js";
 import { UnreadRecords } from "./unread-records.js";
 import { checkPut, WriteTransaction } from "./write-transaction.js";
 
@@ -284,6 +293,10 @@ export class Store implements WatchSource {
 
   history(from: MainRevision, revisionsMax: number): Promise<History> {
     return readHistory(this.#state, from, revisionsMax);
+  }
+
+  historyOf(range: KeyRange, from: MainRevision): History | undefined {
+    return readIndexedHistory(this.#state, range, from);
   }
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {

@@ -1,5 +1,5 @@
 import { assert } from "@kvorum/base";
-import type { DeadRevisionSink } from "./ended-generation.js";
+import type { ChangeSink, DeadRevisionSink } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
 import { countKeys } from "./packed/count-keys.js";
@@ -142,6 +142,29 @@ export class TreeIndex {
    */
   count(range: KeyRange, at: number, keysMax: number): { count: number; next: string | undefined } {
     return countKeys(this.#tree, this.#entries, { range, at, keysMax });
+  }
+
+  /** The keys of the range, deleted ones too, or any number above `keysMax`. Looks at none of them. */
+  sizeOf(range: KeyRange, keysMax: number): number {
+    let keys = 0;
+    this.#tree.walk(range, (_, from, to) => {
+      keys += to - from;
+      return keys <= keysMax;
+    });
+    return keys;
+  }
+
+  /** Tells `sink` the revisions of the range's keys, key by key. */
+  visitChanges(range: KeyRange, sink: ChangeSink): void {
+    const entries = this.#entries;
+    this.#tree.walk(range, (leaf, from, to) => {
+      for (let i = from; i < to && !sink.isDone; i++) {
+        const handle = leaf.valueAt(i);
+        if (!entries.mayChangeIn(handle, sink)) continue;
+        (entries.object(handle) ?? entries.unpack(leaf.keyAt(i), handle)).visitChanges(sink);
+      }
+      return !sink.isDone;
+    });
   }
 
   /** Puts what `change` makes of the key's entry in its place; for a restore. */

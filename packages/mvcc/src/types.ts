@@ -1,5 +1,6 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
 import type { LeaseId, MainRevision } from "@kvorum/base";
+import type { KeyRange } from "./packed/key-tree.js";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
 export interface Revision {
@@ -32,6 +33,13 @@ export interface RevisionEvents {
   readonly events: readonly StoreEvent[];
 }
 
+/** A part of the history, in order, without the revisions that have no events. */
+export interface History {
+  readonly revisions: readonly RevisionEvents[];
+  /** The first revision not looked at. */
+  readonly next: MainRevision;
+}
+
 /** A key as of a revision. */
 export interface KeyAt {
   readonly key: string;
@@ -52,14 +60,15 @@ export interface WatchSource {
   /** -1 when never compacted. */
   readonly compactRevision: MainRevision;
   /**
-   * The history from `from` on, in order: at most `revisionsMax` revisions (a revision is never
-   * split), skipping those without events. `next` is the first revision not looked at. Reads the
-   * write buffers and the engine; resolves in a later turn.
+   * The history from `from` on: at most `revisionsMax` revisions (a revision is never split). Reads
+   * the write buffers and the engine; resolves in a later turn.
    */
-  history(
-    from: MainRevision,
-    revisionsMax: number,
-  ): Promise<{ readonly revisions: readonly RevisionEvents[]; readonly next: MainRevision }>;
+  history(from: MainRevision, revisionsMax: number): Promise<History>;
+  /**
+   * The same with only the events of some keys, at once, and as far as one response goes.
+   * @returns undefined where these are so many that `history` is about as quick
+   */
+  historyOf(range: KeyRange, from: MainRevision): History | undefined;
   /** The KeyValue of `key` as of `main`; undefined when absent or compacted. Synchronous. */
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
   /** An empty list of KeyValues as of `main`. */

@@ -109,6 +109,17 @@ export class EntryTable {
     return (!isObject(handle) && this.#newestOfRows <= at) || this.find(handle, at, this.#found);
   }
 
+  /** False only if the key has no revision in `[from, to)`. */
+  mayChangeIn(
+    handle: number,
+    { from, to }: { readonly from: number; readonly to: number },
+  ): boolean {
+    const object = this.object(handle);
+    if (object !== undefined) return object.main >= from;
+    if (handle < 0 && this.#newestOfRows < from) return false;
+    return this.find(handle, to - 1, this.#found) && this.#found.main >= from;
+  }
+
   /** A revision behind which the key was neither created nor deleted. */
   steadySince(handle: number): number {
     if (handle >= 0) return handle;

@@ -103,6 +103,70 @@ describe("history", () => {
   });
 });
 
+describe("watchers at many places of a long history", () => {
+  const REVISIONS = 30_000;
+  const OTHER = 100;
+
+  beforeEach(() => {
+    for (let i = 0; i < REVISIONS; i++) store.put(`k${i % OTHER}`, "");
+    store.put("a", "last");
+  });
+
+  it("need no read of it where the index finds their events", async () => {
+    store.indexedRevisions = () => REVISIONS;
+    for (let i = 0; i < 20; i++) create(`k${i}`, { startRevision: 2 + i * 1_000 });
+    expect(await settle()).toBe(0);
+    const counts = output.take().map(({ events }) => events.length);
+    expect(counts).toEqual(Array.from({ length: 20 }, (_, i) => (REVISIONS - i * 1_000) / OTHER));
+    expect(hub.counters.slowWatchers).toBe(0);
+  });
+
+  it("share what the index has found for the same keys", async () => {
+    store.indexedRevisions = vi.fn(() => REVISIONS);
+    for (let i = 0; i < 2_000; i++) create("a", { startRevision: 2 + i });
+    await settle();
+    expect(output.take()).toHaveLength(2_000);
+    expect(vi.mocked(store.indexedRevisions).mock.calls.length).toBeLessThanOrEqual(2);
+  });
+
+  it("ask the index again some time after it was of no use", async () => {
+    store.indexedRevisions = vi.fn().mockReturnValueOnce(undefined).mockReturnValue(REVISIONS);
+    create("a", { startRevision: 2 });
+    const { scannedRevisionsMin, revisionsPerBatchMax } = watchLimits;
+    expect(await settle()).toBe(scannedRevisionsMin / revisionsPerBatchMax);
+    expect(await sent()).toEqual([`0@${REVISIONS + 2}: a=last`]);
+  });
+
+  it("read it when the index fails", async () => {
+    store.indexedRevisions = () => {
+      throw new Error("disk");
+    };
+    create("a", { startRevision: REVISIONS });
+    expect(await sent()).toEqual([`0@${REVISIONS + 2}: a=last`]);
+    expect(harness.errors).toEqual([new Error("disk")]);
+  });
+
+  it("have it read about twice, not once from each place", async () => {
+    for (let i = 0; i < 29; i++) create("a", { startRevision: 2 + i * 1_001 });
+    expect(await settle()).toBeLessThanOrEqual((2 * REVISIONS) / 1_000 + 2);
+    expect(output.take()).toHaveLength(29);
+  });
+
+  it("are not held up by another stream that is far behind", async () => {
+    const near = new FakeOutput();
+    create("a", { startRevision: 2 });
+    harness.open(near).create(createRequest("a", { startRevision: REVISIONS - 1_500 }));
+    const history = vi.spyOn(store, "history");
+    let reads = 0;
+    near.onResponse = () => {
+      reads = history.mock.calls.length;
+    };
+    await settle();
+    expect(near.take().flatMap(({ events }) => events)).toHaveLength(1);
+    expect(reads).toBeLessThanOrEqual(4);
+  });
+});
+
 describe("a slow output", () => {
   it("gets what its bounded queue kept, as if it had never been slow", async () => {
     create("a");
@@ -254,8 +318,9 @@ describe("a client that takes one response at a time", () => {
   it("gets no previous value that was compacted meanwhile", async () => {
     await take(1);
     store.compact(3);
-    await take(1);
-    const hasPrevious = output.take().map(({ events }) => events[0]!.prevKv !== undefined);
-    expect(hasPrevious).toEqual([true, false]);
+    await take(11);
+    const events = output.take().flatMap((response) => response.events);
+    const first = events.filter(({ kv }) => kv!.modRevision === 3);
+    expect(first.map(({ prevKv }) => prevKv !== undefined)).toEqual([true, false, false, false]);
   });
 });

@@ -1,10 +1,11 @@
-import type { MainRevision } from "@kvorum/base";
+import { type MainRevision, rethrowInvariant } from "@kvorum/base";
 import { type LogSlice, loggedRevision } from "./event-log.js";
 import { watchLimits } from "./limits.js";
+import { rangeOf } from "./selector.js";
 import { SliceCache } from "./slice-cache.js";
 import { SliceReader } from "./slice-reader.js";
 import type { WatchCore } from "./watch-core.js";
-import type { HubStream, Watcher } from "./watcher.js";
+import type { HubStream, Selector, Watcher } from "./watcher.js";
 import { encodeHead } from "./wire.js";
 
 /**
@@ -12,13 +13,14 @@ import { encodeHead } from "./wire.js";
  * ```
  * choose watchers of streams that take events, in rotation; end those that compaction overtook
  *   -> those that the log reaches back to: served from it, synced in the same turn
- *   -> the others: one history read from where the first of them stands; everyone within what was
- *      read gets a portion of it; where the read meets the log, the log completes it
+ *   -> those whose keys have a small part of the changes: the index finds these, selector by selector
+ *   -> the others: one read of the whole history; everyone within what was read gets a portion of it;
+ *      where the read meets the log, the log completes it
  * ```
- * The history read is kept for the next turns, so thousands of watchers that stand at one place
- * share it. The rotation keeps one that is far behind from holding up those that are nearly there.
- * While writes go on, the log keeps what is written during a read: without it a watcher would
- * never quite arrive.
+ * A read is kept for the next turns, so thousands of watchers that stand at one place share it. Reads
+ * begin by turns at the watcher furthest behind, which gathers the others on its way, and at the nearest,
+ * which would else wait for that. While writes go on, the log keeps what is written during a read:
+ * without it a watcher would never quite arrive.
  */
 export class CatchUp {
   readonly #core: WatchCore;
@@ -28,6 +30,9 @@ export class CatchUp {
   #isRunning = false;
   #isClosed = false;
   readonly #slices: SliceCache;
+  /** Apart from the others, which they would displace. */
+  readonly #indexedSlices: SliceCache;
+  #isTurnOfNearest = false;
   /** Changes when the store's content is replaced; a read from before is worth nothing. */
   #epoch = 0;
 
@@ -35,6 +40,7 @@ export class CatchUp {
     this.#core = core;
     this.#onError = onError;
     this.#slices = new SliceCache(core.clock);
+    this.#indexedSlices = new SliceCache(core.clock);
   }
 
   /** `stream` has lagging watchers and takes events. */
@@ -48,35 +54,42 @@ export class CatchUp {
   /** The store's content was replaced. */
   reset(): void {
     this.#epoch++;
-    this.#slices.clear();
+    this.#forgetSlices();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#ready.clear();
+    this.#forgetSlices();
+  }
+
+  #forgetSlices(): void {
     this.#slices.clear();
+    this.#indexedSlices.clear();
   }
 
   readonly #turn = (): void => {
     if (this.#isClosed) return;
     const chosen = this.#choose();
-    const first = this.#serveFromLog(chosen);
-    if (first === undefined) {
+    this.#isTurnOfNearest = !this.#isTurnOfNearest;
+    const scanning = this.#serveFromIndex(this.#serveFromLog(chosen));
+    if (scanning.length === 0) {
       if (this.#core.counters.slowWatchers === 0) {
         this.#core.log.forgetBytes();
-        this.#slices.clear();
+        this.#forgetSlices();
       }
       this.#isRunning = this.#ready.size > 0;
       if (this.#isRunning) this.#core.clock.soon(this.#turn);
       return;
     }
-    const slice = this.#slices.find(first.next, this.#core.source);
+    const from = this.#placeToRead(scanning);
+    const slice = this.#slices.find(from, this.#core.source);
     if (slice !== undefined) {
       this.#serve(chosen, this.#completed(slice));
       this.#core.clock.soon(this.#turn);
       return;
     }
-    void this.#readHistory(first.next, chosen);
+    void this.#readHistory(from, chosen);
   };
 
   /** Watchers to serve in this turn; streams that need no service are taken off the list. */
@@ -97,30 +110,72 @@ export class CatchUp {
     return chosen;
   }
 
-  /** @returns the first watcher that the log doesn't reach back to */
-  #serveFromLog(chosen: readonly Watcher[]): Watcher | undefined {
-    if (chosen.length === 0) return undefined;
+  /** @returns the watchers that the log doesn't reach back to */
+  #serveFromLog(chosen: readonly Watcher[]): readonly Watcher[] {
+    if (chosen.length === 0) return chosen;
     const { log, source } = this.#core;
     const from = chosen.reduce((least, { next }) => Math.min(least, next), chosen[0]!.next);
     const whole = log.since(from, source);
     if (whole !== undefined) {
       this.#serve(chosen, whole);
-      return undefined;
+      return [];
     }
     const reached: Watcher[] = [];
     let reachedFrom = source.currentRevision;
-    let first: Watcher | undefined;
+    const behind: Watcher[] = [];
     for (const watcher of chosen) {
       if (log.reaches(watcher.next)) {
         reached.push(watcher);
         reachedFrom = Math.min(reachedFrom, watcher.next);
       } else {
-        first ??= watcher;
+        behind.push(watcher);
       }
     }
     const slice = log.since(reachedFrom, source);
     if (slice !== undefined) this.#serve(reached, slice);
-    return first;
+    return behind;
+  }
+
+  /** @returns the watchers that need the whole history; some others may have to wait for a turn */
+  #serveFromIndex(behind: readonly Watcher[]): readonly Watcher[] {
+    const { clock } = this.#core;
+    const endMs = clock.nowMs() + watchLimits.indexedTurnMs;
+    for (const [selector, watchers] of bySelector(
+      behind.filter((watcher) => !isScanning(watcher)),
+    )) {
+      const from = this.#placeToRead(watchers);
+      const slice = this.#readIndexed(selector, from);
+      if (slice !== undefined) this.#serve(watchers, slice);
+      else {
+        const scansUntil = from + watchLimits.scannedRevisionsMin;
+        for (const watcher of watchers) if (watcher.next >= from) watcher.scansUntil = scansUntil;
+      }
+      if (clock.nowMs() >= endMs) break;
+    }
+    return behind.filter(isScanning);
+  }
+
+  #readIndexed(selector: Selector, from: MainRevision): LogSlice | undefined {
+    const { source } = this.#core;
+    const kept = this.#indexedSlices.find(from, source, selector);
+    if (kept !== undefined) return kept;
+    try {
+      const read = source.historyOf(rangeOf(selector), from);
+      if (read === undefined) return undefined;
+      const revisions = read.revisions.map(loggedRevision);
+      const slice = { keys: selector, from, next: read.next, revisions };
+      this.#indexedSlices.add(slice);
+      return slice;
+    } catch (error) {
+      rethrowInvariant(error);
+      this.#onError(error);
+      return undefined;
+    }
+  }
+
+  #placeToRead(watchers: readonly Watcher[]): MainRevision {
+    const places = watchers.map(({ next }) => next);
+    return this.#isTurnOfNearest ? Math.max(...places) : Math.min(...places);
   }
 
   async #readHistory(from: MainRevision, chosen: readonly Watcher[]): Promise<void> {
@@ -175,6 +230,23 @@ export class CatchUp {
       stream.advance(watcher, batch, next);
       streams.add(stream);
     }
-    for (const stream of streams) stream.flush();
+    for (const stream of streams) {
+      stream.flush();
+      if (this.#ready.delete(stream)) this.#ready.add(stream);
+    }
   }
+}
+
+function isScanning({ next, scansUntil }: Watcher): boolean {
+  return next < scansUntil;
+}
+
+function bySelector(watchers: readonly Watcher[]): Map<Selector, Watcher[]> {
+  const groups = new Map<Selector, Watcher[]>();
+  for (const watcher of watchers) {
+    const group = groups.get(watcher.kind.selector);
+    if (group === undefined) groups.set(watcher.kind.selector, [watcher]);
+    else group.push(watcher);
+  }
+  return groups;
 }

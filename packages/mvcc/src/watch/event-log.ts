@@ -54,6 +54,8 @@ export type StorePosition = Pick<WatchSource, "currentRevision" | "compactRevisi
 
 /** All revisions with events in [from, next), in order. */
 export interface LogSlice {
+  /** With one, it has the events of these keys alone. */
+  readonly keys?: object | undefined;
   readonly from: MainRevision;
   readonly next: MainRevision;
   readonly revisions: readonly LoggedRevision[];

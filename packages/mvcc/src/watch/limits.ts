@@ -4,6 +4,13 @@ export const watchLimits = {
   watchersPerRoundMax: 512,
   /** Revisions of one catch-up response, and of one history read. etcd: watchBatchMaxRevs */
   revisionsPerBatchMax: 1_000,
+  /** How long the index is asked for the events of one selector after the other, in one turn. */
+  indexedTurnMs: 3,
+  /**
+   * Revisions that a watcher takes from reads of the whole history once the index was of no use to it.
+   * Source: an estimate of ten times what asking may cost.
+   */
+  scannedRevisionsMin: 20_000,
   /** Wait before a failed history read is tried again. etcd: watchResyncPeriod */
   resyncPeriodMs: 100,
   /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */

@@ -1,9 +1,15 @@
+import type { KeyRange } from "../packed/key-tree.js";
+import { keyAfter } from "../tree-index.js";
 import type { ResponseKind, Selector } from "./watcher.js";
 
 /** Whether `key` is one of those that the selector asks for. */
 export function selects(selector: Selector, key: string): boolean {
   if (selector.end === undefined) return key === selector.key;
   return key >= selector.key && (selector.end === "" || key < selector.end);
+}
+
+export function rangeOf({ key, end }: Selector): KeyRange {
+  return { start: key, end: end === "" ? undefined : (end ?? keyAfter(key)) };
 }
 
 /** The kind of `selector` with these options, made when it is the first. */

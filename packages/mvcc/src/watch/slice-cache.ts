@@ -20,14 +20,17 @@ export class SliceCache {
     this.#clock = clock;
   }
 
-  /** A slice that has revision `main`. */
+  /** A slice that has revision `main`, of just these `keys`. */
   find(
     main: MainRevision,
     store: { readonly compactRevision: MainRevision },
+    keys?: LogSlice["keys"],
   ): LogSlice | undefined {
     if (store.compactRevision !== this.#compactRevision) this.clear();
     this.#compactRevision = store.compactRevision;
-    const at = this.#slices.findLastIndex(({ from, next }) => from <= main && main < next);
+    const at = this.#slices.findLastIndex(
+      (slice) => slice.keys === keys && slice.from <= main && main < slice.next,
+    );
     if (at < 0) return undefined;
     const [slice] = this.#slices.splice(at, 1);
     this.add(slice!);

@@ -46,6 +46,10 @@ class Run {
     this.#prng = createPrng(seed);
     this.#hub = new WatchHub({ source: this.#store, clock: this.#clock, header: testHeader });
     this.#store.sink = this.#hub;
+    // Once the index has refused, a watcher doesn't ask it again in so short a history.
+    const refusals = [0, 1, 10][seed % 3]!;
+    this.#store.indexedRevisions = () =>
+      this.#prng.below(10) < refusals ? undefined : 1 + this.#prng.below(200);
   }
 
   async run(): Promise<void> {

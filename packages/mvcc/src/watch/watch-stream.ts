@@ -236,6 +236,7 @@ export class WatchStream implements HubStream {
       startRevision: request.startRevision,
       state: "closed",
       next: request.startRevision,
+      scansUntil: 0,
       cohort: undefined,
       slot: 0,
       quiet: true,

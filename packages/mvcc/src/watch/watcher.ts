@@ -40,6 +40,8 @@ export interface Watcher {
   state: WatcherState;
   /** The first revision that a lagging or future watcher has yet to be given. */
   next: MainRevision;
+  /** While it stands before this, the index is not asked for its events: they were too many. */
+  scansUntil: MainRevision;
   /** Where live events find a synced watcher, and its place there. */
   cohort: Cohort | undefined;
   slot: number;

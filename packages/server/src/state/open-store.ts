@@ -100,6 +100,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
         return opened.store.isCold;
       },
       history: (from, revisionsMax) => opened.store.history(from, revisionsMax),
+      historyOf: (range, from) => opened.store.historyOf(range, from),
       keyValueAt: (key, main) => opened.store.keyValueAt(key, main),
       unreadAt: (main) => opened.store.unreadAt(main),
       readAhead: (wanted) => opened.store.readAhead(wanted),

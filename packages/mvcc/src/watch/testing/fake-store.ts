@@ -1,6 +1,8 @@
 import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
+import type { KeyRange } from "../../packed/key-tree.js";
 import type {
+  History,
   KeyAt,
   RevisionEvents,
   StoreEvent,
@@ -39,6 +41,8 @@ export class FakeStore implements WatchSource {
   /** What `readAhead` was told. */
   readonly fetched: (readonly KeyAt[])[] = [];
   readonly reads: PendingRead[] = [];
+  /** Asked by each `historyOf`: how many revisions it covers; undefined refuses. */
+  indexedRevisions: () => number | undefined = () => undefined;
   readonly #versions = new Map<string, Version[]>();
 
   /** One transaction; changes nothing when it only deletes absent keys. */
@@ -68,10 +72,7 @@ export class FakeStore implements WatchSource {
     this.compactRevision = revision;
   }
 
-  history(
-    from: MainRevision,
-    revisionsMax: number,
-  ): Promise<{ readonly revisions: readonly RevisionEvents[]; readonly next: MainRevision }> {
+  history(from: MainRevision, revisionsMax: number): Promise<History> {
     return new Promise((resolve, reject) => {
       const run = () => {
         const end = Math.min(from + revisionsMax, this.currentRevision + 1);
@@ -82,6 +83,17 @@ export class FakeStore implements WatchSource {
       };
       this.reads.push({ run, fail: reject });
     });
+  }
+
+  historyOf({ start, end }: KeyRange, from: MainRevision): History | undefined {
+    const count = this.indexedRevisions();
+    if (count === undefined) return undefined;
+    const next = Math.min(from + count, this.currentRevision + 1);
+    const isOfRange = ({ key }: StoreEvent) => key >= start && (end === undefined || key < end);
+    const revisions = this.all
+      .filter(({ main, events }) => main >= from && main < next && events.some(isOfRange))
+      .map(({ main, events }) => ({ main, events: events.filter(isOfRange) }));
+    return { revisions, next };
   }
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {

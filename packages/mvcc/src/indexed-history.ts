@@ -1,0 +1,106 @@
+import type { MainRevision } from "@kvorum/base";
+import { DeleteEvent } from "./delete-event.js";
+import type { ChangeSink } from "./ended-generation.js";
+import { readAheadRevisions } from "./gathered-reads.js";
+import { toEvent } from "./history.js";
+import { limits } from "./limits.js";
+import type { KeyRange } from "./packed/key-tree.js";
+import type { StoreState } from "./store-state.js";
+import type { History, Revision, StoreEvent } from "./types.js";
+
+/**
+ * The events of a range from revision `from` on, found by the index: that costs the range's keys and
+ * these events, whatever else was written. `limits.indexedEventsMax` and `limits.indexedBytesMax` bound
+ * them; a revision is never split.
+ * @returns undefined where `readHistory` is about as quick, or knows more than the index
+ * @throws as `RecordReader.read`
+ */
+export function readIndexedHistory(
+  state: StoreState,
+  range: KeyRange,
+  from: MainRevision,
+): History | undefined {
+  const { index, strays, compactRevision, currentRevision, records } = state;
+  // Of the compacted revision the index may name a put that is deleted already.
+  if (from <= compactRevision || strays.length > 0) return undefined;
+  const to = currentRevision + 1;
+  const keysMax = Math.min(limits.indexedKeysMax, (to - from) * limits.indexedKeysPerRevision);
+  const keys = index.sizeOf(range, keysMax);
+  if (keys > keysMax) return undefined;
+  const changes = new FirstChanges({ from, to, keys });
+  index.visitChanges(range, changes);
+  changes.cutAtCount();
+  changes.cutAtBytes(({ main, sub }) => records.sizes.of(main, sub));
+  if (changes.isDone) return undefined;
+  return { revisions: revisionsOf(state, changes.list), next: changes.to };
+}
+
+interface Change extends Revision {
+  readonly key: string;
+  readonly isTombstone: boolean;
+}
+
+/** All changes of a range in `[from, to)`. They come by key; as they become many, `to` is lowered. */
+class FirstChanges implements ChangeSink {
+  readonly from: MainRevision;
+  to: MainRevision;
+  /** They are so close together that the index gains nothing. */
+  isDone = false;
+  /** In revision order after a cut. */
+  readonly list: Change[] = [];
+  readonly #keys: number;
+
+  /** @param span.keys how many the range has */
+  constructor(span: { readonly from: number; readonly to: number; readonly keys: number }) {
+    this.from = span.from;
+    this.to = span.to;
+    this.#keys = span.keys;
+  }
+
+  add(key: string, main: number, sub: number, isTombstone: boolean): void {
+    const count = this.list.push({ key, main, sub, isTombstone });
+    if (count > 2 * limits.indexedEventsMax) this.cutAtCount();
+  }
+
+  cutAtCount(): void {
+    this.list.sort((left, right) => left.main - right.main || left.sub - right.sub);
+    this.#endBefore(this.list[limits.indexedEventsMax]?.main ?? this.to);
+  }
+
+  /** After `cutAtCount`. */
+  cutAtBytes(bytesOf: (change: Change) => number): void {
+    let bytes = 0;
+    for (const change of this.list) {
+      bytes += bytesOf(change);
+      if (bytes < limits.indexedBytesMax) continue;
+      this.#endBefore(this.list.find(({ main }) => main > change.main)?.main ?? this.to);
+      return;
+    }
+  }
+
+  #endBefore(main: MainRevision): void {
+    this.to = main;
+    this.list.length = this.list.findLastIndex((change) => change.main < main) + 1;
+    const revisionsWorth =
+      this.#keys / limits.indexedKeysPerRevision + this.list.length * limits.indexedEventRevisions;
+    this.isDone ||= revisionsWorth >= this.to - this.from;
+  }
+}
+
+function revisionsOf(state: StoreState, changes: readonly Change[]): History["revisions"] {
+  if (state.records.isCold) {
+    readAheadRevisions(
+      state,
+      changes.filter(({ isTombstone }) => !isTombstone),
+    );
+  }
+  const revisions: { readonly main: MainRevision; readonly events: StoreEvent[] }[] = [];
+  for (const { key, main, sub, isTombstone } of changes) {
+    if (revisions.at(-1)?.main !== main) revisions.push({ main, events: [] });
+    const event = isTombstone
+      ? new DeleteEvent(key, main, sub)
+      : toEvent({ main, sub }, state.reader.readOnce(main, sub), false);
+    revisions.at(-1)!.events.push(event);
+  }
+  return revisions;
+}
