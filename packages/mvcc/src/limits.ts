@@ -156,9 +156,8 @@ export const limits = {
   /** Records hashed in one synchronous stretch. */
   hashChunkRecords: 1_000,
   /**
-   * Records that a restore sorts together before it puts them into the index; with one batch of a
-   * scan more at most 2^20. The first block is loaded in one go, so it should hold all of a store
-   * of a million keys.
+   * Records that a restore sorts together before it puts them into the index; at most 2^20. Source: with
+   * eight times as many a million keys were no quicker, and took up to twice the memory.
    */
-  restoreBlockRecords: 2 ** 20 - 4_096,
+  restoreBlockRecords: 2 ** 17,
 } as const;

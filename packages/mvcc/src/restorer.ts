@@ -78,7 +78,6 @@ export class Restorer {
       this.strays.push({ main, sub, isTombstone });
     }
     cursor.recycle();
-    if (this.#keys.length >= limits.restoreBlockRecords) this.#enterBlock();
   }
 
   /** No more records come. */
@@ -102,7 +101,6 @@ export class Restorer {
     for (const head of headsIn(frame)) if (head.main > this.#knownUpTo) this.#gather(head);
     this.#knownUpTo = frame.upTo;
     this.lastMain = frame.upTo;
-    if (this.#keys.length >= limits.restoreBlockRecords) this.#enterBlock();
   }
 
   /** Tombstones that were deleted before this revision, as if they were still stored. */
@@ -113,10 +111,14 @@ export class Restorer {
       this.#nextDeleted++;
       // Noted, and not deleted yet.
       if (deleted.main === main && deleted.sub === sub) return;
-      const { key, ...revision } = deleted;
-      this.#leases.delete(key);
-      this.#keys.push(key);
-      this.#records.push({ ...revision, isTombstone: true, created: 0, version: 0 });
+      this.#leases.delete(deleted.key);
+      this.#push(deleted.key, {
+        main: deleted.main,
+        sub: deleted.sub,
+        isTombstone: true,
+        created: 0,
+        version: 0,
+      });
     }
   }
 
@@ -126,9 +128,13 @@ export class Restorer {
     this.lastMain = main;
     if (lease !== 0n && !isTombstone) this.#leases.set(key, lease);
     else if (this.#leases.size !== 0) this.#leases.delete(key);
-    this.#keys.push(key);
     const isCreation = version === 1 && created === main && sub === 0 && !isTombstone;
-    this.#records.push(isCreation ? main : { main, sub, isTombstone, created, version });
+    this.#push(key, isCreation ? main : { main, sub, isTombstone, created, version });
+  }
+
+  #push(key: string, record: RestoredRecord): void {
+    this.#keys.push(key);
+    if (this.#records.push(record) === limits.restoreBlockRecords) this.#enterBlock();
   }
 
   #enterBlock(): void {

@@ -85,6 +85,8 @@ export class Checkpointer {
   #passedOver = 0;
   /** `RecordSizes.putBytes` at the last failure: as much must come again before the next try. */
   #failedAtPutBytes = 0;
+  /** The same of the current notes. */
+  #failedAtNotesBytes = 0;
   #isStopped = false;
   /** What is under way is to end, since the stop has a better use for its time. */
   #isOutdated = false;
@@ -194,6 +196,7 @@ export class Checkpointer {
     const { place } = this.#options;
     this.#current = { ...checkpoint, notes: new TombstoneNotes(place, header, tombstonesEnd) };
     this.#appendix = new Appendix(place, sizeBytes, appendixEnd);
+    this.#failedAtNotesBytes = 0;
   }
 
   /** Reads what the start has not, so that the engine finds damage though nobody asks for it. */
@@ -231,6 +234,7 @@ export class Checkpointer {
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#failedAtPutBytes = this.#state.records.sizes.putBytes;
+        this.#failedAtNotesBytes = this.#current?.notes.sizeBytes ?? 0;
         // Which of the two files has the name is not known then.
         if (this.#isReplacing) this.#appendix = undefined;
         if (!this.#isStopped) this.#failed("failed to write a checkpoint of the index", error);
@@ -262,7 +266,9 @@ export class Checkpointer {
     const checkpointPutBytes = Math.max(putBytes, this.#failedAtPutBytes);
     const { sizes } = this.#state.records;
     const { place: options } = this.#options;
-    return { sizes, checkpointBytes, checkpointPutBytes, appendix: this.#appendix, options };
+    const notesBytes = (this.#current?.notes.sizeBytes ?? 0) - this.#failedAtNotesBytes;
+    const appendix = this.#appendix;
+    return { sizes, checkpointBytes, checkpointPutBytes, notesBytes, appendix, options };
   }
 
   #isDueBeforeStop(): boolean {

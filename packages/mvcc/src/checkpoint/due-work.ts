@@ -20,6 +20,8 @@ export interface Standing {
   readonly checkpointBytes: number;
   /** `RecordSizes.putBytes` at its revision, or at the last failure: as much must come again. */
   readonly checkpointPutBytes: number;
+  /** Of the notes on deleted keys, without those that were there at the last failure. */
+  readonly notesBytes: number;
   readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
   readonly options: DueOptions;
 }
@@ -27,6 +29,7 @@ export interface Standing {
 /** Whether writing the index anew is worth what it saves a start. */
 export function isCheckpointDue(standing: Standing): boolean {
   const { sizes, checkpointBytes, checkpointPutBytes, appendix, options } = standing;
+  if (hasLongNotes(standing)) return true;
   const { sinceBytesMin = limits.sinceBytesMin } = options;
   const worthwhileBytes = Math.max(
     sinceBytesMin,
@@ -62,9 +65,14 @@ export function isDueBeforeStop(standing: Standing, keys: number): boolean {
   const sizeBytes = keys * limits.keyBytes;
   if (sizeBytes * limits.msOfByte >= limits.stopMsMax) return false;
   const isLong = (appendix?.sizeBytes ?? 0) > sizeBytes * limits.stopAppendixShareMax;
-  if (isLong && isCheckpointDue(standing)) return true;
+  if (hasLongNotes(standing) || (isLong && isCheckpointDue(standing))) return true;
   const worthwhileBytes = (checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
   return unreadOf(standing).bytes >= Math.max(stopSinceBytesMin, worthwhileBytes);
+}
+
+/** Deletions put hardly anything, but a start would load their keys only to forget them again. */
+function hasLongNotes({ notesBytes, checkpointBytes }: Standing): boolean {
+  return notesBytes >= Math.max(limits.notesBytesMin, checkpointBytes * limits.notesShareMax);
 }
 
 function hasLargeRecords(standing: Standing): boolean {

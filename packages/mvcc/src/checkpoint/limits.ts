@@ -26,6 +26,13 @@ export const limits = {
   appendixShareMax: 1 / 4,
   /** The same before an orderly stop, by `keyBytes`. Source: a start took some 100 ns a byte of it. */
   stopAppendixShareMax: 1 / 2,
+  /**
+   * The size of the notes, in terms of their checkpoint, from which on it is written anew. Source: an
+   * estimate; they are then of a fifth of its keys, and take a start as long as all of these.
+   */
+  notesShareMax: 1 / 2,
+  /** Notes of fewer bytes never cause one. Source: an estimated tenth of a second of a start. */
+  notesBytesMin: 1024 ** 2,
   /** Frames of heads that wait for it in memory. Source: those of some 100 MB of objects of 2 kB. */
   settledFramesMax: 16,
   /** A commit with more small records gives it no heads. Source: an estimated quarter millisecond. */

@@ -36,6 +36,10 @@ export class TombstoneNotes {
     return this.#revision;
   }
 
+  get sizeBytes(): number {
+    return this.#end;
+  }
+
   /** Resolves when those of the compaction at `revision` are durable. */
   async write(revision: number, tombstones: readonly Tombstone[]): Promise<void> {
     const isNew = this.#end === 0;
