@@ -25,7 +25,7 @@ export interface Generation extends EndedGeneration {
 
 /**
  * All revisions of one key, in generations; a generation runs from a key's creation to its
- * tombstone (etcd's keyIndex). The index keeps one only for a key that is not settled, see
+ * tombstone (etcd's keyIndex). The index keeps one only for a key with a history, see
  * `EntryTable`. All but the newest revision stands in an object of its own.
  *
  *   ended[0]            ended[1]            live
@@ -92,11 +92,6 @@ export class KeyIndex {
   /** Whether a compaction may find something to forget, now or later. */
   get hasHistory(): boolean {
     return this.#past !== undefined;
-  }
-
-  /** Its newest revision is all that there is to know. */
-  get isSettled(): boolean {
-    return this.#past === undefined && this.lease === 0n;
   }
 
   /** The tree holds something else of the key from now on; who still knows this one can tell. */
@@ -266,9 +261,8 @@ export class KeyIndex {
 
   /** The main revision, if this is all that the key's state says; see `IndexEntry`. */
   get single(): number | undefined {
-    const isSingle =
-      this.isSettled && this.created === this.main && this.version === 1 && this.sub === 0;
-    return isSingle ? this.main : undefined;
+    const isCreation = this.created === this.main && this.version === 1 && this.sub === 0;
+    return isCreation && !this.hasHistory && this.lease === 0n ? this.main : undefined;
   }
 }
 

@@ -1,8 +1,8 @@
 import { type IndexEntry, KeyIndex } from "./key-index.js";
 
 /**
- * A record of bucket "key" as the index needs it. One that creates its key, at sub 0, stands as its
- * main revision alone, which most records of a large store are.
+ * A record of bucket "key" as the index needs it. One that creates its key, at sub 0 and without a lease,
+ * stands as its main revision alone, which most records of a large store are.
  */
 export type RestoredRecord =
   | number
@@ -12,6 +12,7 @@ export type RestoredRecord =
       readonly isTombstone: boolean;
       readonly created: number;
       readonly version: number;
+      readonly lease: bigint;
     };
 
 /**
@@ -32,7 +33,7 @@ export function extendEntry(
     return index;
   }
   if (typeof record === "number") index.put(record, 0, 0n);
-  else index.put(record.main, record.sub, 0n);
+  else index.put(record.main, record.sub, record.lease);
   index.created = typeof record === "number" ? record : record.created;
   index.version = typeof record === "number" ? 1 : record.version;
   return index;
@@ -45,8 +46,8 @@ export function isRepeated(entry: IndexEntry | undefined, record: RestoredRecord
 }
 
 function firstEntry(key: string, record: Exclude<RestoredRecord, number>): IndexEntry {
-  const { main, sub, created, version, isTombstone } = record;
-  const index = new KeyIndex(key, { main, sub, created, version }, 0n);
+  const { main, sub, created, version, isTombstone, lease } = record;
+  const index = new KeyIndex(key, { main, sub, created, version }, lease);
   if (isTombstone) index.tombstoneAlone(main, sub);
   return index.single ?? index;
 }

@@ -1,4 +1,5 @@
 import type { FastBatch, View } from "@kvorum/backends";
+import type { LeaseId } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
@@ -23,8 +24,6 @@ export class Restorer {
   readonly strays: StrayRecord[] = [];
   lastMain = 1;
   readonly #reader = new KeyValueReader();
-  /** Leases of newest records; keys without one are absent. */
-  readonly #leases: Map<string, bigint>;
   #hasLoaded = false;
   /** Not met yet by the scan. */
   readonly #deletedSince: readonly Tombstone[];
@@ -43,7 +42,6 @@ export class Restorer {
   constructor(sizes: RecordSizes, checkpoint?: LoadedCheckpoint) {
     this.index = checkpoint?.index ?? new TreeIndex();
     this.#sizes = sizes;
-    this.#leases = checkpoint?.leases ?? new Map<string, bigint>();
     this.#deletedSince = checkpoint?.tombstones ?? [];
     this.#knownUpTo = checkpoint?.header.revision ?? -1;
     if (checkpoint === undefined) return;
@@ -86,15 +84,29 @@ export class Restorer {
     this.#enterBlock();
   }
 
+  /** After `end`: until then the index has the lease that each newest record names, even a lost one. */
   attachLeases(leases: LeaseAttachments): void {
-    for (const [key, lease] of this.#leases) {
-      if (!leases.has(lease)) {
-        this.hasLostLeases = true;
-        continue;
+    // In blocks by lease, since the lessor keeps them in that order.
+    const block = new Map<LeaseId, string[]>();
+    const attachBlock = (): void => {
+      for (const [lease, keys] of block) {
+        for (const key of keys) leases.attach({ key, lease, previous: 0n });
       }
-      this.index.attach(key, lease);
-      leases.attach({ key, lease, previous: 0n });
-    }
+      block.clear();
+    };
+    let count = 0;
+    this.index.checkLeases((key, lease) => {
+      const keys = block.get(lease);
+      if (keys !== undefined) keys.push(key);
+      else if (leases.has(lease)) block.set(lease, [key]);
+      else {
+        this.hasLostLeases = true;
+        return false;
+      }
+      if (++count % limits.restoreBlockRecords === 0) attachBlock();
+      return true;
+    });
+    attachBlock();
   }
 
   #addHeads(frame: AppendixFrame): void {
@@ -111,13 +123,13 @@ export class Restorer {
       this.#nextDeleted++;
       // Noted, and not deleted yet.
       if (deleted.main === main && deleted.sub === sub) return;
-      this.#leases.delete(deleted.key);
       this.#push(deleted.key, {
         main: deleted.main,
         sub: deleted.sub,
         isTombstone: true,
         created: 0,
         version: 0,
+        lease: 0n,
       });
     }
   }
@@ -126,10 +138,9 @@ export class Restorer {
     this.#gatherDeleted(main, sub);
     this.#sizes.put(main, sub, bytes);
     this.lastMain = main;
-    if (lease !== 0n && !isTombstone) this.#leases.set(key, lease);
-    else if (this.#leases.size !== 0) this.#leases.delete(key);
     const isCreation = version === 1 && created === main && sub === 0 && !isTombstone;
-    this.#push(key, isCreation ? main : { main, sub, isTombstone, created, version });
+    const isShort = isCreation && lease === 0n;
+    this.#push(key, isShort ? main : { main, sub, isTombstone, created, version, lease });
   }
 
   #push(key: string, record: RestoredRecord): void {

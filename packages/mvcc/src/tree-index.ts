@@ -194,10 +194,13 @@ export class TreeIndex {
     return handle !== undefined && (this.#entries.object(handle)?.isLive ?? true);
   }
 
-  attach(key: string, lease: bigint): void {
-    const handle = this.#tree.get(key);
-    assert(handle !== undefined, "a lease of an unknown key");
-    this.#objectOf(key, handle).lease = lease;
+  /** Tells `keeps` each key that has a lease, in order; where it says no, the key has none any more. */
+  checkLeases(keeps: (key: string, lease: bigint) => boolean): void {
+    const entries = this.#entries;
+    this.#walk({ start: "", end: undefined }, Number.POSITIVE_INFINITY, (leaf, i) => {
+      const lease = entries.leaseOf(leaf.valueAt(i));
+      if (lease !== 0n && !keeps(leaf.keyAt(i), lease)) entries.setLease(leaf.valueAt(i), 0n);
+    });
   }
 
   /**
@@ -284,7 +287,7 @@ export class TreeIndex {
   #compactEntry(entry: KeyIndex, at: number, dead: DeadRevisionSink): boolean {
     const { key } = entry;
     const isLeft = entry.compact(at, dead);
-    if (isLeft && !entry.isSettled) return entry.hasHistory;
+    if (isLeft && entry.hasHistory) return true;
     this.#entries.free(this.#tree.get(key)!);
     if (isLeft) this.#tree.set(key, this.#entries.add(entry));
     else this.#tree.delete(key);

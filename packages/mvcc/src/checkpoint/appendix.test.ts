@@ -267,6 +267,7 @@ test("it pauses less when it is behind", () => {
   const end = { position: 0, revision: 1, put: sizes.totalPut };
   const standing = {
     ...{ sizes, checkpointBytes: 1, checkpointPutBytes: 0, appendix: { end, sizeBytes: 0 } },
+    notesBytes: 0,
     options: { appendixSinceBytesMin: 5_000 },
   };
   sizes.put(2, 0, 6_000);

@@ -65,7 +65,6 @@ export class EntryWriter {
 export class EntryReader {
   key = "";
   entry: IndexEntry = 0;
-  lease = 0n;
   readonly #from: PayloadReader;
   readonly #newest: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
   /** The last key's bytes, and room behind them. */
@@ -81,13 +80,12 @@ export class EntryReader {
     if (from.isAtEnd) return false;
     this.#readKey();
     const count = from.number();
-    this.lease = 0n;
     if (count === 0) {
       this.entry = from.number();
       return true;
     }
     const index = count === 1 ? this.#readLife() : this.#readLives(count);
-    this.lease = from.number64();
+    index.lease = from.number64();
     this.entry = index.single ?? index;
     return true;
   }

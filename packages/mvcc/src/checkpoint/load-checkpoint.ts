@@ -20,8 +20,6 @@ export interface LoadedCheckpoint {
   readonly index: TreeIndex;
   /** To look up in the engine, whether the checkpoint is its own. */
   readonly someKeys: readonly string[];
-  /** Of the newest records. */
-  readonly leases: Map<string, bigint>;
   /** What compactions have deleted since, by revision. */
   readonly tombstones: readonly Tombstone[];
   /** Without the appendix. */
@@ -82,14 +80,13 @@ async function readIndex(
   let header: CheckpointHeader | undefined;
   const index = new TreeIndex();
   const sample = new KeySample();
-  const leases = new Map<string, bigint>();
   const frames = readFrames(file);
   for await (const { kind, payload, end } of frames) {
     if (kind === "header") header = decodeHeader(payload);
     if (header === undefined) return "it has another version";
     if (kind === "end") {
       const appendix = await readAppendix(frames, { position: end, revision: header.revision });
-      return { header, index, someKeys: sample.keys, leases, sizeBytes: end, appendix };
+      return { header, index, someKeys: sample.keys, sizeBytes: end, appendix };
     }
     if (kind === "sizes") readSizes(payload, sizes);
     if (kind !== "keys") continue;
@@ -100,7 +97,6 @@ async function readIndex(
       sample.add(reader.key, reader.entry);
       keys.push(reader.key);
       entries.push(reader.entry);
-      if (reader.lease !== 0n) leases.set(reader.key, reader.lease);
     }
     index.load(keys, entries);
   }

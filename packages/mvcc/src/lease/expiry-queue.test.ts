@@ -6,8 +6,7 @@ import { leaseLimits } from "./limits.js";
 function leaseOf(id: number, expiryMs: number): Lease {
   const never = Number.POSITIVE_INFINITY;
   const times = { expiryMs, queuedMs: never, checkpointMs: never };
-  const keys = new Set<string>();
-  return { id: BigInt(id), ttlSeconds: 60, remainingSeconds: 0, ...times, keys, isRevoked: false };
+  return { id: BigInt(id), ttlSeconds: 60, remainingSeconds: 0, ...times, isRevoked: false };
 }
 
 it("makes no entry for a renewal, and finds the new time when the old one comes", () => {

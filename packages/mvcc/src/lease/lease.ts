@@ -13,7 +13,5 @@ export interface Lease {
   queuedMs: number;
   /** The same in the checkpoint heap. */
   checkpointMs: number;
-  /** Attached keys, one character a byte. */
-  readonly keys: Set<string>;
   isRevoked: boolean;
 }

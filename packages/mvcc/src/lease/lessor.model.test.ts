@@ -121,7 +121,7 @@ class Run {
 
   #attach(): void {
     const key = KEYS[this.#prng.below(KEYS.length)]!;
-    const previous = this.#lessor.leaseOf(key);
+    const previous = [...this.#model].find(([, { keys }]) => keys.has(key))?.[0] ?? 0n;
     const lease = this.#prng.below(4) === 0 ? 0n : this.#pick();
     if (lease === 0n) this.#lessor.detach({ key, lease: previous });
     else this.#lessor.attach({ key, lease, previous });
@@ -196,8 +196,8 @@ class Run {
     const isSorted = expiries.every((expiry, i) => i === 0 || expiry >= expiries[i - 1]!);
     expect(isSorted, `sorted by expiry: ${expiries}`).toBe(true);
     const actual = order.map((id) => {
-      const { ttlSeconds, grantedTtlSeconds, keys } = this.#lessor.timeToLive(id)!;
-      return `${id} ${ttlSeconds} ${grantedTtlSeconds} ${[...keys].sort()}`;
+      const { ttlSeconds, grantedTtlSeconds } = this.#lessor.timeToLive(id)!;
+      return `${id} ${ttlSeconds} ${grantedTtlSeconds} ${this.#lessor.keysOf(id)}`;
     });
     const expected = [...this.#model].map(([id, { ttlSeconds, expiryMs, keys }]) => {
       const left = Math.trunc((expiryMs - nowMs) / 1_000) || 0;

@@ -75,20 +75,18 @@ describe("attachments", () => {
     lessor.attach({ key: "b", lease: 1n, previous: 0n });
     lessor.attach({ key: "a", lease: 1n, previous: 0n });
     lessor.attach({ key: "b", lease: 2n, previous: 1n });
-    expect(lessor.leaseOf("b")).toBe(2n);
-    expect(lessor.timeToLive(1n)?.keys).toEqual(["a"]);
+    expect([lessor.keysOf(1n), lessor.keysOf(2n)]).toEqual([["a"], ["b"]]);
     lessor.detach({ key: "b", lease: 1n });
-    expect(lessor.leaseOf("b")).toBe(2n);
+    expect(lessor.keysOf(2n)).toEqual(["b"]);
     lessor.detach({ key: "b", lease: 2n });
-    expect(lessor.leaseOf("b")).toBe(0n);
+    expect(lessor.keysOf(2n)).toEqual([]);
   });
 
   it("takes a key that names a missing lease off the one it had", () => {
     lessor.grant(1n, 60);
     lessor.attach({ key: "a", lease: 1n, previous: 0n });
     lessor.attach({ key: "a", lease: 9n, previous: 1n });
-    expect(lessor.leaseOf("a")).toBe(0n);
-    expect(lessor.timeToLive(1n)?.keys).toEqual([]);
+    expect([lessor.keysOf(1n), lessor.keysOf(9n)]).toEqual([[], []]);
   });
 });
 
@@ -103,7 +101,7 @@ describe("revoke", () => {
     });
     expect(store.operations).toEqual(["a", "a\0", "b", "\xff", "delete lease 0000000000000001"]);
     expect(record(1n)).toBeUndefined();
-    expect(lessor.leaseOf("a")).toBe(0n);
+    expect(lessor.keysOf(1n)).toEqual([]);
     expect(() => revoke(1n)).toThrow("requested lease not found");
   });
 });
@@ -113,7 +111,7 @@ describe("the primary", () => {
     lessor.promote(0);
     lessor.grant(1n, 60);
     clock.advance(10_500);
-    expect(lessor.timeToLive(1n)).toEqual({ ttlSeconds: 49, grantedTtlSeconds: 60, keys: [] });
+    expect(lessor.timeToLive(1n)).toEqual({ ttlSeconds: 49, grantedTtlSeconds: 60 });
     expect(renew(1n)).toBe(60);
     expect(lessor.timeToLive(1n)?.ttlSeconds).toBe(60);
     expect(renew(2n)).toBe("leaseNotFound");
@@ -262,9 +260,9 @@ describe("load", () => {
     const loaded = new Lessor({ store, clock, minTtlSeconds: 5 });
     await loaded.load();
     loaded.promote(0);
-    expect(loaded.timeToLive(1n)).toEqual({ ttlSeconds: 5, grantedTtlSeconds: 5, keys: [] });
-    expect(loaded.timeToLive(-2n)).toEqual({ ttlSeconds: 400, grantedTtlSeconds: 1_000, keys: [] });
-    expect(loaded.leaseOf("a")).toBe(0n);
+    expect(loaded.timeToLive(1n)).toEqual({ ttlSeconds: 5, grantedTtlSeconds: 5 });
+    expect(loaded.timeToLive(-2n)).toEqual({ ttlSeconds: 400, grantedTtlSeconds: 1_000 });
+    expect(loaded.keysOf(1n)).toEqual([]);
   });
 
   it("replaces what was there and ends the primacy", async () => {

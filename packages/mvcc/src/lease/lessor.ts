@@ -5,6 +5,7 @@ import type { LeaseAttachments } from "../types.js";
 import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
 import { ExpiryQueue } from "./expiry-queue.js";
 import type { Lease } from "./lease.js";
+import { type KeySpan, LeasedKeys } from "./leased-keys.js";
 import { leaseLimits } from "./limits.js";
 import { spreadExpiries } from "./spread-expiries.js";
 
@@ -31,8 +32,6 @@ export type RenewCallback = (outcome: number | RenewRefusal) => void;
 export interface LeaseStatus {
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** Attached keys, one character a byte, in no order. */
-  readonly keys: readonly string[];
 }
 
 /** Figures for the metrics page; the last three only grow, since the member started. */
@@ -61,7 +60,7 @@ export class Lessor implements LeaseAttachments {
   readonly #minTtlSeconds: number;
   readonly #persistsCheckpoints: () => boolean;
   readonly #leases = new Map<LeaseId, Lease>();
-  readonly #byKey = new Map<string, Lease>();
+  #keys = new LeasedKeys();
   readonly #expiry = new ExpiryQueue();
   readonly #checkpoints: CheckpointSchedule;
   /** Renewals of expired leases that wait for the revoke or for the end of the primacy. */
@@ -87,7 +86,7 @@ export class Lessor implements LeaseAttachments {
     const records = await this.#store.entries("lease");
     this.demote();
     this.#leases.clear();
-    this.#byKey.clear();
+    this.#keys = new LeasedKeys();
     for (const [, record] of records) {
       const { ID, TTL, RemainingTTL } = leasepb.Lease.decode(record);
       const lease = newLease(ID, Math.max(TTL, this.#minTtlSeconds));
@@ -134,9 +133,8 @@ export class Lessor implements LeaseAttachments {
   revoke(id: LeaseId, deleteKeys: (keys: readonly string[]) => void): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) throw apiError("leaseNotFound");
-    deleteKeys([...lease.keys].sort());
-    for (const key of lease.keys) this.#byKey.delete(key);
-    lease.keys.clear();
+    deleteKeys(this.#keys.of(id));
+    for (const key of this.#keys.of(id)) this.#keys.delete(id, key);
     lease.isRevoked = true;
     this.#leases.delete(id);
     this.#expiry.remove(lease);
@@ -188,8 +186,17 @@ export class Lessor implements LeaseAttachments {
     return {
       ttlSeconds: Math.min(seconds, FOREVER_SECONDS),
       grantedTtlSeconds: lease.ttlSeconds,
-      keys: [...lease.keys],
     };
+  }
+
+  /** The attached keys in byte order, one character a byte; none of an unknown lease. */
+  keysOf(id: LeaseId): string[] {
+    return this.#keys.of(id);
+  }
+
+  /** The first and the last of these, at the cost of one; undefined without any. */
+  spanOf(id: LeaseId): KeySpan | undefined {
+    return this.#keys.spanOf(id);
   }
 
   /** All leases, those that expire first first. */
@@ -208,31 +215,15 @@ export class Lessor implements LeaseAttachments {
     readonly lease: LeaseId;
     readonly previous: LeaseId;
   }): void {
-    const { key } = options;
-    const lease = this.#leases.get(options.lease);
-    const previous = this.#byKey.get(key);
+    const { key, lease, previous } = options;
     if (previous === lease) return;
-    previous?.keys.delete(key);
-    if (lease === undefined) {
-      this.#byKey.delete(key);
-      return;
-    }
-    lease.keys.add(key);
-    this.#byKey.set(key, lease);
+    if (previous !== 0n) this.#keys.delete(previous, key);
+    if (this.#leases.has(lease)) this.#keys.add(lease, key);
   }
 
   /** A no-op when `key` is attached to another lease or to none. */
   detach(options: { readonly key: string; readonly lease: LeaseId }): void {
-    const { key } = options;
-    const lease = this.#byKey.get(key);
-    if (lease === undefined || lease.id !== options.lease) return;
-    lease.keys.delete(key);
-    this.#byKey.delete(key);
-  }
-
-  /** The lease that `key` is attached to, or 0. */
-  leaseOf(key: string): LeaseId {
-    return this.#byKey.get(key)?.id ?? 0n;
+    this.#keys.delete(options.lease, options.key);
   }
 
   /**
@@ -320,7 +311,6 @@ function newLease(id: LeaseId, ttlSeconds: number): Lease {
     expiryMs: Number.POSITIVE_INFINITY,
     queuedMs: Number.POSITIVE_INFINITY,
     checkpointMs: Number.POSITIVE_INFINITY,
-    keys: new Set(),
     isRevoked: false,
   };
 }

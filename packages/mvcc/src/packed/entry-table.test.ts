@@ -19,12 +19,23 @@ test.each([2, 2 ** 31 - 9, 2 ** 52])("keeps revisions from %d on in each form", 
   for (const count of [0, 4_000, 9_000]) {
     expect(handles.filter((handle) => table.exists(handle, first + count - 1))).toHaveLength(count);
   }
-  expect(handles.filter((handle) => table.object(handle) !== undefined)).toHaveLength(3_000);
+  expect(handles.filter((handle) => table.object(handle) !== undefined)).toEqual([]);
+  const leases = handles.map((handle) => table.unpack("a", handle).lease);
+  expect(leases).toEqual(wanted.map((_, i) => (i % 3 === 2 ? 7n : 0n)));
 });
 
-test.each([0n, 7n])("uses places again that were freed, with lease %d", (lease) => {
+test.each([-(2n ** 63n), 2n ** 63n - 1n])("leaves lease %d to no later key of its row", (lease) => {
   const table = new EntryTable();
-  const add = (main: number) => table.add(new KeyIndex("a", revisionOf(main), lease));
+  const handle = table.add(new KeyIndex("a", revisionOf(11), lease));
+  expect(table.leaseOf(handle)).toBe(lease);
+  table.free(handle);
+  expect(table.add(new KeyIndex("b", revisionOf(12), 0n))).toBe(handle);
+  expect(table.leaseOf(handle)).toBe(0n);
+});
+
+test.each(["add", "addObject"] as const)("uses places again that were freed, for %s", (method) => {
+  const table = new EntryTable();
+  const add = (main: number) => table[method](new KeyIndex("a", revisionOf(main), 0n));
   const [first, second, third] = [add(11), add(12), add(13)];
   table.free(first);
   table.free(third);

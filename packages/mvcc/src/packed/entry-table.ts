@@ -5,15 +5,17 @@ import { asInteger } from "./as-integer.js";
 /**
  * What the index knows of each key, by a handle, which is the key's number in the tree:
  *
- *     0 and above   the main revision of a key that was put once, at sub 0
- *     ~(2n)         row n, outside the heap: the one revision that a compaction has left of a key
- *     ~(2n + 1)     object n: the KeyIndex of a key with a history or a lease
+ *     0 and above   the main revision of a key that was put once, at sub 0 and without a lease
+ *     ~(2n)         row n, outside the heap: any other key with one revision
+ *     ~(2n + 1)     object n: the KeyIndex of a key with a history
  *
- * So the collector sees only what has changed since the last compaction, and what will expire.
+ * So the collector sees only what has changed since the last compaction.
  */
 export class EntryTable {
   /** Rows of main, sub, creation and version. A free one begins with the number of the next. */
   readonly #blocks: Float64Array[] = [];
+  /** Of the same rows; a block is made with its first lease. */
+  readonly #leases: (BigInt64Array | undefined)[] = [];
   #rowCount = 0;
   #freeRow = NONE;
   /** No row has a higher main revision. */
@@ -26,13 +28,13 @@ export class EntryTable {
   /** Keeps an entry in its smallest form; an object that is not kept is detached. */
   add(entry: IndexEntry): number {
     if (typeof entry === "number") return entry;
-    if (!entry.isSettled) return this.addObject(entry);
+    if (entry.hasHistory) return this.addObject(entry);
     const handle = entry.single ?? this.#addRow(entry);
     entry.detach();
     return handle;
   }
 
-  #addRow({ main, sub, created, version }: FoundRevision): number {
+  #addRow({ main, sub, created, version, lease }: KeyIndex): number {
     const isNew = this.#freeRow === NONE;
     const row = isNew ? this.#rowCount++ : this.#freeRow;
     this.#blocks[row >> BLOCK_BITS] ??= new Float64Array(FIELDS << BLOCK_BITS);
@@ -44,7 +46,28 @@ export class EntryTable {
     block[at + 1] = sub;
     block[at + 2] = created;
     block[at + 3] = version;
+    this.setLease(~(2 * row), lease);
     return ~(2 * row);
+  }
+
+  /** 0n is "none". */
+  leaseOf(handle: number): bigint {
+    if (handle >= 0) return 0n;
+    const number = ~handle >> 1;
+    if (isObject(handle)) return (this.#objects[number] as KeyIndex).lease;
+    return this.#leases[number >> BLOCK_BITS]?.[number & ROW_MASK] ?? 0n;
+  }
+
+  /** Of a row or an object. */
+  setLease(handle: number, lease: bigint): void {
+    const number = ~handle >> 1;
+    if (isObject(handle)) {
+      (this.#objects[number] as KeyIndex).lease = lease;
+      return;
+    }
+    if (lease !== 0n) this.#leases[number >> BLOCK_BITS] ??= new BigInt64Array(1 << BLOCK_BITS);
+    const block = this.#leases[number >> BLOCK_BITS];
+    if (block !== undefined) block[number & ROW_MASK] = lease;
   }
 
   addObject(entry: KeyIndex): number {
@@ -78,7 +101,7 @@ export class EntryTable {
     const kept = this.object(handle);
     if (kept !== undefined) return kept;
     this.find(handle, Number.POSITIVE_INFINITY, this.#found);
-    return new KeyIndex(key, this.#found, 0n);
+    return new KeyIndex(key, this.#found, this.leaseOf(handle));
   }
 
   /** As `KeyIndex.find`. */
@@ -138,11 +161,12 @@ const NONE = -1;
 const FIELDS = 4;
 /** 2,048 rows: 64 KiB. */
 const BLOCK_BITS = 11;
+const ROW_MASK = (1 << BLOCK_BITS) - 1;
 
 function isObject(handle: number): boolean {
   return handle < 0 && (~handle & 1) === 1;
 }
 
 function placeOf(row: number): number {
-  return FIELDS * (row & ((1 << BLOCK_BITS) - 1));
+  return FIELDS * (row & ROW_MASK);
 }

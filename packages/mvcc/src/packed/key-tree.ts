@@ -36,6 +36,18 @@ export class KeyTree {
     return this.#seek(key) ? this.#leaf.valueAt(this.#place) : undefined;
   }
 
+  /** The highest key below `key`, if any. */
+  lastBelow(key: string): string | undefined {
+    this.#seek(key);
+    let leaf: KeyLeaf | undefined = this.#leaf;
+    let count = firstFrom(this.#place);
+    while (leaf !== undefined && count === 0) {
+      leaf = this.#leaves.nextLowerPair(leaf.low, this.#pair)?.[1];
+      count = leaf?.count ?? 0;
+    }
+    return leaf?.keyAt(count - 1);
+  }
+
   set(key: string, value: number): void {
     if (this.#seek(key)) {
       this.#leaf.setValue(this.#place, value);

@@ -2,12 +2,13 @@ import { authpb, raftinternalpb } from "@kvorum/api";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BufferedBackend } from "@kvorum/mvcc";
-import { beforeEach, describe, expect, test } from "vitest";
+import { BufferedBackend, Lessor } from "@kvorum/mvcc";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { AuthApplier } from "./auth-applier.js";
 import { type AuthInfo, NOBODY } from "./auth-info.js";
 import { AuthStore } from "./auth-store.js";
+import { RequestRefusals } from "./request-refusals.js";
 import { SimpleTokens } from "./tokens/simple-tokens.js";
 
 type Request = Partial<raftinternalpb.InternalRaftRequest>;
@@ -80,6 +81,24 @@ test("a new store begins at revision 1, and each change moves it", () => {
   apply({ authDisable: {} }, root());
   apply({ authDisable: {} }, root());
   expect(auth.revision).toBe(8);
+});
+
+test("a lease's keys are looked at only if a right is missing between its first and last", () => {
+  enable();
+  apply(grant("reader", "k", "l"), root());
+  const lessor = new Lessor({ store: buffered, clock, minTtlSeconds: 1 });
+  const keysOf = vi.spyOn(lessor, "keysOf");
+  const refusals = new RequestRefusals(auth, () => lessor);
+  const refusalWith = (key: string) => {
+    lessor.attach({ key, lease: 1n, previous: 0n });
+    return refusals.leaseKeys(ann(), "read", 1n);
+  };
+  lessor.grant(1n, 60);
+  expect(["k", "k\xff"].map(refusalWith)).toEqual([undefined, undefined]);
+  expect(keysOf).not.toHaveBeenCalled();
+  expect(refusalWith("l")).toBe("permissionDenied");
+  lessor.detach({ key: "l", lease: 1n });
+  expect(["a", "b"].map(refusalWith)).toEqual([undefined, "permissionDenied"]);
 });
 
 test("the records are etcd's, and are read again", async () => {

@@ -53,10 +53,17 @@ export class RequestRefusals {
     return this.#ops(who, success) ?? this.#ops(who, failure);
   }
 
-  /** All keys of a lease, one that doesn't exist having none. Root need not ask for each key. */
+  /**
+   * All keys of a lease, one that doesn't exist having none. Each put with a lease asks this, so the keys
+   * are looked at only for a user who lacks some between the first and the last.
+   */
   leaseKeys(who: AuthInfo, access: Access, lease: LeaseId): Refusal {
     if (this.#auth.adminRefusal(who) === undefined) return undefined;
-    for (const key of this.#lessor().timeToLive(lease)?.keys ?? []) {
+    const span = lease === 0n ? undefined : this.#lessor().spanOf(lease);
+    if (span === undefined) return undefined;
+    const all = { key: latin1ToBytes(span.first), rangeEnd: latin1ToBytes(`${span.last}\0`) };
+    if (this.#auth.accessRefusal(who, access, all) === undefined) return undefined;
+    for (const key of this.#lessor().keysOf(lease)) {
       const single = { key: latin1ToBytes(key), rangeEnd: NO_BYTES };
       const refusal = this.#auth.accessRefusal(who, access, single);
       if (refusal !== undefined) return refusal;

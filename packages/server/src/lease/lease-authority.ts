@@ -46,8 +46,9 @@ export class LeaseAuthority {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
       if (await this.#primary.isPrimary()) {
-        const found = this.#opened.lessor.timeToLive(id);
-        return found && { ...found, keys: withKeys ? found.keys.map(toBytes) : [] };
+        const { lessor } = this.#opened;
+        const found = lessor.timeToLive(id);
+        return found && { ...found, keys: withKeys ? lessor.keysOf(id).map(toBytes) : [] };
       }
       if (!this.#node.isLeader && this.#node.leader !== 0n) {
         const answer = await this.#peers.leaseTimeToLive(this.#node.leader, id, withKeys);

@@ -107,9 +107,10 @@ export class PeerAnswers implements PeerQueries {
 
   async leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
     if (!(await this.#leases.isPrimary())) return { kind: "not-primary" };
-    const found = this.#options.opened.lessor.timeToLive(id);
+    const { lessor } = this.#options.opened;
+    const found = lessor.timeToLive(id);
     if (found === undefined) return { kind: "not-found" };
-    return { kind: "found", ...found, keys: withKeys ? found.keys.map(latin1ToBytes) : [] };
+    return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
   }
 
   downgradeEnabled(): Promise<DowngradeAnswer> {

@@ -1,0 +1,64 @@
+import { bigintToBytes, bytesToLatin1, type LeaseId } from "@kvorum/base";
+import { type KeyRange, KeyTree } from "../packed/key-tree.js";
+
+/** The lowest and the highest of some keys, one character a byte. */
+export interface KeySpan {
+  readonly first: string;
+  readonly last: string;
+}
+
+/**
+ * The keys of all leases, outside the heap: in one tree, each behind the id of its lease. All events of
+ * Kubernetes have a lease.
+ *
+ * Rejected: a Set for each lease. With their entries in the index a million keys took 250 bytes of heap
+ * each.
+ */
+export class LeasedKeys {
+  readonly #tree = new KeyTree();
+  /** The lease that was asked for last, and what stands before its keys. */
+  #lease: LeaseId | undefined;
+  #head = "";
+
+  add(lease: LeaseId, key: string): void {
+    this.#tree.set(this.#headOf(lease) + key, 0);
+  }
+
+  /** A no-op for a key that the lease doesn't have. */
+  delete(lease: LeaseId, key: string): void {
+    this.#tree.delete(this.#headOf(lease) + key);
+  }
+
+  /** In byte order. */
+  of(lease: LeaseId, keysMax = Number.POSITIVE_INFINITY): string[] {
+    const keys: string[] = [];
+    this.#tree.walk(this.#rangeOf(lease), (leaf, from, to) => {
+      for (let i = from; i < to && keys.length < keysMax; i++) {
+        keys.push(leaf.keyAt(i).slice(HEAD_LENGTH));
+      }
+      return keys.length < keysMax;
+    });
+    return keys;
+  }
+
+  /** Undefined for a lease without keys. */
+  spanOf(lease: LeaseId): KeySpan | undefined {
+    const [first] = this.of(lease, 1);
+    if (first === undefined) return undefined;
+    return { first, last: this.#tree.lastBelow(this.#rangeOf(lease).end)!.slice(HEAD_LENGTH) };
+  }
+
+  #rangeOf(lease: LeaseId): KeyRange & { readonly end: string } {
+    const start = this.#headOf(lease);
+    return { start, end: `${start.slice(0, -1)}\x01` };
+  }
+
+  #headOf(lease: LeaseId): string {
+    if (lease !== this.#lease) this.#head = `${bytesToLatin1(bigintToBytes(lease))}\0`;
+    this.#lease = lease;
+    return this.#head;
+  }
+}
+
+/** The id and a zero, so that a one in its place ends the lease's keys. */
+const HEAD_LENGTH = 9;
