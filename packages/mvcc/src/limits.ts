@@ -74,7 +74,10 @@ export const limits = {
    * well below a page of Kubernetes' lists, which has 500.
    */
   rangeScanKeys: 32,
-  /** Records of one run of a sort by value. Source: an estimate of ten milliseconds of sorting. */
+  /**
+   * Records of one run of a sort by value; a range with a lower limit keeps no more than these beyond
+   * it. Source: an estimate of ten milliseconds of sorting.
+   */
   sortRunRecords: 4_096,
   /** Their bytes. Source: twenty of the longest values, so that the merge holds a twentieth of all. */
   sortRunBytes: 32 * 1024 ** 2,

@@ -8,7 +8,7 @@ export interface IndexedItem extends Readonly<FoundRevision> {
   readonly key: string;
 }
 
-/** One key of a range before its record is spliced into the reply. */
+/** One key of a range before its record is spliced into the reply; `key` is "" unless keys_only. */
 export interface RangeItem extends IndexedItem {
   /** The KeyValue of keys_only, where it was made of the record. */
   readonly bare: RawKeyValue | undefined;
@@ -54,6 +54,14 @@ export function passesFilters(request: RangeRequest, { main, created }: FoundRev
 export function orderOfItems({ sortOrder, sortTarget }: RangeRequest): ItemOrder {
   const compare = comparatorOf(sortTarget);
   return sortOrder === SortOrder.DESCEND ? (left, right) => compare(right, left) : compare;
+}
+
+/** Drops the items that can't be among the first `limit` of the reply, whichever later keys come. */
+export function keepFirst(items: RangeItem[], request: RangeRequest): void {
+  const { sortTarget, sortOrder, limit } = request;
+  if (sortTarget !== SortTarget.KEY) items.sort(orderOfItems(request));
+  else if (sortOrder === SortOrder.DESCEND) items.copyWithin(0, items.length - limit);
+  items.length = limit;
 }
 
 /** The value in a record, as a view of it. */

@@ -1,5 +1,6 @@
 import { etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
+import { BareRecords } from "./bare-records.js";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange, readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
@@ -9,6 +10,7 @@ import {
   hasRevisionFilters,
   type IndexedItem,
   isDefaultOrdering,
+  keepFirst,
   keyOnly,
   orderOfItems,
   passesFilters,
@@ -150,6 +152,8 @@ class RangeRead {
   /** Items or records wanted before the cut. */
   readonly #fetchMax: number;
   readonly #limit: number;
+  /** So many are cut down to the limit. */
+  readonly #itemsMax: number;
   readonly #readsDirectly: boolean;
   readonly #byValue: ValueSort | undefined;
   readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
@@ -161,7 +165,9 @@ class RangeRead {
   readonly #kvs: RawKeyValue[] = [];
   readonly #room: ReplyRoom;
   readonly #sparesCached: boolean;
+  /** What follows `#kvs`: one of the two, by keys_only. */
   #unread: UnreadRecords | undefined;
+  #bare: BareRecords | undefined;
   #count = 0;
   #more = false;
   /** Where the walk goes on; undefined once it is over. */
@@ -182,7 +188,9 @@ class RangeRead {
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-    this.#readsDirectly = !fetchesAll && isSortedByKey && !request.keysOnly;
+    const { sortRunRecords: run } = limits;
+    this.#itemsMax = this.#limit <= run ? this.#limit + run : Number.POSITIVE_INFINITY;
+    this.#readsDirectly = !fetchesAll && isSortedByKey;
     if (request.sortTarget === SortTarget.VALUE) {
       const isDescending = request.sortOrder === SortOrder.DESCEND;
       this.#byValue = new ValueSort({ reader: state.reader, isDescending, itemsMax: this.#limit });
@@ -211,12 +219,13 @@ class RangeRead {
       more: this.#more,
       count: this.#count,
     } as const;
-    return this.#unread === undefined ? response : { ...response, unread: this.#unread };
+    const unread = this.#unread ?? this.#bare;
+    return unread === undefined ? response : { ...response, unread };
   }
 
   /** Records of the reply so far. */
   get #listed(): number {
-    return this.#kvs.length + (this.#unread?.count ?? 0);
+    return this.#kvs.length + ((this.#unread ?? this.#bare)?.count ?? 0);
   }
 
   #list(main: number, sub: number, isScan: boolean): void {
@@ -232,13 +241,23 @@ class RangeRead {
     this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
   }
 
+  #listBare(record: RawKeyValue): void {
+    if (this.#room.bytesLeft <= 0) {
+      this.#bare ??= new BareRecords();
+      this.#bare.add(record);
+      return;
+    }
+    this.#kvs.push(record);
+    this.#room.bytesLeft -= record.length + limits.recordOverheadBytes;
+  }
+
   #walk(units: number): void {
     let left = units;
     if (!this.#hasFetched()) {
       const range = { start: this.#next!, end: this.#range.end };
       this.#next = undefined;
       const isReading = this.#readsDirectly
-        ? this.#room.bytesLeft > 0
+        ? this.#room.bytesLeft > 0 && !this.#request.keysOnly
         : this.#byValue !== undefined;
       if (isReading) this.#readAhead(range, units);
       this.#state.index.visit(range, this.#when.at, this.#found, (key) => {
@@ -280,17 +299,19 @@ class RangeRead {
   /** @returns whether the key was fetched, not only counted */
   #note(key: () => string): boolean {
     const { main, sub, created, version } = this.#found;
+    const { keysOnly } = this.#request;
     if (this.#readsDirectly) {
-      this.#list(main, sub, this.#kvs.length >= limits.rangeScanKeys);
+      if (keysOnly) this.#listBare(keyOnly({ key: key(), main, sub, created, version }));
+      else this.#list(main, sub, this.#kvs.length >= limits.rangeScanKeys);
       return true;
     }
     if (!passesFilters(this.#request, this.#found)) return false;
     this.#noted++;
     const record = this.#byValue && this.#state.reader.read(main, sub, true);
-    const bare = record && this.#request.keysOnly ? withoutValue(record) : undefined;
-    const item = { key: key(), main, sub, created, version, bare };
-    if (record === undefined) this.#items.push(item);
-    else this.#byValue!.add(item, record);
+    const bare = record && keysOnly ? withoutValue(record) : undefined;
+    const item = { key: keysOnly ? key() : "", main, sub, created, version, bare };
+    if (record !== undefined) this.#byValue!.add(item, record);
+    else if (this.#items.push(item) === this.#itemsMax) keepFirst(this.#items, this.#request);
     return true;
   }
 
@@ -337,7 +358,7 @@ class RangeRead {
   }
 
   #listItem(item: RangeItem): void {
-    if (this.#request.keysOnly) this.#kvs.push(item.bare ?? keyOnly(item));
+    if (this.#request.keysOnly) this.#listBare(item.bare ?? keyOnly(item));
     else this.#list(item.main, item.sub, false);
   }
 }

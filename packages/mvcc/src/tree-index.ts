@@ -2,7 +2,7 @@ import { assert } from "@kvorum/base";
 import type { ChangeSink, DeadRevisionSink } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
-import { countKeys } from "./packed/count-keys.js";
+import { censusOf, countKeys } from "./packed/count-keys.js";
 import { EntryTable } from "./packed/entry-table.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import { type KeyRange, KeyTree } from "./packed/key-tree.js";
@@ -128,10 +128,17 @@ export class TreeIndex {
   ): void {
     const entries = this.#entries;
     this.#tree.walk(range, (leaf, from, to) => {
+      // A queue leaves all its deleted keys before the first one, until a compaction.
+      if (leaf.census?.liveKeys === 0 && leaf.census.since <= at) return true;
       let i = from;
+      let isEmpty = to - from === leaf.count;
       const key = (): string => leaf.keyAt(i);
-      for (; i < to; i++)
-        if (entries.find(leaf.valueAt(i), at, found) && !visitor(key)) return false;
+      for (; i < to; i++) {
+        if (!entries.find(leaf.valueAt(i), at, found)) continue;
+        isEmpty = false;
+        if (!visitor(key)) return false;
+      }
+      if (isEmpty) leaf.census ??= censusOf(leaf, entries);
       return true;
     });
   }

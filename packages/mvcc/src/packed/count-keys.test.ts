@@ -1,6 +1,7 @@
 import { createPrng } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DeadRevisions } from "../dead-revisions.js";
+import { KeyIndex } from "../key-index.js";
 import { TreeIndex } from "../tree-index.js";
 import type { KeyRange } from "./key-tree.js";
 
@@ -40,6 +41,21 @@ test.each([1, 2, 3])("counts what a visit finds, now and in the past, seed %i", 
     }
     expect(sum).toBe(visited(index, range, at));
   }
+});
+
+test("a visit passes leaves of deleted keys, unless it reads the past or one has come back", () => {
+  const index = new TreeIndex();
+  for (let i = 0; i < KEYS; i++) index.put(keyOf(i), 2, i, 0n);
+  index.tombstoneRange(ALL, { main: 3, firstSub: 0 }, { main: 0, sub: 0 }, () => {});
+  expect(visited(index, ALL, 3)).toBe(0);
+  const find = vi.spyOn(KeyIndex.prototype, "find");
+  expect(visited(index, ALL, 3)).toBe(0);
+  const looks = find.mock.calls.length;
+  find.mockRestore();
+  expect(looks).toBe(0);
+  expect(visited(index, ALL, 2)).toBe(KEYS);
+  index.put(keyOf(1_000), 4, 0, 0n);
+  expect([visited(index, ALL, 3), visited(index, ALL, 4)]).toEqual([0, 1]);
 });
 
 test("looks at no key again that was only updated", () => {

@@ -44,7 +44,7 @@ export function countKeys(
 /** Passing a leaf takes about as long as looking at so many keys. */
 const LEAF_COST_KEYS = 4;
 
-function censusOf(leaf: KeyLeaf, entries: EntryTable): Census {
+export function censusOf(leaf: KeyLeaf, entries: EntryTable): Census {
   let liveKeys = 0;
   let since = 0;
   for (let i = 0; i < leaf.count; i++) {
