@@ -57,3 +57,13 @@ test("gives slabs back for the next records, a largely empty one at once", () =>
   expect(pool.take().bytes).toBe(slab);
   expect(pool.take().bytes).not.toBe(slab);
 });
+
+test("holds more long records than an address of 32 bits can name", () => {
+  const arena = new RecordArena(new SlabPool());
+  const first = write(arena, Buffer.from("first"));
+  for (let i = 0; i < 2 ** 16; i++) arena.reserve(8 * 1024);
+  const long = Buffer.alloc(9_000, "long");
+  const last = write(arena, long);
+  expect(last).toBeGreaterThan(2 ** 32);
+  expect([arena.copy(first), arena.copy(last)]).toEqual([Buffer.from("first"), long]);
+});

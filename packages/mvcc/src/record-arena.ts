@@ -1,4 +1,3 @@
-import { assert } from "@kvorum/base";
 import { limits } from "./limits.js";
 import { MAPPED_BYTES } from "./slab.js";
 
@@ -52,14 +51,14 @@ export class RecordArena {
       at = this.#used;
       this.#used += bytes;
     }
-    assert(index < SLABS_MAX, `more than ${SLABS_MAX} slabs of records`);
     this.#slabs[index]!.words[at >>> 2] = length;
     return index * SLAB_BYTES + at;
   }
 
   /** The object is reused: read it before the next call. */
   place(address: number): RecordPlace {
-    const { bytes, words } = this.#slabs[address >>> SLAB_BITS]!;
+    // It may have more than 32 bits: one revision may delete any number of long keys.
+    const { bytes, words } = this.#slabs[Math.floor(address / SLAB_BYTES)]!;
     const at = address & (SLAB_BYTES - 1);
     const place = this.#place;
     place.bytes = bytes;
@@ -134,10 +133,7 @@ export class SlabPool {
   }
 }
 
-const SLAB_BITS = 16;
-const SLAB_BYTES = 2 ** SLAB_BITS;
-/** An address has 32 bits. */
-const SLABS_MAX = 2 ** (32 - SLAB_BITS);
+const SLAB_BYTES = 2 ** 16;
 const HEAD_BYTES = 4;
 /** Above this a piece of its own wastes less than the rest of a slab would. */
 const LARGE_BYTES = 8 * 1024;
