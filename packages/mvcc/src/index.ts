@@ -40,6 +40,7 @@ export type {
   WatchSink,
   WatchSource,
 } from "./types.js";
+export { type Interval, IntervalTree } from "./watch/interval-tree.js";
 export type { ResponsePiece, WatchCounters, WatchOutput } from "./watch/output.js";
 export { WatchHub, type WatchHubOptions } from "./watch/watch-hub.js";
 export { WatchStream, type WatchStreamOptions } from "./watch/watch-stream.js";

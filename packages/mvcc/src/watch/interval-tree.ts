@@ -55,6 +55,17 @@ export class IntervalTree<Value extends Interval> {
     return undefined;
   }
 
+  /** Whether any interval holds `point`: O(log n), however many do. */
+  holds(point: string): boolean {
+    let node = this.#root;
+    while (node !== undefined) {
+      if (node.value.key <= point && isAbove(endOf(node.value), point)) return true;
+      // One on the left that ends behind the point holds it, or begins behind it as all on the right do.
+      node = node.left !== undefined && isAbove(node.left.endMax, point) ? node.left : node.right;
+    }
+    return false;
+  }
+
   /** Appends every value whose interval holds `point` to `found`. */
   stab(point: string, found: Value[]): void {
     stabNode(this.#root, point, found);

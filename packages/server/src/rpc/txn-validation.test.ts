@@ -1,4 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
+import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import {
   isReadOnlyTxn,
@@ -79,6 +80,28 @@ describe("duplicate keys", () => {
     ["inside one", [nested([put("a"), put("a")])], DUPLICATE],
   ])("of nested transactions, %s", (_name, ops, expected) => {
     expect(outcome(txnOf(ops))).toBe(expected);
+  });
+
+  test("are found among all the deletions that the default limit lets nest", () => {
+    const tree = (depth: number, path: string): Op =>
+      depth === 0
+        ? del(path)
+        : nested(Array.from({ length: 21 }, (_, i) => tree(depth - 1, `${path}/${i}`)));
+    const deletions = tree(4, "");
+    expect(outcome(txnOf([deletions, put("/20/0/7")]))).toBe("ok");
+    expect(outcome(txnOf([deletions, put("/20/0/7/3")]))).toBe(DUPLICATE);
+  }, 60_000);
+
+  test("are found in any ranges as by a look at each", () => {
+    const prng = createPrng(1);
+    const key = () => String.fromCharCode(prng.below(200));
+    for (let round = 0; round < 2_000; round++) {
+      const ranges = Array.from({ length: prng.below(12) }, () => [key(), key()] as const);
+      const one = key();
+      const isDeleted = ranges.some(([start, end]) => start <= one && one < end);
+      const ops = [...ranges.map(([start, end]) => del(start, end)), put(one)];
+      expect(outcome(txnOf(ops))).toBe(isDeleted ? DUPLICATE : "ok");
+    }
   });
 
   test("the two branches may write the same", () => {

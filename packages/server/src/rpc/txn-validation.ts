@@ -1,6 +1,7 @@
 // Step 3 of the write path, for transactions: everything that can be refused without the store.
 import { apiError, type etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
+import { type Interval, IntervalTree } from "@kvorum/mvcc";
 
 type TxnRequest = etcdserverpb.TxnRequest;
 type RequestOp = etcdserverpb.RequestOp;
@@ -68,15 +69,27 @@ export function validatePut(request: etcdserverpb.PutRequest): void {
   if (request.ignoreLease && request.lease !== 0n) throw apiError("leaseProvided");
 }
 
-/** Raw byte bounds, one character a byte; a range end of "\0" makes an empty interval here. */
-interface Interval {
-  readonly start: string;
-  readonly end: string;
+/** What a branch deletes. With its nested transactions that may be hundreds of thousands of ranges. */
+class Deletes {
+  /** Raw byte bounds, one character a byte; a range end of "\0" makes an empty interval here. */
+  readonly intervals: Interval[] = [];
+  /** The first `#entered` of them; they are entered only when a put is checked. */
+  #tree: IntervalTree<Interval> | undefined;
+  #entered = 0;
+
+  has(key: string): boolean {
+    while (this.#entered < this.intervals.length) {
+      const interval = this.intervals[this.#entered++]!;
+      this.#tree ??= new IntervalTree();
+      if (this.#tree.find(interval) === undefined) this.#tree.insert(interval);
+    }
+    return this.#tree?.holds(key) ?? false;
+  }
 }
 
 interface Writes {
   readonly puts: Set<string>;
-  readonly deletes: Interval[];
+  readonly deletes: Deletes;
 }
 
 /**
@@ -86,9 +99,9 @@ interface Writes {
  * @throws ApiError duplicateKey
  */
 function collectWrites(ops: readonly RequestOp[]): Writes {
-  const deletes: Interval[] = [];
+  const deletes = new Deletes();
   for (const { request } of ops) {
-    if (request?.$case === "requestDeleteRange") deletes.push(intervalOf(request.value));
+    if (request?.$case === "requestDeleteRange") deletes.intervals.push(intervalOf(request.value));
   }
   const puts = new Set<string>();
   for (const { request } of ops) {
@@ -96,31 +109,27 @@ function collectWrites(ops: readonly RequestOp[]): Writes {
     const branches = [collectWrites(request.value.success), collectWrites(request.value.failure)];
     for (const branch of branches) {
       for (const key of branch.puts) {
-        if (puts.has(key) || isDeleted(deletes, key)) throw apiError("duplicateKey");
+        if (puts.has(key) || deletes.has(key)) throw apiError("duplicateKey");
       }
     }
     for (const branch of branches) {
-      deletes.push(...branch.deletes);
+      for (const interval of branch.deletes.intervals) deletes.intervals.push(interval);
       for (const key of branch.puts) puts.add(key);
     }
   }
   for (const { request } of ops) {
     if (request?.$case !== "requestPut") continue;
     const key = bytesToLatin1(request.value.key);
-    if (puts.has(key) || isDeleted(deletes, key)) throw apiError("duplicateKey");
+    if (puts.has(key) || deletes.has(key)) throw apiError("duplicateKey");
     puts.add(key);
   }
   return { puts, deletes };
 }
 
 function intervalOf(request: etcdserverpb.DeleteRangeRequest): Interval {
-  const start = bytesToLatin1(request.key);
-  const end = request.rangeEnd.length === 0 ? `${start}\0` : bytesToLatin1(request.rangeEnd);
-  return { start, end };
-}
-
-function isDeleted(deletes: readonly Interval[], key: string): boolean {
-  return deletes.some(({ start, end }) => start <= key && key < end);
+  const key = bytesToLatin1(request.key);
+  const end = request.rangeEnd.length === 0 ? `${key}\0` : bytesToLatin1(request.rangeEnd);
+  return { key, end };
 }
 
 /** Whether a transaction changes nothing and may be served from the store without the log. */
