@@ -1,11 +1,12 @@
 import { ApiError } from "@kvorum/api";
 import { bytesToLatin1, createPrng } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { Store } from "./store.js";
 import { toKeyRange } from "./store-state.js";
-import { type OpenedStore, openStore } from "./testing/open-store.js";
+import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
 import { RandomRequests } from "./testing/random-requests.js";
 import { deleteOf, op, plainEvent, putOf, txnOf } from "./testing/requests.js";
 import { keyAfter } from "./tree-index.js";
@@ -55,7 +56,7 @@ async function readAll(range: KeyRange, from: number): Promise<number[]> {
 
 test.each([1, 2, 3, 4])("finds what a scan finds, seed %i", async (seed) => {
   const random = new RandomRequests(createPrng(seed));
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   for (const lease of [1n, -2n]) opened.leases.grant(lease);
   let found = 0;
   for (let step = 0; step < 300; step++) {
@@ -71,7 +72,7 @@ test.each([1, 2, 3, 4])("finds what a scan finds, seed %i", async (seed) => {
     if (luck === 0) await opened.store.compact(revisionBehind()).done;
     else if (luck === 1) {
       await opened.close();
-      opened = await openStore({ disk: opened.disk, leases: opened.leases });
+      opened = await openStore({ ...UNTIMED, disk: opened.disk, leases: opened.leases });
     } else {
       const { key, rangeEnd } = random.keys();
       const one = { start: bytesToLatin1(key), end: keyAfter(bytesToLatin1(key)) };
@@ -107,7 +108,7 @@ test.each([
   ["ascending keys", (i: number) => `rare/${10_000 + i}`],
   ["descending keys", (i: number) => `rare/${20_000 - i}`],
 ])("ends before the revision that makes too many events, of %s", async (_, keyOf) => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   for (let i = 0; i < 1_200; i++) {
     const key = keyOf(i);
     const put = op.put(putOf(key, "v"));
@@ -118,7 +119,7 @@ test.each([
 });
 
 test("ends behind the revision that fills a response", async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   const value = "v".repeat(0.4 * limits.indexedBytesMax);
   for (let i = 0; i < 3; i++) {
     opened.store.txn(txnOf([op.put(putOf("rare/a", value)), op.put(putOf("rare/b", value))]));
@@ -127,8 +128,19 @@ test("ends behind the revision that fills a response", async () => {
   expect(await readAll(RARE, 2)).toEqual([4, 2]);
 });
 
+test("ends early, with a whole revision, when its records keep it waiting", async () => {
+  let looks = 0;
+  const nextMs = () => limits.rangeStallMs * looks++;
+  opened = await openStore({ store: { clock: { ...nodeClock, nowMs: nextMs } } });
+  for (let i = 0; i < 20; i++) {
+    opened.store.txn(txnOf([..."abcdefg"].map((name) => op.put(putOf(`rare/${name}`, "v")))));
+    pass(40);
+  }
+  expect(await readAll(RARE, 2)).toEqual([56, 56, 28]);
+});
+
 test("goes up to a revision of many events, and leaves that to a scan", async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   const { store } = opened;
   for (let i = 0; i < 3 * limits.indexedEventsMax; i++) store.put(putOf(`rare/${i}`, ""));
   const from = store.currentRevision + 1;
@@ -141,7 +153,7 @@ test("goes up to a revision of many events, and leaves that to a scan", async ()
 });
 
 test("leaves to a scan what has most of the changes, or many keys for a few revisions", async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   const { store } = opened;
   for (let i = 0; i < 1_000; i++) store.put(putOf(`rare/${i}`, ""));
   pass(1_000);
@@ -151,7 +163,7 @@ test("leaves to a scan what has most of the changes, or many keys for a few revi
 });
 
 test("leaves the compacted revision to a scan", async () => {
-  opened = await openStore();
+  opened = await openStore(UNTIMED);
   const { store } = opened;
   const key = "rare/a";
   const { revision } = store.txn(txnOf([op.put(putOf(key, "v")), op.delete(deleteOf({ key }))]));

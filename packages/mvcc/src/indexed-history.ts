@@ -31,8 +31,7 @@ export function readIndexedHistory(
   index.visitChanges(range, changes);
   changes.cutAtCount();
   changes.cutAtBytes(({ main, sub }) => records.sizes.of(main, sub));
-  if (changes.isDone) return undefined;
-  return { revisions: revisionsOf(state, changes.list), next: changes.to };
+  return changes.isDone ? undefined : readChanges(state, changes);
 }
 
 interface Change extends Revision {
@@ -87,20 +86,29 @@ class FirstChanges implements ChangeSink {
   }
 }
 
-function revisionsOf(state: StoreState, changes: readonly Change[]): History["revisions"] {
-  if (state.records.isCold) {
-    readAheadRevisions(
-      state,
-      changes.filter(({ isTombstone }) => !isTombstone),
-    );
-  }
+/** Ends early at a revision when the disk is slow, as a range does. */
+function readChanges(state: StoreState, { list, to }: FirstChanges): History {
+  const { clock, records, reader } = state;
+  const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
   const revisions: { readonly main: MainRevision; readonly events: StoreEvent[] }[] = [];
-  for (const { key, main, sub, isTombstone } of changes) {
-    if (revisions.at(-1)?.main !== main) revisions.push({ main, events: [] });
+  let isStalled = false;
+  for (const [i, { key, main, sub, isTombstone }] of list.entries()) {
+    if (i > 0 && i % limits.rangeStallRecords === 0) isStalled = clock.nowMs() >= stallsAtMs;
+    if (revisions.at(-1)?.main !== main) {
+      if (isStalled) return { revisions, next: main };
+      revisions.push({ main, events: [] });
+    }
+    if (i % limits.readAheadRecords === 0 && records.isCold) {
+      const ahead = list.slice(i, i + limits.readAheadRecords);
+      readAheadRevisions(
+        state,
+        ahead.filter((change) => !change.isTombstone),
+      );
+    }
     const event = isTombstone
       ? new DeleteEvent(key, main, sub)
-      : toEvent({ main, sub }, state.reader.readOnce(main, sub), false);
+      : toEvent({ main, sub }, reader.readOnce(main, sub), false);
     revisions.at(-1)!.events.push(event);
   }
-  return revisions;
+  return { revisions, next: to };
 }
