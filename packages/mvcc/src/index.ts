@@ -11,7 +11,6 @@ export type { Compaction } from "./compactor.js";
 export { MvccError, type MvccErrorCode } from "./error.js";
 export type { GatheredRead } from "./gathered-reads.js";
 export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
-
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
 export { LeaseTime } from "./lease/lease-time.js";
 export {
