@@ -120,7 +120,7 @@ test("commits reach to the last key as long as it goes on, and no longer", async
   await backend.close();
   versions.sort((a, b) => a.sequence - b.sequence);
   // Progress is told before the only part, and when it is over.
-  expect(versions.map(({ key }) => key.toString("latin1"))).toEqual([
+  expect(versions.map((one) => one.batch.toString("latin1", one.keyStart, one.keyEnd))).toEqual([
     ...["\x07during", "\xff"],
     ...["\x07during", "\x07after"],
   ]);

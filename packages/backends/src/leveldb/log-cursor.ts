@@ -4,12 +4,14 @@ import type { RecordCursor } from "./record-cursor.js";
 import { readVarint } from "./varint.js";
 import { unknownFormat } from "./version-edit.js";
 
-/** A change of one record that stands in a log. */
+/** A change of one record that stands in a log. One commit may have millions, so it has no Buffers. */
 export interface LoggedVersion {
-  readonly key: Buffer;
+  readonly batch: Buffer;
+  readonly keyStart: number;
+  /** In a put the value follows, with its length before it. */
+  readonly keyEnd: number;
   readonly sequence: number;
-  /** Undefined where the key was deleted. */
-  readonly value: Buffer | undefined;
+  readonly isPut: boolean;
 }
 
 /** The records of live logs: what LevelDB has in memory and in no table yet. */
@@ -32,13 +34,14 @@ export class LogCursor implements RecordCursor {
   advance(): boolean {
     const version = this.#versions[this.#next++];
     if (version === undefined) return false;
-    const { key, sequence, value } = version;
-    this.key = key;
+    const { batch, keyStart, keyEnd, sequence, isPut } = version;
+    this.key = batch.subarray(keyStart, keyEnd);
     this.sequence = sequence;
-    this.keyLength = key.length;
-    this.isPut = value !== undefined;
-    this.values = value ?? NONE;
-    this.valueEnd = this.values.length;
+    this.keyLength = keyEnd - keyStart;
+    this.isPut = isPut;
+    this.values = batch;
+    this.valueStart = isPut ? readVarint(batch, keyEnd).next : keyEnd;
+    this.valueEnd = isPut ? endOfBytes(batch, keyEnd) : keyEnd;
     return true;
   }
 
@@ -61,7 +64,11 @@ export function readLogs(
     for (; !next.done; next = batches.next()) readBatch(file, next.value, versions);
     if (!isZero(bytes, next.value, bytes.length)) throw damagedLog(file, next.value);
   }
-  return versions.sort((a, b) => a.key.compare(b.key) || b.sequence - a.sequence);
+  return versions.sort((a, b) => compareKeys(a, b) || b.sequence - a.sequence);
+}
+
+function compareKeys(left: LoggedVersion, right: LoggedVersion): number {
+  return left.batch.compare(right.batch, right.keyStart, right.keyEnd, left.keyStart, left.keyEnd);
 }
 
 /**
@@ -72,19 +79,20 @@ export function readLogs(
  */
 function readBatch(file: string, batch: Buffer, versions: LoggedVersion[]): void {
   let sequence = Number(batch.readBigUInt64LE(0));
-  let at = 12;
-  const bytes = (): Buffer => {
-    const { value, next } = readVarint(batch, at);
-    at = next + value;
-    return batch.subarray(next, at);
-  };
-  for (; at < batch.length; sequence++) {
+  for (let at = 12; at < batch.length; sequence++) {
     const kind = batch[at++]!;
     if (kind > 1) throw unknownFormat(file, `a commit has a change of kind ${kind}`);
     const isPut = kind === 1;
-    const key = bytes();
-    versions.push({ key, sequence, value: isPut ? bytes() : undefined });
+    const keyEnd = endOfBytes(batch, at);
+    versions.push({ batch, keyStart: readVarint(batch, at).next, keyEnd, sequence, isPut });
+    at = isPut ? endOfBytes(batch, keyEnd) : keyEnd;
   }
+}
+
+/** Where the key or the value ends whose length stands at `at`. */
+function endOfBytes(batch: Buffer, at: number): number {
+  const { value, next } = readVarint(batch, at);
+  return Math.min(batch.length, next + value);
 }
 
 const NONE: Buffer = Buffer.alloc(0);
