@@ -34,6 +34,11 @@ export interface FastBackend extends Backend {
    *   answered, their thousands of objects would reach the collector's old generation.
    */
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
+  /**
+   * Begins a commit of so many operations that an object for each would take several times their bytes.
+   * @param bytes about those of keys and values, and 16 an operation; rather too many
+   */
+  commitInParts?(bytes: number): CommitInParts;
   /** @param wishes `files` asks for a view that has them, where that takes more than another */
   view(wishes?: { readonly files: boolean }): Promise<FastView>;
   /** What was read lately came from the disk. Cheap. */
@@ -44,6 +49,14 @@ export interface FastBackend extends Backend {
    * @throws BackendError as `get`
    */
   readAhead?(keys: readonly Buffer[]): void;
+}
+
+/** One commit, of which the store knows nothing before `commit`. */
+export interface CommitInParts {
+  /** The next operations; they are copied at once. */
+  add(ops: readonly Op[]): void;
+  /** As `Backend.commit` of all of them; call it once. */
+  commit(): Promise<void>;
 }
 
 /** A batch that may have its records in one piece of memory as well. */

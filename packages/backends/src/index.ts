@@ -2,6 +2,7 @@ export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 export type {
+  CommitInParts,
   FastBackend,
   FastBatch,
   FastEngine,

@@ -1,7 +1,7 @@
 import type { Backend, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
-import { CommitOps } from "./commit-ops.js";
+import { CommitFeeder } from "./commit-feeder.js";
 import { emptyView } from "./empty-view.js";
 import { MvccError } from "./error.js";
 import { limits } from "./limits.js";
@@ -80,8 +80,7 @@ export class BufferedBackend implements RecordStore {
   readonly #copiesReads: boolean;
   readonly #deletedBytesMax: number;
   readonly sizes = new RecordSizes();
-  /** Of the commit under way. */
-  readonly #ops: CommitOps;
+  readonly #feeder: CommitFeeder;
   readonly #slabs = new SlabPool();
   #active = new WriteGeneration(this.#slabs);
   /** Not settled yet, oldest first; the first one is being committed. */
@@ -102,7 +101,7 @@ export class BufferedBackend implements RecordStore {
     this.#clock = options.clock;
     this.#commitIntervalMs = options.commitIntervalMs ?? limits.commitIntervalMs;
     this.#commitOpsMax = options.commitOpsMax ?? limits.commitOpsMax;
-    this.#ops = new CommitOps(this.#commitOpsMax);
+    this.#feeder = new CommitFeeder(options.backend, options.clock, this.#commitOpsMax);
     const { zeroCopyReads = false, deletedBytesMax } = options.backend.capabilities;
     this.#copiesReads = zeroCopyReads;
     this.#deletedBytesMax = deletedBytesMax ?? Number.POSITIVE_INFINITY;
@@ -339,30 +338,23 @@ export class BufferedBackend implements RecordStore {
       return;
     }
     const sealed = { generation, waiters };
-    if (this.#sealed.push(sealed) === 1) this.#commit(sealed, 0);
+    if (this.#sealed.push(sealed) === 1) this.#commit(sealed);
   }
 
-  /** Gathers the operations from the one at `from` on, in slices, and commits them. */
-  #commit(sealed: Sealed, from: number): void {
-    const { generation } = sealed;
-    const startMs = this.#clock.nowMs();
-    const next = generation.addOps(this.#ops, from, limits.commitSliceOps);
-    if (next < generation.ops) {
-      this.#clock.soon(() => this.#commit(sealed, next));
-      return;
-    }
-    const ops = this.#ops.list.length;
-    this.#isNew = false;
-    const clear = (): void => this.#ops.clear();
-    this.#backend.commit(this.#ops.list, clear).then(
-      () => {
-        clear();
-        const durationMs = this.#clock.nowMs() - startMs;
-        this.#settled(sealed);
-        this.#options.afterCommit?.({ durationMs, ops });
-      },
-      (error: unknown) => this.#failed(error),
-    );
+  #commit(sealed: Sealed): void {
+    const { ops } = sealed.generation;
+    this.#feeder.feed(sealed.generation, (committed, startMs) => {
+      this.#isNew = false;
+      committed.then(
+        () => {
+          this.#feeder.clear();
+          const durationMs = this.#clock.nowMs() - startMs;
+          this.#settled(sealed);
+          this.#options.afterCommit?.({ durationMs, ops });
+        },
+        (error: unknown) => this.#failed(error),
+      );
+    });
   }
 
   #settled({ generation, waiters }: Sealed): void {
@@ -372,7 +364,7 @@ export class BufferedBackend implements RecordStore {
     this.#onSettled?.(generation);
     for (const waiter of waiters) waiter.resolve();
     const next = this.#sealed[0];
-    if (next !== undefined) this.#commit(next, 0);
+    if (next !== undefined) this.#commit(next);
     else if (this.#waiters.length !== 0) this.#scheduleSeal();
     else if (this.#active.ops !== 0) this.#written();
   }

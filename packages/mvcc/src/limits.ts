@@ -20,6 +20,11 @@ export const limits = {
    */
   commitSliceOps: 50_000,
   /**
+   * The same where the engine copies each slice at once. Source: their objects take some 1.5 MB, and are
+   * mostly garbage before the collector would move them.
+   */
+  commitPartOps: 5_000,
+  /**
    * Bytes waiting in all generations of the write buffer above which `pressure` is on. At 30 MB/s
    * of writes the engine may stall for two seconds before proposals are slowed down.
    */

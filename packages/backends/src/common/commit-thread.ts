@@ -1,8 +1,8 @@
 import { Worker } from "node:worker_threads";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
-import { BackendError, type Op } from "../port.js";
+import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
-import { packOps } from "./packed-ops.js";
+import { type AnyOps, packOps } from "./packed-ops.js";
 import { SpareMemory } from "./spare-memory.js";
 
 export interface CommitThreadOptions {
@@ -58,7 +58,7 @@ export class CommitThread<Work, Result> {
   }
 
   /** Resolves when the commit is synced. The operations are copied at once. */
-  commit(ops: readonly Op[]): Promise<Result> {
+  commit(ops: AnyOps): Promise<Result> {
     const { memory, length } = packOps(ops, this.#spare);
     const packed = memory.buffer as ArrayBuffer;
     return this.#ask({ id: this.#nextId++, kind: "commit", packed, length }, [packed]);

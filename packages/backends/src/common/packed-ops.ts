@@ -13,17 +13,49 @@ import type { SpareMemory } from "./spare-memory.js";
  */
 const HEADER_BYTES = 10;
 
-export function packOps(
-  ops: readonly Op[],
-  spare: SpareMemory,
-): { readonly memory: Buffer; readonly length: number } {
-  let length = 0;
+/** The first `length` bytes of `memory`, whose ArrayBuffer is its own. */
+export interface PackedOps extends OpTotals {
+  readonly memory: Buffer;
+  readonly length: number;
+}
+
+export interface OpTotals {
+  readonly count: number;
+  readonly deletions: number;
+  /** Of keys and values. */
+  readonly bytes: number;
+}
+
+/** The operations of one commit in either form. */
+export type AnyOps = readonly Op[] | PackedOps;
+
+export function packOps(ops: AnyOps, spare: SpareMemory): PackedOps {
+  if ("memory" in ops) return ops;
+  const totals = totalsOf(ops);
+  const length = packedLength(totals);
+  const memory = spare.take(length);
+  packOpsAt(ops, memory, 0);
+  return { ...totals, memory, length };
+}
+
+export function totalsOf(ops: AnyOps): OpTotals {
+  if ("memory" in ops) return ops;
+  let bytes = 0;
+  let deletions = 0;
   for (const { key, value } of ops) {
-    length += HEADER_BYTES + key.length;
-    if (value !== undefined) length += value.length + CHECKSUM_BYTES;
+    bytes += key.length + (value?.length ?? 0);
+    if (value === undefined) deletions++;
   }
-  const packed = spare.take(length);
-  let at = 0;
+  return { count: ops.length, deletions, bytes };
+}
+
+export function packedLength({ count, deletions, bytes }: OpTotals): number {
+  return bytes + count * HEADER_BYTES + (count - deletions) * CHECKSUM_BYTES;
+}
+
+/** `packed` has room for them from `start` on. */
+export function packOpsAt(ops: readonly Op[], packed: Buffer, start: number): void {
+  let at = start;
   for (const { bucket, key, value } of ops) {
     packed[at] = BUCKET_IDS[bucket];
     packed[at + 1] = value === undefined ? 0 : 1;
@@ -35,7 +67,6 @@ export function packOps(
     packed.set(value, at);
     at += value.length + CHECKSUM_BYTES;
   }
-  return { memory: packed, length };
 }
 
 /** The keys that are deleted in one bucket, as parts of the packed memory. */

@@ -2,14 +2,16 @@ import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
+import { commitInParts } from "../common/commit-in-parts.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import type { EstimatedSize } from "../common/estimated-size.js";
 import { Health } from "../common/health.js";
+import { type AnyOps, totalsOf } from "../common/packed-ops.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { unseal } from "../common/record-checksum.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { ThreadView } from "../common/thread-view.js";
-import type { FastBackend } from "../fast-paths.js";
+import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import {
   LEVELDB_DELETED_BYTES,
   LEVELDB_RECLAIM_BYTES_MIN,
@@ -137,9 +139,11 @@ export class LeveldbBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const commit = this.#commit(ops, onCopied);
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
+    return this.#beginCommit(ops, onCopied);
+  }
+
+  commitInParts(bytes: number): CommitInParts {
+    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
   }
 
   async view(): Promise<View> {
@@ -186,16 +190,18 @@ export class LeveldbBackend implements FastBackend {
     await this.#store.close();
   }
 
-  async #commit(ops: readonly Op[], onCopied: (() => void) | undefined): Promise<void> {
+  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    const commit = this.#commit(ops, onCopied);
+    this.#lastCommit = commit.catch(() => {});
+    return commit;
+  }
+
+  async #commit(ops: AnyOps, onCopied: (() => void) | undefined): Promise<void> {
     this.#health.check();
-    if (ops.length === 0) return;
-    let bytes = 0;
-    let deletions = 0;
-    for (let i = 0; i < ops.length; i++) {
-      const { key, value } = ops[i]!;
-      bytes += 1 + key.length + (value?.length ?? 0);
-      if (value === undefined) deletions++;
-    }
+    const { count, deletions, bytes: ownBytes } = totalsOf(ops);
+    if (count === 0) return;
+    // Each key is stored behind the byte of its bucket.
+    const bytes = count + ownBytes;
     try {
       const written = this.#thread().commit(ops);
       onCopied?.();

@@ -1,9 +1,9 @@
 import { asBuffer } from "@kvorum/base";
-import { packOps } from "../common/packed-ops.js";
+import { type AnyOps, packOps } from "../common/packed-ops.js";
 import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { SpareMemory } from "../common/spare-memory.js";
-import { BackendError, type Op } from "../port.js";
+import { BackendError } from "../port.js";
 import type { Backlog } from "./backlog.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import type { StoredRange } from "./record-cursor.js";
@@ -54,7 +54,7 @@ export class StoreThread {
   }
 
   /** Resolves when the commit is synced. The operations are copied at once. */
-  async commit(ops: readonly Op[]): Promise<void> {
+  async commit(ops: AnyOps): Promise<void> {
     const { memory, length } = packOps(ops, this.#spare);
     const packed = memory.buffer as ArrayBuffer;
     await this.#ask({ kind: "commit", id: this.#nextId++, packed, length }, [packed]);

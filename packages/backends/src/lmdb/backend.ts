@@ -1,17 +1,19 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
+import { commitInParts } from "../common/commit-in-parts.js";
 import type { CommitWarning } from "../common/commit-messages.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
 import { IdleCheck } from "../common/idle-check.js";
+import { type AnyOps, totalsOf } from "../common/packed-ops.js";
 import { Places } from "../common/places.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { unsealCopy } from "../common/record-checksum.js";
 import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
-import type { FastBackend } from "../fast-paths.js";
+import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
   BackendError,
@@ -135,10 +137,11 @@ export class LmdbBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const begin = (): Promise<void> => this.#commit(ops, onCopied);
-    const commit = this.#pause === undefined ? begin() : this.#pause.then(begin);
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
+    return this.#beginCommit(ops, onCopied);
+  }
+
+  commitInParts(bytes: number): CommitInParts {
+    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
   }
 
   async view(): Promise<View> {
@@ -199,9 +202,16 @@ export class LmdbBackend implements FastBackend {
     return stored;
   }
 
-  async #commit(ops: readonly Op[], onCopied: (() => void) | undefined): Promise<void> {
+  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    const begin = (): Promise<void> => this.#commit(ops, onCopied);
+    const commit = this.#pause === undefined ? begin() : this.#pause.then(begin);
+    this.#lastCommit = commit.catch(() => {});
+    return commit;
+  }
+
+  async #commit(ops: AnyOps, onCopied: (() => void) | undefined): Promise<void> {
     this.#health.check();
-    const bytes = ops.reduce((sum, op) => sum + op.key.length + (op.value?.length ?? 0), 0);
+    const { bytes } = totalsOf(ops);
     try {
       const { written } = await this.#handOver(ops);
       onCopied?.();
@@ -216,7 +226,7 @@ export class LmdbBackend implements FastBackend {
   }
 
   /** Gives the commit to the thread, after those that were called before. */
-  #handOver(ops: readonly Op[]): Promise<{ readonly written: Promise<Result> }> {
+  #handOver(ops: AnyOps): Promise<{ readonly written: Promise<Result> }> {
     const handOver = this.#lastHandOver.then(async () => {
       this.#health.check();
       // A commit changes pages, so all of them must be known to be whole.

@@ -4,15 +4,17 @@ import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
+import { commitInParts } from "../common/commit-in-parts.js";
 import { Defragmentation } from "../common/defragmentation.js";
 import { Health } from "../common/health.js";
 import { IdleCheck } from "../common/idle-check.js";
+import type { AnyOps } from "../common/packed-ops.js";
 import { Places } from "../common/places.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
-import type { FastBackend } from "../fast-paths.js";
+import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import {
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
@@ -150,13 +152,11 @@ export class SqliteBackend implements FastBackend {
 
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
-    const commit = this.#write(() => {
-      const written = this.#committer.commit(ops);
-      onCopied?.();
-      return written;
-    });
-    this.#lastCommit = commit.catch(() => {});
-    return commit;
+    return this.#beginCommit(ops, onCopied);
+  }
+
+  commitInParts(bytes: number): CommitInParts {
+    return commitInParts(bytes, (ops) => this.#beginCommit(ops));
   }
 
   async view(): Promise<View> {
@@ -241,6 +241,16 @@ export class SqliteBackend implements FastBackend {
       if (this.#views.size === 0 || journalBytes <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
       await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
     }
+  }
+
+  #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    const commit = this.#write(() => {
+      const written = this.#committer.commit(ops);
+      onCopied?.();
+      return written;
+    });
+    this.#lastCommit = commit.catch(() => {});
+    return commit;
   }
 
   async #write(work: () => Promise<BackendStat>): Promise<void> {

@@ -1,0 +1,48 @@
+import type { CommitInParts, FastBackend } from "@kvorum/backends";
+import type { Clock } from "@kvorum/base";
+import { CommitOps } from "./commit-ops.js";
+import { limits } from "./limits.js";
+import type { WriteGeneration } from "./write-generation.js";
+
+/** Takes the commit of the engine, and when the slice began that completed it. */
+export type OnFed = (committed: Promise<void>, startMs: number) => void;
+
+/**
+ * Makes one commit of the engine of each generation. Its operations are gathered in slices, a turn each;
+ * those of a long one go to the engine slice by slice, if that can take them so.
+ */
+export class CommitFeeder {
+  readonly #backend: FastBackend;
+  readonly #clock: Clock;
+  readonly #ops: CommitOps;
+
+  /** @param usualOpsMax the objects of so many operations are used again */
+  constructor(backend: FastBackend, clock: Clock, usualOpsMax: number) {
+    this.#backend = backend;
+    this.#clock = clock;
+    this.#ops = new CommitOps(usualOpsMax);
+  }
+
+  /** The commit before has settled. Without a second slice `onFed` is called at once. */
+  feed(generation: WriteGeneration, onFed: OnFed): void {
+    const isLong = generation.ops > limits.commitSliceOps;
+    const parts = isLong ? this.#backend.commitInParts?.(generation.bytes) : undefined;
+    const most = parts === undefined ? limits.commitSliceOps : limits.commitPartOps;
+    const slice = (from: number): void => {
+      const startMs = this.#clock.nowMs();
+      const next = generation.addOps(this.#ops, from, most);
+      if (parts !== undefined) this.#addTo(parts);
+      if (next < generation.ops) this.#clock.soon(() => slice(next));
+      else onFed(parts?.commit() ?? this.#backend.commit(this.#ops.list, this.clear), startMs);
+    };
+    slice(0);
+  }
+
+  /** Call it when a commit has settled. */
+  readonly clear = (): void => this.#ops.clear();
+
+  #addTo(parts: CommitInParts): void {
+    parts.add(this.#ops.list);
+    this.#ops.clear();
+  }
+}
