@@ -8,32 +8,9 @@ import {
 } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
-import type { Revision } from "./types.js";
 
 /** What a key has besides its newest revision; a number is one older put alone, at sub 0. */
-export type KeyPast = number | DeletedPut | KeyHistory;
-
-/** In place of the revision of a put that a compaction has removed. */
-export const FORGOTTEN = -1;
-
-/**
- * The past of a deleted key that had none before. One request may delete all keys, and a `KeyHistory`
- * that says the same takes five times the memory.
- */
-export class DeletedPut implements FoundRevision {
-  /** `FORGOTTEN` once a compaction has left the tombstone alone. */
-  main: number;
-  readonly sub: number;
-  readonly created: number;
-  readonly version: number;
-
-  constructor({ main, sub, created, version }: FoundRevision) {
-    this.main = main;
-    this.sub = sub;
-    this.created = created;
-    this.version = version;
-  }
-}
+export type KeyPast = number | KeyHistory;
 
 /** The older puts of a key's live generation, oldest first, and its lives that are over. */
 export class KeyHistory {
@@ -44,16 +21,10 @@ export class KeyHistory {
   count = 0;
   ended: EndedGeneration[] | undefined = undefined;
 
-  /** @param newest the key's newest revision: its tombstone, where the past is a `DeletedPut` */
-  static of(past: KeyPast | undefined, newest: Revision): KeyHistory {
+  static of(past: KeyPast | undefined): KeyHistory {
     if (past instanceof KeyHistory) return past;
     const history = new KeyHistory();
-    if (past instanceof DeletedPut) {
-      const { main, sub, created, version } = past;
-      const mains = main === FORGOTTEN ? [newest.main] : [main, newest.main];
-      const subs = main === FORGOTTEN ? [newest.sub] : [sub, newest.sub];
-      history.end({ created, version: version + 1, mains, subs });
-    } else if (past !== undefined) history.push(past, 0);
+    if (past !== undefined) history.push(past, 0);
     return history;
   }
 

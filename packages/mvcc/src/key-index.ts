@@ -5,7 +5,7 @@ import {
   firstEndedFrom,
 } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
-import { DeletedPut, FORGOTTEN, KeyHistory, type KeyPast } from "./key-history.js";
+import { KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 
 /** A key's KeyIndex, or the main revision of one that was put once, at sub 0 and without a lease. */
@@ -25,7 +25,7 @@ export interface Generation extends EndedGeneration {
 
 /**
  * All revisions of one key, in generations; a generation runs from a key's creation to its
- * tombstone (etcd's keyIndex). The index keeps one only for a key with a history, see
+ * tombstone (etcd's keyIndex). The index keeps one only for a key that was put again, see
  * `EntryTable`. All but the newest revision stands in an object of its own.
  *
  *   ended[0]            ended[1]            live
@@ -60,18 +60,21 @@ export class KeyIndex {
     return new KeyIndex(key, { main, sub: 0, created: main, version: 1 }, 0n);
   }
 
+  /** A key whose only life is over; takes over `life`. */
+  static ofEnded(key: string, life: EndedGeneration): KeyIndex {
+    const [main, sub] = [life.mains.at(-1)!, life.subs.at(-1)!];
+    const index = new KeyIndex(key, { main, sub, created: NOT_LIVE, version: 0 }, 0n);
+    index.#past = new KeyHistory();
+    index.#past.end(life);
+    return index;
+  }
+
   /** @param generations at least one; only the last may go on */
   static ofGenerations(key: string, generations: readonly Generation[], lease: bigint): KeyIndex {
     const { created, version, mains, subs, isEnded } = generations.at(-1)!;
     const newest = { main: mains.at(-1)!, sub: subs.at(-1)!, created, version };
     const index = new KeyIndex(key, newest, lease);
     if (generations.length === 1 && mains.length === 1 && !isEnded) return index;
-    if (generations.length === 1 && mains.length <= 2 && isEnded) {
-      const main = mains.length === 2 ? mains[0]! : FORGOTTEN;
-      index.#past = new DeletedPut({ main, sub: subs[0]!, created, version: version - 1 });
-      endAt(index, index.main, index.sub);
-      return index;
-    }
     const history = new KeyHistory();
     for (const { isEnded: isOver, ...generation } of generations) {
       if (isOver) history.end(generation);
@@ -101,14 +104,13 @@ export class KeyIndex {
 
   put(main: number, sub: number, lease: bigint): void {
     if (this.created === NOT_LIVE) {
-      if (this.#past instanceof DeletedPut) this.#past = KeyHistory.of(this.#past, this);
       this.created = main;
       this.version = 1;
     } else {
       const past = this.#past;
       if (past === undefined && this.sub === 0) this.#past = this.main;
       else {
-        const history = KeyHistory.of(past, this);
+        const history = KeyHistory.of(past);
         history.push(this.main, this.sub);
         this.#past = history;
       }
@@ -121,12 +123,7 @@ export class KeyIndex {
 
   /** Ends the live generation, which must exist. */
   tombstone(main: number, sub: number): void {
-    if (this.#past === undefined) {
-      this.#past = new DeletedPut(this);
-      endAt(this, main, sub);
-      return;
-    }
-    const history = KeyHistory.of(this.#past, this);
+    const history = KeyHistory.of(this.#past);
     // Literals, because they are of exact size, and one request may delete all keys.
     let mains = [this.main, main];
     let subs = [this.sub, sub];
@@ -142,13 +139,9 @@ export class KeyIndex {
 
   /** Ends a life of which a compaction has left nothing else, for a restore. */
   tombstoneAlone(main: number, sub: number): void {
-    if (this.#past === undefined) {
-      this.#past = new DeletedPut({ main: FORGOTTEN, sub: 0, created: 0, version: 0 });
-    } else {
-      const history = KeyHistory.of(this.#past, this);
-      history.end({ created: 0, version: 1, mains: [main], subs: [sub] });
-      this.#past = history;
-    }
+    const history = KeyHistory.of(this.#past);
+    history.end({ created: 0, version: 1, mains: [main], subs: [sub] });
+    this.#past = history;
     endAt(this, main, sub);
   }
 
@@ -165,14 +158,6 @@ export class KeyIndex {
     const past = this.#past;
     if (past === undefined) return false;
     if (past instanceof KeyHistory) return past.find(at, isLive ? this : undefined, into);
-    if (past instanceof DeletedPut) {
-      if (past.main === FORGOTTEN || at < past.main || at >= this.main) return false;
-      into.main = past.main;
-      into.sub = past.sub;
-      into.created = past.created;
-      into.version = past.version;
-      return true;
-    }
     if (past > at) return false;
     into.main = past;
     into.sub = 0;
@@ -185,7 +170,7 @@ export class KeyIndex {
   visitChanges(sink: ChangeSink): void {
     const { key, main, sub } = this;
     if (main < sink.from) return;
-    if (this.#past !== undefined) KeyHistory.of(this.#past, this).visit(key, sink);
+    if (this.#past !== undefined) KeyHistory.of(this.#past).visit(key, sink);
     if (this.isLive && main < sink.to) sink.add(key, main, sub, false);
   }
 
@@ -197,13 +182,6 @@ export class KeyIndex {
    */
   compact(at: number, dead: DeadRevisionSink): boolean {
     const past = this.#past;
-    if (past instanceof DeletedPut) {
-      if (this.main > at) return true;
-      if (past.main !== FORGOTTEN) dead.add(past.main, past.sub, false);
-      past.main = FORGOTTEN;
-      if (this.main < at) dead.add(this.main, this.sub, true);
-      return this.main === at;
-    }
     if (typeof past === "number") {
       if (this.main > at) return true;
       dead.add(past, 0, false);
@@ -222,7 +200,7 @@ export class KeyIndex {
     visitor: (tombstone: Tombstone) => void,
   ): void {
     if (typeof this.#past !== "object") return;
-    for (const { mains, subs } of KeyHistory.of(this.#past, this).ended ?? []) {
+    for (const { mains, subs } of this.#past.ended ?? []) {
       const main = mains.at(-1)!;
       if (main >= at) return;
       if (main > above) visitor({ key: this.key, main, sub: subs.at(-1)! });
@@ -234,8 +212,7 @@ export class KeyIndex {
    * `compact` would keep, but never a tombstone.
    */
   keep(at: number, into: FoundRevision): boolean {
-    const ended =
-      typeof this.#past === "object" ? KeyHistory.of(this.#past, this).ended : undefined;
+    const ended = typeof this.#past === "object" ? this.#past.ended : undefined;
     const last = ended?.[firstEndedFrom(ended, at)];
     // Without one only the live generation can be found: every ended one is over before `at`.
     if (last === undefined) return this.created !== NOT_LIVE && this.find(at, into);
@@ -248,7 +225,7 @@ export class KeyIndex {
 
   /** Its lives as they were at revision `at`, oldest first. */
   generationsAt(at: number): Generation[] {
-    const history = KeyHistory.of(this.#past, this);
+    const history = KeyHistory.of(this.#past);
     const generations: Generation[] = [];
     for (const generation of history.ended ?? []) addUpTo(generations, at, generation, true);
     if (this.created === NOT_LIVE) return generations;
@@ -257,6 +234,13 @@ export class KeyIndex {
     const { created, version } = this;
     addUpTo(generations, at, { created, version, mains, subs }, false);
     return generations;
+  }
+
+  /** Its only life, if that is over and has one put at most. */
+  get shortLife(): EndedGeneration | undefined {
+    if (this.isLive || typeof this.#past !== "object") return undefined;
+    const { ended = [] } = this.#past;
+    return ended.length === 1 && ended[0]!.mains.length <= 2 ? ended[0] : undefined;
   }
 
   /** The main revision, if this is all that the key's state says; see `IndexEntry`. */

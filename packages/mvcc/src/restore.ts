@@ -4,6 +4,7 @@ import type { CheckpointPlace } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { limits } from "./limits.js";
 import type { RecordStore } from "./record-store.js";
 import { Restorer } from "./restorer.js";
 import { decodeMetaRevision } from "./revision-key.js";
@@ -124,7 +125,7 @@ async function scanRest(
   if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
   // What has gone since is still in the checkpoint.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
-  const unitsMax = Number.POSITIVE_INFINITY;
+  const unitsMax = limits.indexCompactionUnits;
   for (const _ of restorer.index.compact({ at: finished, unitsMax, dead }));
   return fits(records, restorer.index, loaded.someKeys) ? { restorer, checkpoint } : undefined;
 }

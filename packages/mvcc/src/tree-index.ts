@@ -3,6 +3,7 @@ import type { ChangeSink, DeadRevisionSink } from "./ended-generation.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
 import { censusOf, countKeys } from "./packed/count-keys.js";
+import { deletedKeys } from "./packed/deleted-keys.js";
 import { EntryTable } from "./packed/entry-table.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import { type KeyRange, KeyTree } from "./packed/key-tree.js";
@@ -22,13 +23,14 @@ export interface PutOutcome {
  * character a byte, whose order is byte order.
  */
 export class TreeIndex {
-  /** From keys to handles of `#entries`. */
+  /** From keys to handles of `#entries`. A leaf with a deleted row is marked. */
   readonly #tree = new KeyTree();
   readonly #entries = new EntryTable();
   readonly #outcome: PutOutcome = { created: 0, version: 0, previousLease: 0n, entry: undefined };
   #liveKeys = 0;
-  /** All entries with `hasHistory`, each once: a compaction needs no look at the others. */
+  /** All objects, each once: a compaction looks at these and at the deleted rows alone. */
   readonly #withHistory: KeyIndex[] = [];
+  readonly #replaced: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
 
   /** Keys that exist at the current revision. */
   get liveKeys(): number {
@@ -54,8 +56,6 @@ export class TreeIndex {
   putLive(entry: KeyIndex, main: number, sub: number, lease: bigint): PutOutcome {
     const outcome = this.#outcome;
     outcome.previousLease = entry.lease;
-    // A live entry has some from now on, a deleted one has its tombstone already.
-    if (!entry.hasHistory) this.#withHistory.push(entry);
     entry.put(main, sub, lease);
     outcome.created = entry.created;
     outcome.version = entry.version;
@@ -67,12 +67,11 @@ export class TreeIndex {
   tombstone(key: string, main: number, sub: number): bigint {
     const handle = this.#tree.get(key);
     assert(handle !== undefined, `a tombstone of an unknown key at revision ${main}`);
-    const index = this.#objectOf(key, handle);
-    assert(index.isLive, `a tombstone of a deleted key at revision ${main}`);
-    const lease = index.lease;
-    if (!index.hasHistory) this.#withHistory.push(index);
-    index.tombstone(main, sub);
-    this.#addLive(this.#tree.leafOf(key), -1);
+    const entries = this.#entries;
+    assert(entries.isLive(handle), `a tombstone of a deleted key at revision ${main}`);
+    const lease = entries.leaseOf(handle);
+    this.#tree.set(key, entries.tombstone(handle, { main, sub }, this.#replaced));
+    this.#deletedIn(this.#tree.leafOf(key));
     return lease;
   }
 
@@ -84,7 +83,7 @@ export class TreeIndex {
   tombstoneRange(
     range: KeyRange,
     at: { readonly main: number; readonly firstSub: number },
-    replaced: { main: number; sub: number },
+    replaced: FoundRevision,
     visitor: (key: string, lease: bigint) => void,
   ): void {
     const { main } = at;
@@ -92,20 +91,11 @@ export class TreeIndex {
     const entries = this.#entries;
     this.#walk(range, Number.POSITIVE_INFINITY, (leaf, i) => {
       const handle = leaf.valueAt(i);
-      let index = entries.object(handle);
-      if (index === undefined) {
-        index = entries.unpack(leaf.keyAt(i), handle);
-        entries.free(handle);
-        leaf.setValue(i, entries.addObject(index));
-      }
-      if (!index.isLive) return;
-      const { lease } = index;
-      replaced.main = index.main;
-      replaced.sub = index.sub;
-      if (!index.hasHistory) this.#withHistory.push(index);
-      index.tombstone(main, sub++);
-      this.#addLive(leaf, -1);
-      visitor(index.key, lease);
+      if (!entries.isLive(handle)) return;
+      const lease = entries.leaseOf(handle);
+      leaf.setValue(i, entries.tombstone(handle, { main, sub: sub++ }, replaced));
+      this.#deletedIn(leaf);
+      visitor(leaf.keyAt(i), lease);
     });
   }
 
@@ -178,27 +168,28 @@ export class TreeIndex {
   change(key: string, change: (entry: IndexEntry | undefined) => IndexEntry): void {
     const handle = this.#tree.get(key);
     const before = handle === undefined ? undefined : this.#entries.unpack(key, handle);
-    const { isLive: wasLive = false, hasHistory: hadHistory = false } = before ?? {};
+    const wasLive = before?.isLive ?? false;
     const entry = change(before);
     this.#addLive(this.#tree.leafOf(key), Number(isLiveEntry(entry)) - Number(wasLive));
-    if (!hadHistory && hasHistory(entry)) this.#withHistory.push(entry);
+    // It was changed in its place.
+    if (handle !== undefined && this.#entries.object(handle) === entry) return;
     if (handle !== undefined) this.#entries.free(handle);
-    this.#tree.set(key, this.#entries.add(entry));
+    this.#tree.set(key, this.#add(entry));
+    if (!isLiveEntry(entry)) this.#tree.leafOf(key).isMarked = true;
   }
 
   /** Adds many keys at once, which ascend strictly from above all others. Takes over the entries. */
   load(keys: readonly string[], entries: readonly IndexEntry[]): void {
-    const handles = entries.map((entry) => {
-      if (isLiveEntry(entry)) this.#liveKeys++;
-      if (hasHistory(entry)) this.#withHistory.push(entry);
-      return this.#entries.add(entry);
-    });
+    const deleted = keys.filter((_, i) => !isLiveEntry(entries[i]!));
+    const handles = entries.map((entry) => this.#add(entry));
     this.#tree.append(keys, handles);
+    this.#liveKeys += keys.length - deleted.length;
+    for (const key of deleted) this.#tree.leafOf(key).isMarked = true;
   }
 
   isLive(key: string): boolean {
     const handle = this.#tree.get(key);
-    return handle !== undefined && (this.#entries.object(handle)?.isLive ?? true);
+    return handle !== undefined && this.#entries.isLive(handle);
   }
 
   /** Tells `keeps` each key that has a lease, in order; where it says no, the key has none any more. */
@@ -251,6 +242,16 @@ export class TreeIndex {
    * may be used then.
    */
   *compact({ at, unitsMax, dead }: IndexCompaction): Generator<void, void, void> {
+    // Rows first, because one that is put again meanwhile becomes an object.
+    const request = { upTo: at, keysMax: unitsMax / UNITS_OF_DELETED };
+    for (const some of deletedKeys(this.#tree, this.#entries, request)) {
+      for (const { key, row } of some) {
+        if (this.#entries.deleted.compact(row, at, dead)) continue;
+        this.#entries.deleted.free(row);
+        this.#tree.delete(key);
+      }
+      yield;
+    }
     const entries = this.#withHistory;
     const end = entries.length;
     let next = 0;
@@ -279,6 +280,12 @@ export class TreeIndex {
     readonly above: number;
     readonly at: number;
   }): Generator<readonly Tombstone[], void, void> {
+    const request = { upTo: range.at - 1, keysMax: TOMBSTONE_STEP_KEYS };
+    for (const some of deletedKeys(this.#tree, this.#entries, request)) {
+      yield some
+        .map(({ key, row }) => ({ key, ...this.#entries.deleted.tombstoneOf(row) }))
+        .filter(({ main }) => main > range.above);
+    }
     const entries = this.#withHistory;
     // From the end, because a compaction moves the entries that it keeps towards the beginning.
     for (let end = entries.length; end > 0; end -= TOMBSTONE_STEP_KEYS) {
@@ -301,6 +308,19 @@ export class TreeIndex {
     return false;
   }
 
+  /** @returns its handle */
+  #add(entry: IndexEntry): number {
+    const handle = this.#entries.add(entry);
+    const object = this.#entries.object(handle);
+    if (object !== undefined) this.#withHistory.push(object);
+    return handle;
+  }
+
+  #deletedIn(leaf: KeyLeaf): void {
+    this.#addLive(leaf, -1);
+    leaf.isMarked = true;
+  }
+
   /** Keys that stay in their leaf were deleted, or put again. */
   #addLive(leaf: KeyLeaf, keys: number): void {
     this.#liveKeys += keys;
@@ -316,13 +336,14 @@ export class TreeIndex {
     return this.#outcome;
   }
 
-  /** The key's object, which it gets if it has none. */
+  /** The key's object, which it gets if it has none; the caller then adds a revision. */
   #objectOf(key: string, handle: number): KeyIndex {
     const kept = this.#entries.object(handle);
     if (kept !== undefined) return kept;
     const index = this.#entries.unpack(key, handle);
     this.#entries.free(handle);
     this.#tree.set(key, this.#entries.addObject(index));
+    this.#withHistory.push(index);
     return index;
   }
 
@@ -358,11 +379,9 @@ export function keyAfter(key: string): string {
 }
 
 const TOMBSTONE_STEP_KEYS = 4_000;
+/** The key, its put and its tombstone. */
+const UNITS_OF_DELETED = 3;
 
 function isLiveEntry(entry: IndexEntry): boolean {
   return typeof entry === "number" || entry.isLive;
-}
-
-function hasHistory(entry: IndexEntry): entry is KeyIndex {
-  return typeof entry !== "number" && entry.hasHistory;
 }

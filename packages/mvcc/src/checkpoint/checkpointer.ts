@@ -174,13 +174,14 @@ export class Checkpointer {
     if (current === undefined || current.notes.revision >= compactRevision) return;
     // A compaction keeps the tombstones of its own revision.
     const above = Math.max(current.header.revision, current.notes.revision - 1);
-    const tombstones: Tombstone[] = [];
-    for (const some of index.deadTombstones({ above, at: compactRevision })) {
-      for (const tombstone of some) tombstones.push(tombstone);
-      await turn(clock);
+    async function* tombstones(): AsyncGenerator<readonly Tombstone[], void> {
+      for (const some of index.deadTombstones({ above, at: compactRevision })) {
+        yield some;
+        await turn(clock);
+      }
     }
     try {
-      await current.notes.write(compactRevision, tombstones);
+      await current.notes.write(compactRevision, tombstones());
     } catch (error) {
       rethrowInvariant(error);
       // Without this link no start uses the checkpoint any more.

@@ -41,17 +41,19 @@ export class TombstoneNotes {
   }
 
   /** Resolves when those of the compaction at `revision` are durable. */
-  async write(revision: number, tombstones: readonly Tombstone[]): Promise<void> {
+  async write(revision: number, tombstones: AsyncIterable<readonly Tombstone[]>): Promise<void> {
     const isNew = this.#end === 0;
     this.#file ??= await this.#open(isNew);
     const frames = new FrameWriter(this.#file, this.#end);
     if (isNew) await frames.write("header", encodeHeader(this.#header));
     const payload = new PayloadWriter();
-    for (const { key, main, sub } of tombstones) {
-      payload.text(key);
-      payload.number(main);
-      payload.number(sub);
-      if (payload.length >= limits.frameBytes) await frames.write("tombstones", payload.take());
+    for await (const some of tombstones) {
+      for (const { key, main, sub } of some) {
+        payload.text(key);
+        payload.number(main);
+        payload.number(sub);
+        if (payload.length >= limits.frameBytes) await frames.write("tombstones", payload.take());
+      }
     }
     await frames.write("tombstones", payload.take());
     payload.number(revision);

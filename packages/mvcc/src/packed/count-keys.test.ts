@@ -1,17 +1,18 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { DeadRevisions } from "../dead-revisions.js";
-import { KeyIndex } from "../key-index.js";
 import { TreeIndex } from "../tree-index.js";
+import { EntryTable } from "./entry-table.js";
 import type { KeyRange } from "./key-tree.js";
 
 const KEYS = 3_000;
 const ALL = { start: "", end: undefined };
+const found = { main: 0, sub: 0, created: 0, version: 0 };
 const keyOf = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
 function visited(index: TreeIndex, range: KeyRange, at: number): number {
   let count = 0;
-  index.visit(range, at, { main: 0, sub: 0, created: 0, version: 0 }, () => ++count > 0);
+  index.visit(range, at, found, () => ++count > 0);
   return count;
 }
 
@@ -25,7 +26,7 @@ test.each([1, 2, 3])("counts what a visit finds, now and in the past, seed %i", 
     const luck = prng.below(500);
     if (luck === 0) {
       const range = { start: key, end: keyOf(place + prng.below(1_000)) };
-      index.tombstoneRange(range, { main, firstSub: 0 }, { main: 0, sub: 0 }, () => {});
+      index.tombstoneRange(range, { main, firstSub: 0 }, found, () => {});
     } else if (luck < 4) {
       compacted += prng.below(main - compacted);
       for (const _ of index.compact({ at: compacted, unitsMax: 100, dead: new DeadRevisions() }));
@@ -46,9 +47,9 @@ test.each([1, 2, 3])("counts what a visit finds, now and in the past, seed %i", 
 test("a visit passes leaves of deleted keys, unless it reads the past or one has come back", () => {
   const index = new TreeIndex();
   for (let i = 0; i < KEYS; i++) index.put(keyOf(i), 2, i, 0n);
-  index.tombstoneRange(ALL, { main: 3, firstSub: 0 }, { main: 0, sub: 0 }, () => {});
+  index.tombstoneRange(ALL, { main: 3, firstSub: 0 }, found, () => {});
   expect(visited(index, ALL, 3)).toBe(0);
-  const find = vi.spyOn(KeyIndex.prototype, "find");
+  const find = vi.spyOn(EntryTable.prototype, "find");
   expect(visited(index, ALL, 3)).toBe(0);
   const looks = find.mock.calls.length;
   find.mockRestore();

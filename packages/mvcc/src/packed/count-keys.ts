@@ -49,7 +49,7 @@ export function censusOf(leaf: KeyLeaf, entries: EntryTable): Census {
   let since = 0;
   for (let i = 0; i < leaf.count; i++) {
     const handle = leaf.valueAt(i);
-    if (entries.object(handle)?.isLive ?? true) liveKeys++;
+    if (entries.isLive(handle)) liveKeys++;
     since = Math.max(since, entries.steadySince(handle));
   }
   return { liveKeys, since };

@@ -43,3 +43,33 @@ test.each(["add", "addObject"] as const)("uses places again that were freed, for
   const mains = [first, second, third, add(16)].map((handle) => table.unpack("a", handle).main);
   expect(mains).toEqual([15, 12, 14, 16]);
 });
+
+test("keeps no object of a deleted key that had one revision", () => {
+  const table = new EntryTable();
+  const replaced = revisionOf(0);
+  const live = [table.add(9), table.add(new KeyIndex("a", revisionOf(11), 7n))];
+  const handles = live.map((handle, sub) => table.tombstone(handle, { main: 20, sub }, replaced));
+  expect(replaced).toEqual(revisionOf(11));
+  const restored = handles.map((handle) => table.add(table.unpack("a", handle)));
+  for (const both of [handles, restored]) {
+    expect(both.map((handle) => table.object(handle))).toEqual([undefined, undefined]);
+    expect(both.map((handle) => table.leaseOf(handle))).toEqual([0n, 0n]);
+    expect(both.flatMap((handle) => table.unpack("a", handle).generationsAt(20))).toEqual([
+      { created: 9, version: 2, mains: [9, 20], subs: [0, 0], isEnded: true },
+      { created: 10, version: 3, mains: [11, 20], subs: [3, 1], isEnded: true },
+    ]);
+  }
+});
+
+test("the rows of deleted keys don't grow while as many go as come", () => {
+  const { deleted } = new EntryTable();
+  const rows: number[] = [];
+  for (let i = 0; i < 50_000; i++) {
+    rows.push(deleted.add(revisionOf(5), { main: 6 + i, sub: 0 }));
+    if (i >= 3_000) deleted.free(rows[i - 3_000]!);
+  }
+  expect(Math.max(...rows)).toBeLessThan(10_000);
+  expect(rows.slice(-3_000).map((row) => deleted.deletedAt(row))).toEqual(
+    Array.from({ length: 3_000 }, (_, i) => 47_006 + i),
+  );
+});

@@ -18,6 +18,8 @@ export class KeyLeaf {
   count = 0;
   /** Kept for who counts, until a key comes or goes. */
   census: Census | undefined = undefined;
+  /** Set by who will look for some of its keys again. Whichever leaf takes keys over takes this, too. */
+  isMarked = false;
   readonly #values: Float64Array;
   /** One more than there are keys. */
   readonly #starts: Int32Array;
@@ -133,6 +135,7 @@ export class KeyLeaf {
   split(from: number): KeyLeaf {
     const next = new KeyLeaf({ low: this.keyAt(from), high: this.high });
     next.next = this.next;
+    next.isMarked = this.isMarked;
     next.#takePart(this, { from, to: this.count });
     this.next = next;
     this.high = next.low;
@@ -153,6 +156,7 @@ export class KeyLeaf {
     }
     this.high = next.high;
     this.next = next.next;
+    this.isMarked ||= next.isMarked;
     this.fill(keys, values);
   }
 

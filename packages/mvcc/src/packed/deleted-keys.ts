@@ -1,0 +1,58 @@
+import type { EntryTable } from "./entry-table.js";
+import type { KeyTree } from "./key-tree.js";
+
+/** A key that stands in `DeletedRows`. */
+export interface DeletedKey {
+  readonly key: string;
+  readonly row: number;
+}
+
+export interface DeletedKeysRequest {
+  /** Keys that were deleted later are left out. */
+  readonly upTo: number;
+  /** A step gives no more, and takes about as long as these would. */
+  readonly keysMax: number;
+}
+
+/**
+ * The keys of all deleted rows, in key order and in steps. Only marked leaves are looked into; one that
+ * has no such key loses its mark. The index may change between the steps, after which the rows of the
+ * last one mean nothing.
+ */
+export function* deletedKeys(
+  tree: KeyTree,
+  entries: EntryTable,
+  { upTo, keysMax }: DeletedKeysRequest,
+): Generator<readonly DeletedKey[], void, void> {
+  const rows = entries.deleted;
+  for (let next: string | undefined = ""; next !== undefined && rows.count > 0; ) {
+    const range = { start: next, end: undefined };
+    const found: DeletedKey[] = [];
+    let left = keysMax;
+    next = undefined;
+    tree.walk(range, (leaf, from, to) => {
+      let hasAny = from > 0;
+      for (let i = from; i < to && leaf.isMarked; i++) {
+        const row = entries.deletedRowOf(leaf.valueAt(i));
+        if (row === undefined) continue;
+        hasAny = true;
+        if (rows.deletedAt(row) > upTo) continue;
+        const key = leaf.keyAt(i);
+        if (found.length >= keysMax) {
+          next = key;
+          return false;
+        }
+        found.push({ key, row });
+      }
+      left -= leaf.isMarked ? MARKED_LEAF_COST_KEYS : LEAF_COST_KEYS;
+      leaf.isMarked &&= hasAny;
+      if (left <= 0) next = leaf.high;
+      return left > 0;
+    });
+    yield found;
+  }
+}
+
+/** Passing a leaf, and looking into one, take about as long as compacting so many keys. */
+const LEAF_COST_KEYS = 1 / 16;
+const MARKED_LEAF_COST_KEYS = 2;
