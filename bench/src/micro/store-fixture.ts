@@ -39,6 +39,7 @@ export async function openStoreFixture(directory: string, engine: Engine): Promi
       get isWatched() {
         return hub?.isWatched ?? false;
       },
+      wants: (key) => hub?.wants(key) ?? false,
       passed: (main) => hub?.passed(main),
       notify: (events) => hub?.notify(events),
       reset: () => hub?.reset(),

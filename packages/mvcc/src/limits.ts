@@ -95,6 +95,11 @@ export const limits = {
   lentPinMs: 5_000,
   /** Bytes of records behind which one read of the history takes no further revision. */
   historyBytesMax: 8 * 1024 ** 2,
+  /**
+   * Changes of one revision behind which a deletion gets an event only if a watcher wants it. Source: with
+   * keys of 64 bytes these are more than the watchers' log of recent revisions keeps.
+   */
+  wholeRevisionEventsMax: 2 ** 16,
   /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
   /** Their bytes behind which it takes no further revision. Source: one response of a watch. */

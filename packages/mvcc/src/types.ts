@@ -31,6 +31,8 @@ export interface StoreEvent {
 export interface RevisionEvents {
   readonly main: MainRevision;
   readonly events: readonly StoreEvent[];
+  /** Only in `WatchSink.notify`: some that nobody `wants` are left out. */
+  readonly isPartial?: true;
 }
 
 /** A part of the history, in order, without the revisions that have no events. */
@@ -87,6 +89,8 @@ export interface WatchSource {
 export interface WatchSink {
   /** False while nobody watches: then `passed` is told in place of `notify`. */
   readonly isWatched: boolean;
+  /** Whether any watcher selects the key, wherever it stands in the history. */
+  wants(key: string): boolean;
   notify(events: RevisionEvents): void;
   /** A revision whose events nobody asked for. */
   passed(main: MainRevision): void;

@@ -34,6 +34,7 @@ export class WriteTransaction implements ReplyRoom {
   readonly #isWatched: boolean;
   /** Undefined while nobody watches. */
   #events: StoreEvent[] | undefined;
+  #isPartial = false;
   #sub = 0;
 
   constructor(state: StoreState) {
@@ -107,12 +108,15 @@ export class WriteTransaction implements ReplyRoom {
     if (watchSink === undefined) return;
     counters.events += this.#sub;
     if (this.#events === undefined) watchSink.passed(this.#main);
-    else watchSink.notify({ main: this.#main, events: this.#events });
+    else {
+      const revision = { main: this.#main, events: this.#events };
+      watchSink.notify(this.#isPartial ? { ...revision, isPartial: true } : revision);
+    }
   }
 
   /** What is left to do once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, counters } = this.#state;
+    const { records, reader, leases, counters, watchSink } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
@@ -120,7 +124,10 @@ export class WriteTransaction implements ReplyRoom {
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
     counters.deletes++;
-    if (this.#isWatched) this.#note(new DeleteEvent(key, main, sub));
+    if (!this.#isWatched) return;
+    if (sub < limits.wholeRevisionEventsMax || watchSink!.wants(key)) {
+      this.#note(new DeleteEvent(key, main, sub));
+    } else this.#isPartial = true;
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {

@@ -33,6 +33,10 @@ export class RecordingSink implements WatchSink {
   /** Revisions while nobody watched. */
   readonly quiet: MainRevision[] = [];
 
+  wants(): boolean {
+    return true;
+  }
+
   passed(main: MainRevision): void {
     this.quiet.push(main);
   }

@@ -1,8 +1,9 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { Lessor } from "../lease/lessor.js";
 import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.js";
+import { limits } from "../limits.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, op, putOf, txnOf } from "../testing/requests.js";
 import type { WatchSink } from "../types.js";
@@ -24,6 +25,7 @@ beforeEach(async () => {
     get isWatched() {
       return hub?.isWatched ?? false;
     },
+    wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
     notify: (events) => hub?.notify(events),
     reset: () => hub?.reset(),
@@ -120,4 +122,33 @@ it("gives thousands of revisions to a watcher while writing goes on", async () =
   }
   expect(revisions).toEqual(Array.from({ length: total }, (_, i) => i + 2));
   expect(hub!.counters.slowWatchers).toBe(0);
+});
+
+describe("a deletion of very many keys", () => {
+  /** Puts them, and "x1" to "x3" behind them. @returns the revision of the deletion */
+  function fill(): number {
+    const { store } = opened;
+    for (let i = 0; i < limits.wholeRevisionEventsMax; i++) store.put(putOf(`k${i}`, ""));
+    for (const key of ["x1", "x2", "x3"]) store.put(putOf(key, "v"));
+    return store.currentRevision + 1;
+  }
+  const deleteAll = () => opened.store.deleteRange(deleteOf({ key: "k", rangeEnd: "y" }));
+
+  it("makes the later events only for a watcher; one that comes later finds the others", async () => {
+    const main = fill();
+    stream.create(createRequest("x1", { prevKv: true }));
+    const notify = vi.spyOn(hub!, "notify");
+    deleteAll();
+    expect(notify.mock.calls[0]![0].events.length).toBe(limits.wholeRevisionEventsMax + 1);
+    expect((await responses(2)).at(-1)).toBe(`0@${main}: -x1<v`);
+    stream.create(createRequest("x2", { rangeEnd: "y", startRevision: main }));
+    expect((await responses(2)).at(-1)).toBe(`1@${main}: -x2, -x3`);
+  });
+
+  it("reaches a watcher that waits for its revision", async () => {
+    const main = fill();
+    stream.create(createRequest("x3", { startRevision: main }));
+    deleteAll();
+    expect((await responses(2)).at(-1)).toBe(`0@${main}: -x3`);
+  });
 });

@@ -99,6 +99,12 @@ export class WatchHub implements WatchSink {
     return this.#counters.watchers > 0;
   }
 
+  wants(key: string): boolean {
+    this.#found.length = 0;
+    this.#index.match(key, this.#found);
+    return this.#found.length > 0;
+  }
+
   passed(main: MainRevision): void {
     this.#revision = main;
     this.#log.clear();
@@ -112,7 +118,8 @@ export class WatchHub implements WatchSink {
       return;
     }
     this.#revision = events.main;
-    this.#log.append(events);
+    if (events.isPartial) this.#log.clear();
+    else this.#log.append(events);
     for (const watcher of this.#future.takeDue(events.main)) watcher.stream.join(watcher);
     this.#match(events);
     if (this.#touched.length > 0) this.#dispatch(events.main);

@@ -74,6 +74,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     get isWatched() {
       return hub?.isWatched ?? false;
     },
+    wants: (key) => hub?.wants(key) ?? false,
     passed: (main) => hub?.passed(main),
     notify: (events) => hub?.notify(events),
     reset: () => hub?.reset(),
