@@ -1,7 +1,7 @@
 import { etcdserverpb, type RawKeyValue, type RawResponse } from "@kvorum/api";
 import { type Clock, varintSize } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "./limits.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
@@ -58,6 +58,9 @@ test.each([
 });
 
 test("what is in memory anyway is not put off", async () => {
+  // In a range that took several turns the records would be committed meanwhile.
+  const now = vi.spyOn(clock, "nowMs").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
   for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(50_000)));
   const { kvs, unread } = await begin();
   expect([kvs.length, unread]).toEqual([KEYS, undefined]);
