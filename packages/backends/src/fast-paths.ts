@@ -36,7 +36,7 @@ export interface FastBackend extends Backend {
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
   /**
    * Begins a commit of so many operations that an object for each would take several times their bytes.
-   * @param bytes about those of keys and values, and 16 an operation; rather too many
+   * @param bytes to reserve: those of keys and values, and 16 an operation. Too few cost a copy
    */
   commitInParts?(bytes: number): CommitInParts;
   /** @param wishes `files` asks for a view that has them, where that takes more than another */
@@ -53,7 +53,7 @@ export interface FastBackend extends Backend {
 
 /** One commit, of which the store knows nothing before `commit`. */
 export interface CommitInParts {
-  /** The next operations; they are copied at once. */
+  /** The next operations; they are copied at once. Their keys have the limits of `Op`. */
   add(ops: readonly Op[]): void;
   /** As `Backend.commit` of all of them; call it once. */
   commit(): Promise<void>;

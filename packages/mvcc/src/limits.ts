@@ -20,8 +20,8 @@ export const limits = {
    */
   commitSliceOps: 50_000,
   /**
-   * The same where the engine copies each slice at once. Source: their objects take some 1.5 MB, and are
-   * mostly garbage before the collector would move them.
+   * The same where the engine copies each slice at once. Source: an estimated 1.5 MB of objects, which
+   * are mostly garbage before the collector would move them.
    */
   commitPartOps: 5_000,
   /**

@@ -171,7 +171,7 @@ export class TreeIndex {
     const wasLive = before?.isLive ?? false;
     const entry = change(before);
     this.#addLive(this.#tree.leafOf(key), Number(isLiveEntry(entry)) - Number(wasLive));
-    // It was changed in its place.
+    // An object that was changed in place keeps its handle, and is listed already.
     if (handle !== undefined && this.#entries.object(handle) === entry) return;
     if (handle !== undefined) this.#entries.free(handle);
     this.#tree.set(key, this.#add(entry));

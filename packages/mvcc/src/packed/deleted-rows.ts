@@ -8,7 +8,8 @@ import { asInteger } from "./as-integer.js";
  *
  *     main, sub, creation and version of the put | main and sub of the tombstone
  *
- * No row lives beyond the next compactions. So none is used again: a block goes with its last one.
+ * Compactions free the rows in about the order of their making. So there is no list of free ones: a
+ * block is dropped once all of its rows are free.
  *
  * Rejected: objects, as for other histories. One request may delete all keys, and a million of them took
  * 225 MB of heap.
@@ -24,6 +25,7 @@ export class DeletedRows {
     return this.#count;
   }
 
+  /** Copies both. @returns the row, which is valid until `free` */
   add(put: FoundRevision, tombstone: Revision): number {
     if ((this.#next & ROW_MASK) === 0) {
       const place = this.#freePlaces.pop() ?? this.#blocks.length;
