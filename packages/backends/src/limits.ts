@@ -47,6 +47,19 @@ export const READ_AHEAD_KEYS_MAX = 10_000;
 /** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
 export const READ_AHEAD_PAGES_MAX = 8_192;
 
+/**
+ * How long a group of hints that work in the background gives may wait in the disk's queue. Source: an
+ * estimate of a few synced writes of an SSD.
+ */
+export const HINT_QUEUE_MS = 3;
+
+/** A read that takes less time found its page in memory. Source: an estimate of an SSD's quickest. */
+export const HINT_WAIT_MS_MIN = 0.05;
+
+/** Hints of one group. Source: two of the largest fill a queue of 128, which Linux gives many disks. */
+export const HINT_GROUP_MIN = 4;
+export const HINT_GROUP_MAX = 64;
+
 /** Leaves of LMDB that are read in one go: 256 KiB at 4 KiB a page. */
 export const LMDB_RUN_PAGES_MAX = 64;
 

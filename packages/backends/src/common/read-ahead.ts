@@ -1,12 +1,14 @@
 import { openSync, readSync } from "node:fs";
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import {
   READ_AHEAD_KEYS_MAX,
   READ_AHEAD_KEYS_MIN,
   READ_AHEAD_LEVELS_MAX,
   READ_AHEAD_PAGES_MAX,
 } from "../limits.js";
+import { type Hint, HintWindow } from "./hint-window.js";
 
 /** A file of pages, which are counted from 0. */
 export interface HintedFile {
@@ -34,10 +36,14 @@ type Warn = ((message: string) => void) | undefined;
 export interface ReadAheadOptions {
   /** Told once where the system could do it, and the library for it is missing. */
   readonly warn: Warn;
+  /** Requests wait for these pages, so all are asked for at once. */
+  readonly isUrgent?: boolean;
   /** For tests: in place of the system's. */
   readonly advise?: Advise;
   /** For tests: in place of the count of blocks that the process has read from disks. */
   readonly diskReads?: () => number;
+  /** For tests: in place of one on the system's clock and files. */
+  readonly window?: HintWindow;
 }
 
 /**
@@ -49,11 +55,13 @@ export interface ReadAheadOptions {
  */
 export class ReadAhead {
   readonly #options: ReadAheadOptions;
+  readonly #window: HintWindow;
   #advise: Advise | "missing" | undefined;
   #diskReads = -1;
 
   constructor(options: ReadAheadOptions) {
     this.#options = options;
+    this.#window = options.window ?? new HintWindow({ clock: nodeClock });
     this.#advise = options.advise;
   }
 
@@ -113,13 +121,19 @@ export class ReadAhead {
     (this.#advise as Advise)(descriptor, position, bytes);
   }
 
-  /** In their order; neighbours with one hint, which is one request of the disk. Needs `isPossible`. */
+  /**
+   * In their order; neighbours with one hint, which is one request of the disk. Unless it is urgent, it
+   * waits for the disk in between. Needs `isPossible`.
+   */
   advisePages({ descriptor, pageBytes }: HintedFile, pages: ArrayLike<number>): void {
+    const hints: Hint[] = [];
     for (let from = 0, to = 1; from < pages.length; from = to++) {
       while (pages[to] === pages[to - 1]! + 1) to++;
       const position = pages[from]! * pageBytes;
-      if (isPosition(position)) this.advise(descriptor, position, (to - from) * pageBytes);
+      if (isPosition(position)) hints.push({ position, bytes: (to - from) * pageBytes });
     }
+    const given = this.#options.isUrgent ? hints : this.#window.paced(descriptor, hints);
+    for (const { position, bytes } of given) this.advise(descriptor, position, bytes);
   }
 }
 

@@ -87,7 +87,7 @@ export class LeveldbBackend implements FastBackend {
     this.#store = store;
     this.#size = size;
     this.#health = new Health(directory);
-    this.#coldReads = new ColdReads(new ReadAhead({ warn }));
+    this.#coldReads = new ColdReads(new ReadAhead({ warn, isUrgent: true }));
     this.#defragmentation = new Defragmentation(directory);
     this.#leftoversGone = removeLeftovers(leftovers);
     if (unverified === undefined) return;

@@ -81,7 +81,7 @@ export class LmdbBackend implements FastBackend {
     const { file } = environment;
     this.#directory = directory;
     this.#warn = warn;
-    const readAhead = new ReadAhead({ warn });
+    const readAhead = new ReadAhead({ warn, isUrgent: true });
     this.#coldReads = new ColdReads(readAhead);
     this.#environment = environment;
     this.#health = new Health(directory);

@@ -21,5 +21,7 @@ const { file, structure } = workerData as ScanThreadData;
 const readAhead = new ReadAhead({ warn: warnThrough(port) });
 serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters, readAhead));
 if (structure !== undefined) {
-  serveVerification(port, file, { steps: verifyTables(file, structure, readAhead) });
+  // Commits wait for the check, and soon writes do.
+  const urgent = new ReadAhead({ warn: undefined, isUrgent: true });
+  serveVerification(port, file, { steps: verifyTables(file, structure, urgent) });
 }

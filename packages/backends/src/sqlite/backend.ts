@@ -99,7 +99,7 @@ export class SqliteBackend implements FastBackend {
     this.#startedScans = options.scans;
     this.#connection = options.connection;
     this.#stat = options.stat;
-    this.#coldReads = new ColdReads(new ReadAhead({ warn: options.warn }));
+    this.#coldReads = new ColdReads(new ReadAhead({ warn: options.warn, isUrgent: true }));
     this.#health = new Health(options.file);
     this.#defragmentation = new Defragmentation(options.file);
     const { connection } = options;

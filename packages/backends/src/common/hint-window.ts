@@ -1,0 +1,74 @@
+import { readSync } from "node:fs";
+import type { Clock } from "@kvorum/base";
+import { HINT_GROUP_MAX, HINT_GROUP_MIN, HINT_QUEUE_MS, HINT_WAIT_MS_MIN } from "../limits.js";
+
+/** Returns once the page at this position is in the system's cache. */
+export type AwaitPage = (descriptor: number, position: number) => void;
+
+export interface Hint {
+  readonly position: number;
+  readonly bytes: number;
+}
+
+export interface HintWindowOptions {
+  readonly clock: Pick<Clock, "nowMs">;
+  /** For tests: in place of a read. */
+  readonly awaitPage?: AwaitPage;
+}
+
+/**
+ * Keeps the disk's queue short while work in the background reads ahead, since the log's next write
+ * waits behind all that is in it. Two groups of hints are under way at most. They grow as long as one
+ * takes at most `HINT_QUEUE_MS` longer than the quickest did: they stay small on a disk that makes few
+ * reads a second, and get large on one that is far away and makes many side by side.
+ */
+export class HintWindow {
+  readonly #clock: HintWindowOptions["clock"];
+  readonly #awaitPage: AwaitPage;
+  #groupSize = HINT_GROUP_MIN;
+  /** Of the groups that came from the disk. */
+  #quickestMs = Number.POSITIVE_INFINITY;
+
+  constructor({ clock, awaitPage = readByte }: HintWindowOptions) {
+    this.#clock = clock;
+    this.#awaitPage = awaitPage;
+  }
+
+  /** Yields each when there is room for it; the caller gives it at once. The last are not waited for. */
+  *paced(descriptor: number, hints: readonly Hint[]): Generator<Hint, void> {
+    let before: Group | undefined;
+    for (let from = 0; from < hints.length; ) {
+      const group = hints.slice(from, from + this.#groupSize);
+      yield* group;
+      const given = { position: group.at(-1)!.position, givenMs: this.#clock.nowMs() };
+      from += group.length;
+      if (before !== undefined && from < hints.length) this.#await(descriptor, before);
+      before = given;
+    }
+  }
+
+  /** Groups grow slowly and shrink quickly, as the window of TCP does. */
+  #await(descriptor: number, { position, givenMs }: Group): void {
+    const startMs = this.#clock.nowMs();
+    this.#awaitPage(descriptor, position);
+    const nowMs = this.#clock.nowMs();
+    const tookMs = nowMs - givenMs;
+    const hasWaited = nowMs - startMs >= HINT_WAIT_MS_MIN;
+    if (hasWaited) this.#quickestMs = Math.min(this.#quickestMs, tookMs);
+    const isLate = tookMs > this.#quickestMs + HINT_QUEUE_MS;
+    const size = isLate ? this.#groupSize >> 1 : this.#groupSize + 1;
+    this.#groupSize = Math.max(HINT_GROUP_MIN, Math.min(HINT_GROUP_MAX, size));
+  }
+}
+
+/** By its last hint. */
+interface Group {
+  readonly position: number;
+  readonly givenMs: number;
+}
+
+const ONE_BYTE = Buffer.alloc(1);
+
+function readByte(descriptor: number, position: number): void {
+  readSync(descriptor, ONE_BYTE, 0, 1, position);
+}
