@@ -5,6 +5,7 @@ import { HINT_GROUP_MAX, HINT_GROUP_MIN, HINT_QUEUE_MS, HINT_WAIT_MS_MIN } from 
 /** Returns once the page at this position is in the system's cache. */
 export type AwaitPage = (descriptor: number, position: number) => void;
 
+/** A part of a file that is to be read ahead; both numbers are bytes. */
 export interface Hint {
   readonly position: number;
   readonly bytes: number;
@@ -34,7 +35,11 @@ export class HintWindow {
     this.#awaitPage = awaitPage;
   }
 
-  /** Yields each when there is room for it; the caller gives it at once. The last are not waited for. */
+  /**
+   * Yields each when there is room for it, and blocks the thread until then; the caller gives it at once.
+   * The last two groups are not waited for.
+   * @throws errors of reading the file, which stays the caller's
+   */
   *paced(descriptor: number, hints: readonly Hint[]): Generator<Hint, void> {
     let before: Group | undefined;
     for (let from = 0; from < hints.length; ) {

@@ -22,6 +22,6 @@ const readAhead = new ReadAhead({ warn: warnThrough(port) });
 serveScans(port, file, (parameters) => new FileView(parameters as ViewParameters, readAhead));
 if (structure !== undefined) {
   // Commits wait for the check, and soon writes do.
-  const urgent = new ReadAhead({ warn: undefined, isUrgent: true });
+  const urgent = new ReadAhead({ warn: warnThrough(port), isUrgent: true });
   serveVerification(port, file, { steps: verifyTables(file, structure, urgent) });
 }
