@@ -61,6 +61,8 @@ export interface RawTxnResponse {
   readonly succeeded: boolean;
   /** Parallel to the requests of the taken branch. */
   readonly responses: readonly RawResponse[];
+  /** Ranges are missing, since they would list too much: this must not be sent. The writes stand. */
+  readonly isCut?: true;
 }
 
 export type RawResponse =

@@ -19,14 +19,19 @@ export class BareRecords implements UnreadList {
   #last: RawKeyValue[] = [];
   #lastBytes = 0;
 
-  /** It is held until its block is full. */
+  /** It is held until its block is packed. */
   add(record: RawKeyValue): void {
     const { length } = record;
     this.count++;
     this.listBytes += 1 + varintSize(length) + length;
     this.#last.push(record);
     this.#lastBytes += length + limits.recordOverheadBytes;
-    if (this.#lastBytes < limits.unreadBatchBytes) return;
+    if (this.#lastBytes >= limits.unreadBatchBytes) this.pack();
+  }
+
+  /** Ends the block; due after the last record. */
+  pack(): void {
+    if (this.#last.length === 0) return;
     const lengths = Uint32Array.from(this.#last, (each) => each.length);
     this.#blocks.push({ bytes: Buffer.concat(this.#last), lengths });
     this.#last = [];
@@ -47,6 +52,5 @@ export class BareRecords implements UnreadList {
       }
       yield batch;
     }
-    if (this.#last.length > 0) yield this.#last;
   }
 }

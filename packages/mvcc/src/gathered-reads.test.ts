@@ -103,6 +103,15 @@ test.each([
   expect(readUnfetched).toEqual([]);
 });
 
+test("so does a compare of many values", () => {
+  const { key, rangeEnd } = rangeOf({ key: keyOf(0), rangeEnd: "l" });
+  const targetUnion = { $case: "value", value: Buffer.from("value") } as const;
+  const target = etcdserverpb.Compare_CompareTarget.VALUE;
+  const compare = [etcdserverpb.Compare.create({ key, rangeEnd, target, targetUnion })];
+  expect(opened.store.txn(txnOf([], { compare })).succeeded).toBe(true);
+  expect([fetched.flat().length, readUnfetched]).toEqual([KEYS, []]);
+});
+
 test("nothing is fetched of a store that is in memory", async () => {
   engine.isCold = false;
   expect(await read(keyOf(500))).toBe(false);

@@ -72,6 +72,10 @@ export const limits = {
   replyReadBytes: 8 * 1024 ** 2,
   /** What is read of these at one time. Source: twice what a socket is handed in a turn. */
   unreadBatchBytes: 1024 ** 2,
+  /** Memory for one record that is still to be read, in bytes. Source: two numbers in arrays. */
+  unreadRecordBytes: 16,
+  /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
+  replyBytesMax: 2 ** 31 - 1,
   /** Pages of listings whose rest is remembered: as many clients may list at a time. */
   listedRestsMax: 256,
   /**

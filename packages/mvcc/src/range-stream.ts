@@ -3,13 +3,14 @@ import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
-import { rangeNow } from "./range.js";
+import { RangeRead } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering, keyOnly } from "./range-items.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
+import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 import { replyRoom } from "./unread-records.js";
 
-/** One message of a RangeStream. */
+/** One message of a RangeStream; without records and not the last, only a turn for other work. */
 export interface RangeChunk {
   readonly kvs: readonly RawKeyValue[];
   /** Only the last message has a header, more and count. */
@@ -37,9 +38,19 @@ export function* rangeChunks(
   try {
     // One chunk when one key or a negative limit is asked for, as of etcd, unless that is long.
     const isSorted = request.sortTarget !== etcdserverpb.RangeRequest_SortTarget.KEY;
-    if (request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted) {
+    const isWhole =
+      request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted;
+    const refuseIfLost = (): void => {
+      if (pin.isLost) throw apiError(at < state.compactRevision ? "compacted" : "timeout");
+    };
+    if (isWhole) {
       const when = { at, headerRevision: revision };
-      const { kvs, unread, more, count } = rangeNow(state, request, when, replyRoom());
+      const range = new RangeRead(state, request, when, { room: replyRoom() });
+      while (!workAStretch(state.clock, range)) {
+        yield { kvs: [], last: undefined };
+        refuseIfLost();
+      }
+      const { kvs, unread, more, count } = range.response();
       if (unread !== undefined) {
         yield { kvs, last: undefined };
         for (const later of unread.batches()) yield { kvs: later, last: undefined };
@@ -49,9 +60,7 @@ export function* rangeChunks(
     }
     for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax })) {
       yield chunk;
-      if (chunk.last === undefined && pin.isLost) {
-        throw apiError(at < state.compactRevision ? "compacted" : "timeout");
-      }
+      if (chunk.last === undefined) refuseIfLost();
     }
   } finally {
     pin.release();

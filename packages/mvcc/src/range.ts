@@ -19,6 +19,7 @@ import {
 } from "./range-items.js";
 import { SteppedSort } from "./stepped-sort.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
+import { type RangeReader, readAtOnce, readInStretches, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 import { type ReplyRoom, replyRoom, UnreadRecords } from "./unread-records.js";
 import { ValueSort } from "./value-sort.js";
@@ -33,12 +34,6 @@ export interface RangeAt {
   readonly headerRevision: number;
 }
 
-/** Who waits for a range. */
-export interface RangeReader {
-  /** Once it is true, nothing more is read and the reply is not whole. */
-  readonly cancelled: boolean;
-}
-
 interface RangeReadOptions {
   readonly room: ReplyRoom;
   /** Records that are in memory anyway take none of the room. */
@@ -47,7 +42,7 @@ interface RangeReadOptions {
   readonly rests?: ListedRests;
 }
 
-/** Walks the range in one go, however long it takes: inside a transaction. */
+/** Walks the range in one go, however long it takes: inside a transaction that writes. */
 export function rangeNow(
   state: StoreState,
   request: RangeRequest,
@@ -59,16 +54,12 @@ export function rangeNow(
     room.bytesLeft -= response.kvs[0]?.length ?? 0;
     return response;
   }
-  const range = new RangeRead(state, request, when, { room });
-  // Each step fetches its records from the disk together.
-  while (!range.step(STEP_UNITS));
-  return range.response();
+  return readAtOnce(new RangeRead(state, request, when, { room }));
 }
 
 /**
- * Reads at once when that is short; else in chunks over several turns, with the revision pinned
- * against compaction. The promise form costs the caller's `request` its freedom: it is borrowed
- * until the promise settles. It ends early for a reader who is gone.
+ * See `readInStretches`. The promise form costs the caller's `request` its freedom: it is borrowed
+ * until the promise settles.
  */
 export function rangeInChunks(
   state: StoreState,
@@ -83,36 +74,7 @@ export function rangeInChunks(
     sparesCached: true,
     rests: state.rests,
   });
-  if (workAStretch(state, range)) return range.response();
-  const release = state.pins.hold(when.at);
-  return new Promise<RawRangeResponse>((resolve, reject) => {
-    const goOn = (): void => {
-      try {
-        if (reader?.cancelled === true || workAStretch(state, range)) resolve(range.response());
-        else state.clock.soon(goOn);
-      } catch (error) {
-        reject(error);
-      }
-    };
-    state.clock.soon(goOn);
-  }).finally(release);
-}
-
-/**
- * Goes on without a turn for others until a few milliseconds are over: a record costs a tenth of a
- * microsecond from a cache and many from a disk, and every turn may last long on a busy server.
- * @returns true when the reply is ready
- */
-function workAStretch({ clock }: StoreState, range: RangeRead): boolean {
-  const startMs = clock.nowMs();
-  for (let done = 0; done < limits.rangeChunkUnits; ) {
-    const step = done < STRETCH_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
-    if (range.step(step)) return true;
-    done += step;
-    const mostMs = done < STRETCH_UNITS_MIN ? limits.rangeStallMs : STRETCH_MS;
-    if (clock.nowMs() - startMs >= mostMs) return false;
-  }
-  return false;
+  return readInStretches(state, range, when.at, reader);
 }
 
 /** The hot path: one key, one record. */
@@ -143,7 +105,7 @@ const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
  * records of the first keys as it passes them (when the reply holds them in key order) or notes
  * items, which are then filtered by the index's own data, sorted, cut and only then read.
  */
-class RangeRead {
+export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #state: StoreState;
   readonly #request: RangeRequest;
   readonly #when: RangeAt;
@@ -200,9 +162,6 @@ class RangeRead {
     else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit + 1;
   }
 
-  /**
-   * Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the reply is ready
-   */
   step(units: number): boolean {
     if (this.#next !== undefined || this.#sort !== undefined) {
       if (!this.#arrange(units)) return false;
@@ -219,6 +178,7 @@ class RangeRead {
       more: this.#more,
       count: this.#count,
     } as const;
+    this.#bare?.pack();
     const unread = this.#unread ?? this.#bare;
     return unread === undefined ? response : { ...response, unread };
   }
@@ -363,13 +323,5 @@ class RangeRead {
   }
 }
 
-/** How long a range keeps others waiting at one time, about. */
-const STRETCH_MS = 3;
-/** Work that is done at one time unless it stalls, even if the process lost its core meanwhile. */
-const STRETCH_UNITS_MIN = 1_000 * limits.rangeFetchUnits;
-/** Work between two looks at the clock until then. */
-const FIRST_STEP_UNITS = limits.rangeStallRecords * limits.rangeFetchUnits;
-/** The same from then on: about 0.1 ms from a cache, 1 ms from an engine. */
-const STEP_UNITS = 250 * limits.rangeFetchUnits;
 /** Items that may still be turned into records in the turn that ended the walk. */
 const KEYS_AFTER_WALK = 100;

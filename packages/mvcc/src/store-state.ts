@@ -68,6 +68,8 @@ export interface StoreState {
   readonly clock: Clock;
   readonly pins: Pins;
   readonly rests: ListedRests;
+  /** See `TxnLists`. */
+  readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */
   readonly slab: Slab;
   readonly counters: StoreCounters;

@@ -17,7 +17,7 @@ import {
 } from "./testing/model-store.js";
 import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.js";
 import { RandomRequests } from "./testing/random-requests.js";
-import { plain, plainEvent, rangeOf } from "./testing/requests.js";
+import { op, plain, plainEvent, rangeOf } from "./testing/requests.js";
 
 const RUNS = 6;
 const STEPS = 400;
@@ -55,6 +55,7 @@ async function run(seed: number): Promise<void> {
     else if (kind < 16) await compareStream(opened, model, random);
     else if (kind < 18) revoke(opened, model, random);
     else if (kind < 20) opened.store.releaseCaches();
+    else if (kind < 28) compareReadTxn(opened, model, random);
     else write(opened, model, random);
     await compareRange(opened, model, random);
     compareLatest(opened, model, random);
@@ -91,27 +92,32 @@ function write(opened: OpenedStore, model: Model, random: RandomRequests): void 
   sink.reset();
   const before = model.changes.length;
   const kind = random.below(10);
+  const isAnswered = random.chance(80);
+  const options = { comparesResults: isAnswered };
   if (kind < 4) {
     const request = random.put();
     same(
-      () => simplify(store.put(request)),
+      () => simplify(store.put(request, isAnswered)),
       () => inTransaction(model, (transaction) => modelPut(model, transaction, request)),
+      options,
     );
   } else if (kind < 6) {
     const request = random.deleteRange();
     same(
-      () => simplify(store.deleteRange(request)),
+      () => simplify(store.deleteRange(request, isAnswered)),
       () => inTransaction(model, (transaction) => transaction.deleteRange(request)),
+      options,
     );
   } else {
     const request = random.txn(model.revision);
     same(
-      () => simplify(store.txn(request)),
+      () => simplify(store.txn(request, isAnswered)),
       () => {
         const chosen = choose(model, request);
         check(model, chosen);
         return inTransaction(model, (transaction) => apply(model, chosen, transaction));
       },
+      options,
     );
   }
   compareEvents(opened, model, before);
@@ -149,6 +155,20 @@ async function compareRange(opened: OpenedStore, model: Model, random: RandomReq
       return simplify(response);
     },
     () => model.range(request),
+  );
+}
+
+function compareReadTxn({ store }: OpenedStore, model: Model, random: RandomRequests): void {
+  const ranges = () =>
+    Array.from({ length: random.below(4) }, () => op.range(random.range(model.revision)));
+  const request = { ...random.txn(model.revision), success: ranges(), failure: ranges() };
+  same(
+    () => simplify(store.readTxn(request)),
+    () => {
+      const chosen = choose(model, request);
+      check(model, chosen);
+      return inTransaction(model, (transaction) => apply(model, chosen, transaction));
+    },
   );
 }
 

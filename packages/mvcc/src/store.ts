@@ -19,7 +19,7 @@ import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { Pins } from "./pins.js";
-import { type RangeReader, rangeInChunks } from "./range.js";
+import { rangeInChunks } from "./range.js";
 import { type RangeChunk, rangeChunks } from "./range-stream.js";
 import { type LatestRecord, readLatest } from "./read-latest.js";
 import { RecordReader } from "./record-reader.js";
@@ -33,7 +33,9 @@ import {
   type StoreState,
   type StoreTimings,
 } from "./store-state.js";
-import { applyTxn, checkTxn, chooseBranches, hasManyOperations, readTxn } from "./txn-apply.js";
+import { type RangeReader, readAtOnce, readInStretches } from "./stretches.js";
+import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn-apply.js";
+import { TxnRead } from "./txn-read.js";
 import type {
   History,
   KeyAt,
@@ -51,6 +53,8 @@ export interface StoreOptions {
   readonly leases: LeaseAttachments;
   readonly watchSink?: WatchSink | undefined;
   readonly valueCacheBytes?: number;
+  /** See `TxnLists`; absent: only the length of the reply is bounded. */
+  readonly txnListsBytesMax?: number | undefined;
   /** Records that a compaction deletes between two pauses. */
   readonly compactionBatchLimit?: number;
   readonly compactionSleepMs?: number;
@@ -76,7 +80,8 @@ export interface StoreStat extends Readonly<StoreCounters> {
  * The multi-version store: keys, revisions, transactions, compaction (etcd's mvcc). Writes are
  * synchronous and serial; each one that changes anything makes one main revision. Request objects
  * and their bytes are borrowed for the call; replies hold stored bytes, which nobody may change,
- * and long ones leave their later records `unread`.
+ * and long ones leave their later records `unread`. The reply of a write that is not `isAnswered` lacks
+ * its ranges and old values: most members apply a write for no client.
  */
 export class Store implements WatchSource {
   readonly #state: StoreState;
@@ -102,6 +107,7 @@ export class Store implements WatchSource {
       clock,
       pins: new Pins(clock),
       rests: new ListedRests(),
+      txnListsBytesMax: options.txnListsBytesMax ?? Number.POSITIVE_INFINITY,
       slab: new Slab(),
       counters: options.counters ?? noCounts(),
       timings: options.timings,
@@ -205,16 +211,16 @@ export class Store implements WatchSource {
   }
 
   /** @throws ApiError leaseNotFound | keyNotFound, with nothing changed */
-  put(request: etcdserverpb.PutRequest): RawPutResponse {
+  put(request: etcdserverpb.PutRequest, isAnswered = true): RawPutResponse {
     checkPut(this.#state, request);
-    const transaction = new WriteTransaction(this.#state);
+    const transaction = new WriteTransaction(this.#state, isAnswered);
     const response = transaction.put(request);
     transaction.end();
     return response;
   }
 
-  deleteRange(request: etcdserverpb.DeleteRangeRequest): RawDeleteRangeResponse {
-    const transaction = new WriteTransaction(this.#state);
+  deleteRange(request: etcdserverpb.DeleteRangeRequest, isAnswered = true): RawDeleteRangeResponse {
+    const transaction = new WriteTransaction(this.#state, isAnswered);
     const response = transaction.deleteRange(request);
     transaction.end();
     return response;
@@ -224,11 +230,11 @@ export class Store implements WatchSource {
    * Compares, then the chosen branch, as one revision.
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
-  txn(request: etcdserverpb.TxnRequest): RawTxnResponse {
+  txn(request: etcdserverpb.TxnRequest, isAnswered = true): RawTxnResponse {
     const chosen = chooseBranches(this.#state, request);
     checkTxn(this.#state, chosen);
     if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
-    const transaction = new WriteTransaction(this.#state);
+    const transaction = new WriteTransaction(this.#state, isAnswered);
     const response = applyTxn(this.#state, chosen, transaction);
     transaction.end();
     return response;
@@ -236,13 +242,21 @@ export class Store implements WatchSource {
 
   /**
    * A transaction of ranges only, read at the current revision.
+   * @param reader with one, a long transaction goes on over several turns, as a `range` does
    * @throws ApiError futureRevision | compacted
    */
-  readTxn(request: etcdserverpb.TxnRequest): RawTxnResponse {
-    const chosen = chooseBranches(this.#state, request);
-    checkTxn(this.#state, chosen);
-    if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
-    return readTxn(this.#state, chosen);
+  readTxn(request: etcdserverpb.TxnRequest): RawTxnResponse;
+  readTxn(
+    request: etcdserverpb.TxnRequest,
+    reader: RangeReader,
+  ): RawTxnResponse | Promise<RawTxnResponse>;
+  readTxn(
+    request: etcdserverpb.TxnRequest,
+    reader?: RangeReader,
+  ): RawTxnResponse | Promise<RawTxnResponse> {
+    const read = new TxnRead(this.#state, request);
+    if (reader === undefined) return readAtOnce(read);
+    return readInStretches(this.#state, read, read.oldestRevision, reader);
   }
 
   /**

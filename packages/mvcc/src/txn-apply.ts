@@ -8,7 +8,7 @@ import {
 import { rangeNow } from "./range.js";
 import { readableRevision, type StoreState } from "./store-state.js";
 import { holdAll } from "./txn-compare.js";
-import { type ReplyRoom, replyRoom } from "./unread-records.js";
+import { TxnLists } from "./txn-lists.js";
 import { checkPut, type WriteTransaction } from "./write-transaction.js";
 
 /** A transaction whose branches are chosen: `nested` belong to the txn requests, in order. */
@@ -60,18 +60,36 @@ export function hasManyOperations(
   return nested.length > 0 || compare.length + requests.length > 1;
 }
 
-/** Runs the chosen path; later operations see earlier ones. `checkTxn` has passed. */
+/**
+ * Runs the chosen path; later operations see earlier ones. `checkTxn` has passed. Ranges are left out
+ * where nobody is answered, as in etcd, and beyond what `TxnLists` admits.
+ */
 export function applyTxn(
+  state: StoreState,
+  chosen: ChosenTxn,
+  transaction: WriteTransaction,
+): RawTxnResponse {
+  const lists = new TxnLists(state.txnListsBytesMax);
+  const response = applyBranch(state, chosen, transaction, lists);
+  return lists.isCut ? { ...response, isCut: true } : response;
+}
+
+function applyBranch(
   state: StoreState,
   { succeeded, requests, nested }: ChosenTxn,
   transaction: WriteTransaction,
+  lists: TxnLists,
 ): RawTxnResponse {
   const responses: RawResponse[] = [];
   let nestedAt = 0;
   for (const { request } of requests) {
     switch (request?.$case) {
       case "requestRange":
-        responses.push(rangeInTxn(state, request.value, transaction.revision, transaction));
+        if (transaction.isAnswered && lists.admit(request.value)) {
+          const response = rangeInTxn(state, request.value, transaction);
+          lists.add(request.value, response);
+          responses.push(response);
+        }
         break;
       case "requestPut":
         responses.push(transaction.put(request.value));
@@ -80,38 +98,32 @@ export function applyTxn(
         responses.push(transaction.deleteRange(request.value));
         break;
       case "requestTxn":
-        responses.push(applyTxn(state, nested[nestedAt++]!, transaction));
+        responses.push(applyBranch(state, nested[nestedAt++]!, transaction, lists));
         break;
     }
   }
   return { kind: "txn", revision: transaction.revision, succeeded, responses };
 }
 
-/** Runs a chosen path that holds only ranges. */
-export function readTxn(state: StoreState, { succeeded, requests }: ChosenTxn): RawTxnResponse {
-  const revision = state.currentRevision;
-  const responses: RawResponse[] = [];
-  const room = replyRoom();
-  for (const { request } of requests) {
-    if (request?.$case !== "requestRange") throw apiError("keyNotFound");
-    responses.push(rangeInTxn(state, request.value, revision, room));
-  }
-  return { kind: "txn", revision, succeeded, responses };
-}
-
 function rangeInTxn(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
-  current: number,
-  room: ReplyRoom,
+  transaction: WriteTransaction,
 ): RawRangeResponse {
-  const at = readableRevision(state, request.revision, current);
+  const headerRevision = transaction.revision;
+  const at = readableRevision(state, request.revision, headerRevision);
   state.counters.ranges++;
-  return rangeNow(state, request, { at, headerRevision: current }, room);
+  return rangeNow(state, request, { at, headerRevision }, transaction);
 }
 
-/** Unlike a plain range a negative revision is refused, unless the store was never compacted. */
-function checkRangeRevision(state: StoreState, revision: number): void {
+/**
+ * Unlike a plain range a negative revision is refused, unless the store was never compacted.
+ * @throws ApiError futureRevision | compacted
+ */
+export function checkRangeRevision(
+  state: Pick<StoreState, "currentRevision" | "compactRevision">,
+  revision: number,
+): void {
   if (revision === 0) return;
   if (revision > state.currentRevision) throw apiError("futureRevision");
   if (revision < state.compactRevision) throw apiError("compacted");

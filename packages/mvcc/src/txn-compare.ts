@@ -1,9 +1,14 @@
 import { etcdserverpb } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
+import { readAheadRange } from "./gathered-reads.js";
 import { KeyValueReader } from "./key-value.js";
+import { limits } from "./limits.js";
+import type { KeyRange } from "./packed/key-tree.js";
 import { findNewest } from "./read-latest.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
+import { readAtOnce, type SteppedRead } from "./stretches.js";
+import { keyAfter } from "./tree-index.js";
 
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
 
@@ -13,25 +18,56 @@ export function holdAll(state: StoreState, compares: readonly etcdserverpb.Compa
   return true;
 }
 
-/**
- * Whether every key that the compare names satisfies it. When there is none, an all-zero KeyValue
- * is compared, except that no value can match a missing key.
- */
-function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
-  let matched = 0;
-  let isSatisfied = true;
-  const visitor = (): boolean => {
-    matched++;
-    isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare));
-    return isSatisfied;
-  };
-  if (compare.rangeEnd.length === 0) {
-    if (findNewest(state, compare.key, found)) visitor();
-  } else {
-    const range = toKeyRange(compare.key, compare.rangeEnd);
-    state.index.visit(range, state.currentRevision, found, visitor);
+/** See `CompareRead`; at the current revision, in one go. */
+export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
+  if (compare.rangeEnd.length > 0) {
+    return readAtOnce(new CompareRead(state, compare, state.currentRevision));
   }
-  if (matched > 0) return isSatisfied;
+  if (!findNewest(state, compare.key, found)) return holdsForMissing(compare);
+  return isSatisfiedBy(compare, orderOfFound(state, compare, false));
+}
+
+/** Finds whether every key that a compare names satisfies it at one revision. */
+export class CompareRead implements SteppedRead<boolean> {
+  readonly #state: StoreState;
+  readonly #compare: etcdserverpb.Compare;
+  readonly #at: number;
+  /** Undefined once the walk is over. */
+  #rest: KeyRange | undefined;
+  #matched = 0;
+  #isSatisfied = true;
+
+  constructor(state: StoreState, compare: etcdserverpb.Compare, at: number) {
+    this.#state = state;
+    this.#compare = compare;
+    this.#at = at;
+    const { start, end } = toKeyRange(compare.key, compare.rangeEnd);
+    this.#rest = { start, end: compare.rangeEnd.length === 0 ? keyAfter(start) : end };
+  }
+
+  step(units: number): boolean {
+    const [state, compare, at, range] = [this.#state, this.#compare, this.#at, this.#rest!];
+    const isReading = compare.target === Target.VALUE || compare.target === Target.LEASE;
+    let left = isReading ? units / limits.rangeFetchUnits : units;
+    if (isReading) readAheadRange(state, range, { at, keysMax: left });
+    this.#rest = undefined;
+    state.index.visit(range, at, found, (key) => {
+      const isScan = this.#matched++ >= limits.rangeScanKeys;
+      this.#isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare, isScan));
+      if (!this.#isSatisfied || --left > 0) return this.#isSatisfied;
+      this.#rest = { start: keyAfter(key()), end: range.end };
+      return false;
+    });
+    return this.#rest === undefined;
+  }
+
+  response(): boolean {
+    return this.#matched > 0 ? this.#isSatisfied : holdsForMissing(this.#compare);
+  }
+}
+
+/** An all-zero KeyValue is compared, except that no value can match a missing key. */
+function holdsForMissing(compare: etcdserverpb.Compare): boolean {
   return compare.target !== Target.VALUE && isSatisfiedBy(compare, orderOfMissing(compare));
 }
 
@@ -56,7 +92,7 @@ function isSatisfiedBy(compare: etcdserverpb.Compare, order: number): boolean {
 }
 
 /** The found key against the wanted value; an unknown target counts as equal. */
-function orderOfFound(state: StoreState, compare: etcdserverpb.Compare): number {
+function orderOfFound(state: StoreState, compare: etcdserverpb.Compare, isScan: boolean): number {
   switch (compare.target) {
     case Target.VERSION:
       return found.version - wantedNumber(compare, "version");
@@ -65,10 +101,10 @@ function orderOfFound(state: StoreState, compare: etcdserverpb.Compare): number 
     case Target.MOD:
       return found.main - wantedNumber(compare, "modRevision");
     case Target.VALUE:
-      reader.read(state.reader.read(found.main, found.sub));
+      reader.read(state.reader.read(found.main, found.sub, isScan));
       return compareBytes(reader.value(), wantedValue(compare));
     case Target.LEASE:
-      reader.read(state.reader.read(found.main, found.sub));
+      reader.read(state.reader.read(found.main, found.sub, isScan));
       return orderOfLeases(reader.lease, wantedLease(compare));
     default:
       return 0;

@@ -29,6 +29,8 @@ import type { ReplyRoom } from "./unread-records.js";
  */
 export class WriteTransaction implements ReplyRoom {
   bytesLeft: number = limits.replyReadBytes;
+  /** Else nothing is read for the reply, which lacks it. */
+  readonly isAnswered: boolean;
   readonly #state: StoreState;
   readonly #main: number;
   readonly #isWatched: boolean;
@@ -37,7 +39,8 @@ export class WriteTransaction implements ReplyRoom {
   #isPartial = false;
   #sub = 0;
 
-  constructor(state: StoreState) {
+  constructor(state: StoreState, isAnswered = true) {
+    this.isAnswered = isAnswered;
     this.#state = state;
     this.#main = state.currentRevision + 1;
     this.#isWatched = state.watchSink?.isWatched ?? false;
@@ -51,9 +54,10 @@ export class WriteTransaction implements ReplyRoom {
   /** `checkPut` has passed. The request's bytes are copied. */
   put(request: etcdserverpb.PutRequest): RawPutResponse {
     let { value, lease } = request;
-    const old = request.prevKv
-      ? readPrevious(this.#state, this.#find(request.key), this)
-      : undefined;
+    const old =
+      request.prevKv && this.isAnswered
+        ? readPrevious(this.#state, this.#find(request.key), this)
+        : undefined;
     const prevKv = old?.prevKvs[0];
     if (request.ignoreValue || request.ignoreLease) {
       const previous = prevKv ?? this.#read(request.key);
@@ -74,7 +78,7 @@ export class WriteTransaction implements ReplyRoom {
     const previous: Revision[] = [];
     const subBefore = this.#sub;
     const notePrevious = (): void => {
-      if (request.prevKv) previous.push({ main: found.main, sub: found.sub });
+      if (request.prevKv && this.isAnswered) previous.push({ main: found.main, sub: found.sub });
     };
     if (request.rangeEnd.length === 0) {
       const key = bytesToLatin1(request.key);

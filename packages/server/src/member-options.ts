@@ -76,6 +76,8 @@ export interface MemberOptions {
   readonly commitDelayMsMax?: number;
   readonly commitOpsMax: number;
   readonly valueCacheBytes: number;
+  /** Memory for what the ranges of one transaction list; absent: only its reply is bounded. */
+  readonly txnListsBytesMax?: number;
   /** Bytes that wait for the engine above which proposals are slowed down; absent: the store's own. */
   readonly bufferedBytesPressure?: number;
   /** Bytes of requests that wait to be proposed above which more are refused; absent: 256 MiB. */

@@ -32,7 +32,7 @@ beforeEach(async () => {
     onQuotaExceeded: () => void exceeded++,
     onClusterVersion: (version) => void versions.push(version),
   });
-  applier = { apply: (proposal) => real.apply(proposal, 1) };
+  applier = { apply: (proposal) => real.apply(proposal, 1, true) };
 });
 
 const EMPTY: DecodedProposal = {

@@ -48,26 +48,29 @@ export class Applier {
     this.#refusals = new RequestRefusals(opened.auth, () => opened.lessor);
   }
 
-  /** @throws ApiError the request was refused; nothing of it was written, unless the text is NOSPACE */
-  apply(proposal: DecodedProposal, index: LogIndex): AppliedResponse {
+  /**
+   * @param isAnswered somebody waits on this member; else nothing is read for the response
+   * @throws ApiError the request was refused; nothing of it was written, unless the text is NOSPACE
+   */
+  apply(proposal: DecodedProposal, index: LogIndex, isAnswered: boolean): AppliedResponse {
     const { alarms, store, auth } = this.#options.opened;
     if (alarms.has(AlarmType.CORRUPT) && isCorruptCapped(proposal)) throw apiError("corrupt");
     if (proposal.put !== undefined) {
       const cost = putCost(proposal.put);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.put(userOf(proposal), proposal.put));
-      return this.#withinQuota(cost, store.put(proposal.put));
+      return this.#withinQuota(cost, store.put(proposal.put, isAnswered));
     }
     if (proposal.txn !== undefined) {
       const cost = txnCost(proposal.txn);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.txn(userOf(proposal), proposal.txn));
-      return this.#withinQuota(cost, store.txn(proposal.txn));
+      return this.#withinQuota(cost, store.txn(proposal.txn, isAnswered));
     }
     if (proposal.deleteRange !== undefined) {
       const request = proposal.deleteRange;
       if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), request));
-      return store.deleteRange(request);
+      return store.deleteRange(request, isAnswered);
     }
     if (proposal.other === undefined) return NONE;
     return this.#applyOther(proposal.other, userOf(proposal), index);

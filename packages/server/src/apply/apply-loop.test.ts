@@ -32,7 +32,7 @@ beforeEach(() => {
 function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): ApplyLoop {
   return new ApplyLoop({
     ...{ clock, consistentIndex, consistentTerm: 1 },
-    apply: (proposal, index) => apply(proposal, index),
+    apply: (...given) => apply(...given),
     takeOwner: (_high, low) => ({
       applied: ({ kind }) => void events.push(`${low} answered ${kind}`),
       failed: (error) => void events.push(`${low} refused: ${error.message}`),
@@ -71,6 +71,18 @@ test("entries are applied in order, and their proposers answered", () => {
   loop.push(entries(1, 2));
   expect(events).toEqual(["apply 1", "1 answered none", "apply 2", "2 answered none", "applied 2"]);
   expect(loop.appliedIndex).toBe(2);
+});
+
+test("an entry is answered only while its proposer waits here", () => {
+  const owner = { applied: () => {}, failed: () => {} };
+  const owners = [owner, undefined, { ...owner, isOver: true }];
+  const answered: boolean[] = [];
+  apply = (_proposal, _index, isAnswered) => {
+    answered.push(isAnswered);
+    return { kind: "none" };
+  };
+  open(0, { takeOwner: () => owners.shift() }).push(entries(1, 3));
+  expect(answered).toEqual([true, false, false]);
 });
 
 test("what the engine holds already is skipped without a trace", () => {

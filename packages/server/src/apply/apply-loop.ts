@@ -12,7 +12,12 @@ export interface ApplyLoopOptions {
   /** What the engine holds already. */
   readonly consistentIndex: LogIndex;
   readonly consistentTerm: Term;
-  readonly apply: (proposal: DecodedProposal, index: LogIndex) => AppliedResponse;
+  /** @param isAnswered its proposer waits on this member */
+  readonly apply: (
+    proposal: DecodedProposal,
+    index: LogIndex,
+    isAnswered: boolean,
+  ) => AppliedResponse;
   /** The proposer of an entry on this member, if it still waits. */
   readonly takeOwner: (high: number, low: number) => ProposalOwner | undefined;
   readonly applyConfChange: (change: ConfChange, index: LogIndex) => void;
@@ -180,7 +185,7 @@ export class ApplyLoop {
     const owner = takeOwner(proposal.idHigh, proposal.idLow);
     let response: AppliedResponse;
     try {
-      response = apply(proposal, this.#appliedIndex);
+      response = apply(proposal, this.#appliedIndex, owner !== undefined && !owner.isOver);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       this.#measure(proposal, undefined);

@@ -298,7 +298,7 @@ export class Member {
       clock: options.clock,
       consistentIndex: disk.position.index,
       consistentTerm: disk.position.term,
-      apply: (proposal, index) => applier.apply(proposal, index),
+      apply: (proposal, index, isAnswered) => applier.apply(proposal, index, isAnswered),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
       applyConfChange: (change) =>
         applyConfChange(

@@ -291,7 +291,7 @@ const RANGE: Query<etcdserverpb.RangeRequest> = {
 };
 
 const TXN: Query<etcdserverpb.TxnRequest> = {
-  read: (store, request) => store.readTxn(request),
+  read: (store, request, call) => store.readTxn(request, call),
   refusal: (refusals, who, request) => refusals.txn(who, request),
 };
 

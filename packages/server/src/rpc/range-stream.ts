@@ -77,7 +77,8 @@ async function send(
     if (pace.isOver) return;
     const { revision, more, count } = last ?? NOT_LAST;
     const response = { kind: "range", revision, kvs, more, count } as const;
-    if (!replier.sendChunk(call, response, last !== undefined)) await pace.drained();
+    const isMessage = kvs.length > 0 || last !== undefined;
+    if (isMessage && !replier.sendChunk(call, response, last !== undefined)) await pace.drained();
     // A short chunk may have waited long for the disk.
     else if (last === undefined) await new Promise<void>((resolve) => clock.soon(resolve));
   }

@@ -26,6 +26,9 @@ import { isLongerThan, RecordsSource } from "./records-source.js";
  */
 const COPIED_BYTES_MAX = 16 * 1024;
 
+const CUT_TEXT =
+  "the ranges of this transaction list too much for one reply; what it wrote stands. Ask for them in parts";
+
 /**
  * Encodes replies with this member's header. One writer serves every call: a reply is encoded and
  * handed over in one step.
@@ -60,6 +63,10 @@ export class Replier {
    * error would say that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
+    if (response.kind === "txn" && response.isCut === true) {
+      call.fail(Status.RESOURCE_EXHAUSTED, CUT_TEXT);
+      return;
+    }
     if (response.kind === "range" && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
       this.#respondRecords(call, response);
       return;

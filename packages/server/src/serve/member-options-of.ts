@@ -97,6 +97,7 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
     valueCacheBytes: backend.cacheBytes ?? shares.valueCacheBytes,
     bufferedBytesPressure: shares.bufferedBytesPressure,
     proposalsQueuedBytesMax: shares.proposalsQueuedBytesMax,
+    txnListsBytesMax: shares.txnListsBytesMax,
     ...compaction,
     ...(featureGates.LeaseCheckpoint
       ? {

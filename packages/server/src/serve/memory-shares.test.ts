@@ -17,7 +17,7 @@ test("with enough memory they have the sizes that suit 100,000 keys", () => {
   const { valueCacheBytes, bufferedBytesPressure } = mvccLimits;
   const { proposalsQueuedBytesMax } = serverLimits;
   const shares = { valueCacheBytes, bufferedBytesPressure, proposalsQueuedBytesMax };
-  expect(memorySharesOf(4_096 * MIB)).toEqual(shares);
+  expect(memorySharesOf(4_096 * MIB)).toMatchObject(shares);
 });
 
 test("a process without a limit may have the machine's memory", () => {
@@ -27,5 +27,6 @@ test("a process without a limit may have the machine's memory", () => {
 
 test("a small heap means small caches, the usual one changes nothing", () => {
   expect(sharedMemoryBytes(20 * MIB)).toBe(80 * MIB);
-  expect(memorySharesOf(sharedMemoryBytes())).toEqual(memorySharesOf(memoryLimitBytes()));
+  const { txnListsBytesMax: _followsHeap, ...caches } = memorySharesOf(memoryLimitBytes());
+  expect(memorySharesOf(sharedMemoryBytes())).toMatchObject(caches);
 });

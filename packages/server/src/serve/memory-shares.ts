@@ -11,6 +11,8 @@ export interface MemoryShares {
   readonly bufferedBytesPressure: number;
   /** Requests that wait to be proposed, above which more are refused. */
   readonly proposalsQueuedBytesMax: number;
+  /** What the ranges of one transaction have listed, above which it reads no further one. */
+  readonly txnListsBytesMax: number;
 }
 
 /** Node gives the heap at least this part of the memory, unless --max-old-space-size says less. */
@@ -39,5 +41,6 @@ export function memorySharesOf(limitBytes: number): MemoryShares {
       serverLimits.proposalsQueuedBytesMax,
       Math.floor(limitBytes / 8),
     ),
+    txnListsBytesMax: Math.floor(limitBytes / 8),
   };
 }

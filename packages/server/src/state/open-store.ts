@@ -214,6 +214,7 @@ async function openContent(
       watchSink,
       leases: lessor,
       valueCacheBytes: options.valueCacheBytes,
+      txnListsBytesMax: options.txnListsBytesMax,
       compactionBatchLimit: options.compactionBatchKeys,
       compactionSleepMs: options.compactionSleepMs,
       ...(options.corruptionChecks?.compactHashMs === undefined

@@ -1,0 +1,31 @@
+import type { etcdserverpb, RawRangeResponse } from "@kvorum/api";
+import { limits } from "./limits.js";
+
+/**
+ * Bounds what the ranges of one transaction list. One range takes memory by the keys of the store, but a
+ * transaction may ask for all of them thousands of times. The first is always read.
+ */
+export class TxnLists {
+  /** A range was left out, so the reply must not be sent. */
+  isCut = false;
+  #replyBytesLeft: number = limits.replyBytesMax;
+  #heldBytesLeft: number;
+
+  /** @param heldBytesMax memory for what is listed beyond `limits.replyReadBytes` */
+  constructor(heldBytesMax: number) {
+    this.#heldBytesLeft = heldBytesMax;
+  }
+
+  /** Whether this range is read, too. One that lists a key at most is no reason to stop. */
+  admit({ rangeEnd, countOnly }: etcdserverpb.RangeRequest): boolean {
+    const isFull = this.#replyBytesLeft < 0 || this.#heldBytesLeft < 0;
+    this.isCut ||= isFull && rangeEnd.length > 0 && !countOnly;
+    return !this.isCut;
+  }
+
+  add({ keysOnly }: etcdserverpb.RangeRequest, { unread }: RawRangeResponse): void {
+    if (unread === undefined) return;
+    this.#replyBytesLeft -= unread.listBytes;
+    this.#heldBytesLeft -= keysOnly ? unread.listBytes : unread.count * limits.unreadRecordBytes;
+  }
+}
