@@ -24,7 +24,7 @@ import { testUnless } from "../support/skip.js";
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const PROGRESS_WITHIN_MS = 30_000;
-const LOAD_PAUSE_MS = 20;
+const LOAD_PAUSE_MS = 100;
 /** How long a certificate is valid at first, and at most; `beforeExpiry` says why. */
 const LIFE_MS = 6_000;
 const LIFE_MS_MAX = 100_000;

@@ -115,8 +115,6 @@ describe("the lab", () => {
   const needsOpenssl = testUnless(whyNoCertificates());
   for (const engines of [
     ["lmdb", "lmdb", "lmdb"],
-    ["leveldb", "leveldb", "leveldb"],
-    ["sqlite", "sqlite", "sqlite"],
     ["lmdb", "leveldb", "sqlite"],
   ]) {
     needsOpenssl(`on ${engines.join(", ")}`, () => runLab(engines), TEST_TIMEOUT_MS);

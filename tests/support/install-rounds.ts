@@ -192,10 +192,11 @@ class ScatteredLoad {
   /** Gives the import something to do. */
   async fill(): Promise<void> {
     for (let first = 0; first < KEYS; first += 100) {
-      const writes = Array.from({ length: 100 }, (_, i) =>
-        this.#put(this.#cluster.at(0), first + i, FILL_DEADLINE_MS),
-      );
-      await Promise.all(writes);
+      const success = Array.from({ length: 100 }, (_, i) => ({
+        request: { $case: "requestPut", value: this.#putOf(first + i) } as const,
+      }));
+      const request = { compare: [], success, failure: [] };
+      await this.#cluster.at(0).rpc.call(kv.txn, request, FILL_DEADLINE_MS);
     }
   }
 
@@ -235,16 +236,16 @@ class ScatteredLoad {
   async #write(member: ClusterMember): Promise<void> {
     const number = this.#prng.below(KEYS);
     if (this.#prng.below(5) > 0) {
-      await this.#put(member, number);
+      await member.rpc.call(kv.put, this.#putOf(number), WRITE_DEADLINE_MS);
       return;
     }
     await member.rpc.call(kv.deleteRange, deleteRange({ key: keyOf(number) }), WRITE_DEADLINE_MS);
   }
 
-  async #put(member: ClusterMember, number: number, deadlineMs = WRITE_DEADLINE_MS): Promise<void> {
+  #putOf(number: number) {
     const fill = String.fromCharCode(97 + this.#prng.below(26));
     const value = Buffer.from(fill.repeat(1 + this.#prng.below(VALUE_BYTES_MAX)));
-    await member.rpc.call(kv.put, put({ key: keyOf(number), value }), deadlineMs);
+    return put({ key: keyOf(number), value });
   }
 }
 

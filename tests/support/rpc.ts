@@ -54,6 +54,7 @@ export class Rpc {
 
   constructor(endpoint: string, channel: ChannelCredentials = credentials.createInsecure()) {
     this.#client = new Client(endpoint, channel, {
+      "grpc.enable_channelz": 0,
       "grpc.max_receive_message_length": -1,
       "grpc.max_send_message_length": -1,
       "grpc.initial_reconnect_backoff_ms": 50,

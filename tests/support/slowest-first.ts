@@ -8,7 +8,7 @@ const SLOWEST = [
   "cluster/faults",
   "cluster/certificates",
   "package/install",
-  "cluster/lab",
+  "e2e/power-loss",
 ];
 
 /** The order of the tests of processes. Vitest knows what took long only where it ran before. */

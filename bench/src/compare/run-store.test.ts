@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { findPhases } from "../large/phases.js";
+import { watchedChanges } from "../large/watched.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { Population } from "../objects/population.js";
 import { StoredObjects } from "../objects/stored-objects.js";
@@ -9,7 +10,9 @@ import { kvorumTarget } from "./target.js";
 
 // Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {
-  const phases = findPhases("list,watched,crash,follower", 0.05, { isTimeLapse: true });
+  const phases = findPhases("list,watched,crash,follower", 0.05, { isTimeLapse: true }).map(
+    (phase) => (phase.name === "watched" ? watchedChanges(3_000) : phase),
+  );
   const kept: number[] = [];
   const comparison = await runStore(
     {

@@ -9,7 +9,7 @@ import { CRASH, RESTART } from "./restart.js";
 import { SNAPSHOT } from "./snapshot.js";
 import { timeLapseOf } from "./time-lapse.js";
 import { updatesFor } from "./updates.js";
-import { WATCHED } from "./watched.js";
+import { watchedChanges } from "./watched.js";
 
 /**
  * In the order in which they run: the store is as the filling left it until changes begin. Few changes
@@ -17,7 +17,7 @@ import { WATCHED } from "./watched.js";
  */
 export const PHASES: readonly Phase[] = [
   ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION],
-  ...[WATCHED, SNAPSHOT, CRASH, FOLLOWER],
+  ...[watchedChanges(), SNAPSHOT, CRASH, FOLLOWER],
 ];
 
 /**

@@ -13,7 +13,6 @@ import { REGISTRY } from "./check-objects.js";
 import { runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
-const CHANGES = 50_000;
 /** A watch that is behind and gets nothing for so long has lost events. */
 const SILENCE_MS = 10_000;
 const LOOK_EVERY_MS = 5;
@@ -22,13 +21,15 @@ const LOOK_EVERY_MS = 5;
  * Changes as an API server meets them: it watches all with `prev_kv`, so that each one makes the server
  * read the value before it. The rate counts the time until the watch has the last event.
  */
-export const WATCHED: Phase = {
-  name: "watched",
-  title: "the changes of a cluster, with a watch that gets each old value",
-  run: runWatched,
-};
+export function watchedChanges(count = 50_000): Phase {
+  return {
+    name: "watched",
+    title: "the changes of a cluster, with a watch that gets each old value",
+    run: (context) => runWatched(context, count),
+  };
+}
 
-async function runWatched({ load, objects }: PhaseContext): Promise<LoadResult> {
+async function runWatched({ load, objects }: PhaseContext, count: number): Promise<LoadResult> {
   const [connection] = await connectAll(load, 1);
   try {
     const watch = new ObjectWatch(objects);
@@ -40,7 +41,7 @@ async function runWatched({ load, objects }: PhaseContext): Promise<LoadResult> 
     };
     const before = objects.putBytes;
     const startMs = nodeClock.nowMs();
-    let left = CHANGES;
+    let left = count;
     const changes = await runObjectLoad({ load, choose, goesOn: () => --left > 0 });
     await watch.until(changes.count);
     return {
