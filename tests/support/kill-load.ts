@@ -25,6 +25,7 @@ export class KillLoad {
   readonly #options: LoadOptions;
   readonly #clients: Promise<void>[];
   #count = 0;
+  #onAcknowledged: (() => void) | undefined;
   #stopped = false;
 
   constructor(options: LoadOptions) {
@@ -32,6 +33,14 @@ export class KillLoad {
     this.#clients = Array.from({ length: CLIENTS }, (_, client) =>
       this.#run(client, createPrng(options.prng.below(2 ** 32))),
     );
+  }
+
+  /** Resolves when one more write is acknowledged, or no client goes on. */
+  async acknowledged(): Promise<void> {
+    const next = new Promise<void>((resolve) => {
+      this.#onAcknowledged = resolve;
+    });
+    await Promise.race([next, Promise.all(this.#clients)]);
   }
 
   /** Resolves when no request is on its way; what was not answered by then is in doubt. */
@@ -57,6 +66,7 @@ export class KillLoad {
         throw new Error(`revision ${outcome.revision} came after ${newestBefore}`);
       }
       this.#options.history.acknowledge(outcome.revision, write);
+      this.#onAcknowledged?.();
     }
   }
 

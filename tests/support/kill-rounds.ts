@@ -158,6 +158,8 @@ class KilledDirectory {
       prng: this.#prng,
     });
     try {
+      // On a busy machine the kill would often come before there is anything to lose.
+      await load.acknowledged();
       await sleep(this.#prng.below(LOAD_MS_MAX));
       if (moment === "compaction") this.#compact(rpc);
       if (moment === "defragmentation") rpc.call(maintenance.defragment, {}).catch(() => {});
