@@ -54,11 +54,16 @@ describe("a transaction that only reads", () => {
       store.put(putOf(keyOf(0), VALUE));
       const old = rangeOf({ key: keyOf(0) }, { revision: 2 });
       const ranges = [rangeOf({ key: LAST }), old, rangeOf(ALL, { countOnly: true })].map(op.range);
+      const clock = UNTIMED.store!.clock!;
+      const waits = vi.spyOn(clock, "every");
+      const soon = vi.spyOn(clock, "soon").mockImplementationOnce(() => {});
       const answer = store.readTxn(txnOf([...first, ...ranges], tests), WAITING);
       expect(answer).toBeInstanceOf(Promise);
       store.put(putOf(LAST, "other"));
-      store.deleteRange(deleteOf(ALL));
-      const { done } = store.compact(store.currentRevision);
+      store.deleteRange(deleteOf({ key: keyOf(KEYS - 10), rangeEnd: "l" }));
+      const { done } = store.compact(3);
+      await expect.poll(() => waits).toHaveBeenCalledWith(limits.lentPinMs, expect.anything());
+      soon.mock.calls[0]![0]();
       const response = await answer;
       const [last, ofOld, all] = rangesOf(response).slice(-3);
       expect(response).toMatchObject({ succeeded: true, revision: 3 });

@@ -16,7 +16,7 @@ const CORRUPT = "etcdserver: corrupt cluster";
 
 let opened: OpenedStore;
 let cluster: Cluster;
-let applier: { apply(proposal: DecodedProposal): AppliedResponse };
+let applier: { apply(proposal: DecodedProposal, isAnswered?: boolean): AppliedResponse };
 let sizeBytes: number;
 let exceeded: number;
 let versions: string[];
@@ -32,7 +32,7 @@ beforeEach(async () => {
     onQuotaExceeded: () => void exceeded++,
     onClusterVersion: (version) => void versions.push(version),
   });
-  applier = { apply: (proposal) => real.apply(proposal, 1, true) };
+  applier = { apply: (proposal, isAnswered = true) => real.apply(proposal, 1, isAnswered) };
 });
 
 const EMPTY: DecodedProposal = {
@@ -176,4 +176,21 @@ test("the cluster's own entries change the cluster", () => {
   expect(cluster.downgrade).toEqual({ enabled: true, targetVersion: "3.6.0" });
   applier.apply(other({ downgradeInfoSet: { enabled: false, ver: "3.6.0" } }));
   expect(cluster.downgrade).toEqual({ enabled: false, targetVersion: "" });
+});
+
+test("nothing is read for the response of a write that nobody waits for here", () => {
+  const key = Buffer.from("a");
+  const get = { $case: "requestRange", value: etcdserverpb.RangeRequest.create({ key }) } as const;
+  const deletion = etcdserverpb.DeleteRangeRequest.create({ key, prevKv: true });
+  applier.apply(put("a"));
+  const writes = [
+    put("a", { prevKv: true }),
+    txn(get, putOf("b")),
+    { ...EMPTY, deleteRange: deletion },
+  ];
+  expect(writes.map((write) => applier.apply(write, false))).toMatchObject([
+    { revision: 3, prevKv: undefined },
+    { revision: 4, responses: [{ kind: "put" }] },
+    { revision: 5, prevKvs: [] },
+  ]);
 });
