@@ -225,3 +225,29 @@ describe("a simulated member", () => {
     expect(lost).toBeGreaterThan(0);
   });
 });
+
+test("a member that is alone holds one election, however long a log it replays meanwhile", async () => {
+  // The engine commits nothing, so that all is replayed.
+  const never = 1e9;
+  const node = new SimulatedMember(createPrng(1), {
+    ...{ commitIntervalMs: never, commitOpsMax: never, snapshotCountEntries: never },
+  });
+  const { consensus } = await node.start();
+  const request = etcdserverpb.PutRequest.encode(put({ key: Buffer.from("k") })).finish();
+  let applied = 0;
+  for (let round = 1; round <= 12; round++) {
+    for (let i = 0; i < 1_000; i++) {
+      consensus.proposer.propose(ProposalField.put, request, {
+        applied: () => void applied++,
+        failed: (error) => expect.unreachable(error.message),
+      });
+    }
+    while (applied < round * 1_000) await node.clock.run(1);
+  }
+  const { term } = consensus.node.status().hardState;
+  node.crash("drop");
+  const again = await node.start();
+  expect(again.store.store.currentRevision).toBe(applied + 1);
+  expect(again.consensus.node.status().hardState.term).toBe(term + 1);
+  await node.stop();
+});

@@ -43,6 +43,8 @@ export class Consensus {
   readonly #loop: ReadyLoop;
   readonly #timers: Timer[] = [];
   readonly #options: ConsensusOptions;
+  /** When it last had no leader, it was the only voter. */
+  #wasAlone = false;
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
@@ -125,8 +127,12 @@ export class Consensus {
   campaignIfAlone(): void {
     const { node } = this;
     if (node.leader !== 0n) return;
-    const { voters, votersOutgoing } = node.status().confState;
-    if (voters.length !== 1 || votersOutgoing.length !== 0 || voters[0] !== node.id) return;
+    const { confState, softState } = node.status();
+    const { voters, votersOutgoing } = confState;
+    // Its own vote may still be on the way to the log, and a new election would wait for the log again.
+    const isUnderWay = this.#wasAlone && softState.role !== "follower";
+    this.#wasAlone = voters.length === 1 && votersOutgoing.length === 0 && voters[0] === node.id;
+    if (!this.#wasAlone || isUnderWay) return;
     node.campaign();
     this.#loop.wake();
   }
