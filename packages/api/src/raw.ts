@@ -59,7 +59,7 @@ export interface RawTxnResponse {
   /** For the outer header; a nested transaction's header is an empty message. */
   readonly revision: MainRevision;
   readonly succeeded: boolean;
-  /** Parallel to the requests of the taken branch. */
+  /** Parallel to the requests of the taken branch, unless it is cut or answered to nobody. */
   readonly responses: readonly RawResponse[];
   /** Ranges are missing, since they would list too much: this must not be sent. The writes stand. */
   readonly isCut?: true;

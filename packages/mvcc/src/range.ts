@@ -18,7 +18,7 @@ import {
   withoutValue,
 } from "./range-items.js";
 import { SteppedSort } from "./stepped-sort.js";
-import { type StoreState, toKeyRange } from "./store-state.js";
+import { type StoreState, toKeyOrRange } from "./store-state.js";
 import { type RangeReader, readAtOnce, readInStretches, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 import { type ReplyRoom, replyRoom, UnreadRecords } from "./unread-records.js";
@@ -42,7 +42,7 @@ interface RangeReadOptions {
   readonly rests?: ListedRests;
 }
 
-/** Walks the range in one go, however long it takes: inside a transaction that writes. */
+/** Walks the range in one go, however long it takes. @throws as `RecordReader.read` */
 export function rangeNow(
   state: StoreState,
   request: RangeRequest,
@@ -141,8 +141,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#state = state;
     this.#request = request;
     this.#when = when;
-    const { start, end } = toKeyRange(request.key, request.rangeEnd);
-    this.#range = { start, end: request.rangeEnd.length === 0 ? keyAfter(start) : end };
+    this.#range = toKeyOrRange(request.key, request.rangeEnd);
     this.#rests = options.rests;
     this.#room = options.room;
     this.#sparesCached = options.sparesCached ?? false;

@@ -6,7 +6,7 @@ import type { Pins } from "./pins.js";
 import type { RecordReader } from "./record-reader.js";
 import type { RecordStore } from "./record-store.js";
 import type { Slab } from "./slab.js";
-import type { TreeIndex } from "./tree-index.js";
+import { keyAfter, type TreeIndex } from "./tree-index.js";
 import type { LeaseAttachments, StrayRecord, WatchSink } from "./types.js";
 
 /**
@@ -97,4 +97,10 @@ export function readableRevision(state: StoreState, requested: number, current: 
 export function toKeyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
   return { start: bytesToLatin1(key), end: isUnbounded ? undefined : bytesToLatin1(rangeEnd) };
+}
+
+/** As `toKeyRange`; an empty range_end gives the range of that one key. */
+export function toKeyOrRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
+  const range = toKeyRange(key, rangeEnd);
+  return rangeEnd.length === 0 ? { start: range.start, end: keyAfter(range.start) } : range;
 }

@@ -242,7 +242,8 @@ export class Store implements WatchSource {
 
   /**
    * A transaction of ranges only, read at the current revision.
-   * @param reader with one, a long transaction goes on over several turns, as a `range` does
+   * @param reader with one, a long transaction goes on over several turns, as a `range` does, and
+   *   `request` is borrowed until the promise settles
    * @throws ApiError futureRevision | compacted
    */
   readTxn(request: etcdserverpb.TxnRequest): RawTxnResponse;

@@ -24,6 +24,7 @@ export function readAtOnce<Response>(read: SteppedRead<Response>): Response {
 /**
  * Reads at once when that is short; else over several turns, with the revisions from `oldest` on pinned
  * against compaction. It ends early for a reader who is gone.
+ * @throws what a step throws; after the first stretch the promise is rejected with it
  */
 export function readInStretches<Response>(
   { clock, pins }: StoreState,

@@ -55,7 +55,7 @@ export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): vo
 /** Whether more than one key or range is looked at or changed; a nested transaction counts as many. */
 export function hasManyOperations(
   { compare }: etcdserverpb.TxnRequest,
-  { requests, nested }: ChosenTxn,
+  { requests, nested }: Omit<ChosenTxn, "succeeded">,
 ): boolean {
   return nested.length > 0 || compare.length + requests.length > 1;
 }

@@ -6,7 +6,7 @@ import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { findNewest } from "./read-latest.js";
-import { type StoreState, toKeyRange } from "./store-state.js";
+import { type StoreState, toKeyOrRange } from "./store-state.js";
 import { readAtOnce, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 
@@ -27,7 +27,7 @@ export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean
   return isSatisfiedBy(compare, orderOfFound(state, compare, false));
 }
 
-/** Finds whether every key that a compare names satisfies it at one revision. */
+/** Finds whether every key that a compare names satisfies it at `at`, which the caller keeps readable. */
 export class CompareRead implements SteppedRead<boolean> {
   readonly #state: StoreState;
   readonly #compare: etcdserverpb.Compare;
@@ -41,8 +41,7 @@ export class CompareRead implements SteppedRead<boolean> {
     this.#state = state;
     this.#compare = compare;
     this.#at = at;
-    const { start, end } = toKeyRange(compare.key, compare.rangeEnd);
-    this.#rest = { start, end: compare.rangeEnd.length === 0 ? keyAfter(start) : end };
+    this.#rest = toKeyOrRange(compare.key, compare.rangeEnd);
   }
 
   step(units: number): boolean {

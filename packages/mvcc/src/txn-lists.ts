@@ -23,6 +23,7 @@ export class TxnLists {
     return !this.isCut;
   }
 
+  /** Counts a range that was admitted and read. */
   add({ keysOnly }: etcdserverpb.RangeRequest, { unread }: RawRangeResponse): void {
     if (unread === undefined) return;
     this.#replyBytesLeft -= unread.listBytes;

@@ -4,7 +4,7 @@ import { limits } from "./limits.js";
 import { RangeRead, rangeNow } from "./range.js";
 import type { StoreState } from "./store-state.js";
 import type { SteppedRead } from "./stretches.js";
-import { checkRangeRevision } from "./txn-apply.js";
+import { checkRangeRevision, hasManyOperations } from "./txn-apply.js";
 import { CompareRead, holds } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 import { replyRoom } from "./unread-records.js";
@@ -12,7 +12,8 @@ import { replyRoom } from "./unread-records.js";
 /**
  * A transaction of ranges only, under way: its compares, then the chosen ranges. All of it sees the
  * store as it was at the beginning, whatever is written or compacted between two steps. A step throws
- * ApiError futureRevision | compacted | keyNotFound once the branch is chosen.
+ * ApiError futureRevision | compacted | keyNotFound once the branch is chosen. The request is borrowed
+ * until the last step.
  */
 export class TxnRead implements SteppedRead<RawTxnResponse> {
   readonly #state: StoreState;
@@ -90,13 +91,13 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   }
 
   #chooseRanges(): etcdserverpb.RangeRequest[] {
-    const { compare, success, failure } = this.#request;
-    const ranges = (this.#succeeded ? success : failure).map(({ request }) => {
+    const requests = this.#succeeded ? this.#request.success : this.#request.failure;
+    const ranges = requests.map(({ request }) => {
       if (request?.$case !== "requestRange") throw apiError("keyNotFound");
       checkRangeRevision(this.#begun, request.value.revision);
       return request.value;
     });
-    if (compare.length + ranges.length > 1) this.#state.counters.txns++;
+    if (hasManyOperations(this.#request, { requests, nested: [] })) this.#state.counters.txns++;
     return ranges;
   }
 
