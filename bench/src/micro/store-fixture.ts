@@ -31,7 +31,12 @@ export async function openStoreFixture(directory: string, engine: Engine): Promi
   };
   const backend = await engine.open({ directory });
   const buffered = new BufferedBackend({ backend, clock: nodeClock, onFault });
-  const leases = { has: () => true, attach: () => undefined, detach: () => undefined };
+  const leases = {
+    has: () => true,
+    attachAll: () => undefined,
+    attach: () => undefined,
+    detach: () => undefined,
+  };
   let hub: WatchHub | undefined;
   const store = await Store.open({
     ...{ backend: buffered, clock: nodeClock, leases },

@@ -12,6 +12,7 @@ export { MvccError, type MvccErrorCode } from "./error.js";
 export type { GatheredRead } from "./gathered-reads.js";
 export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
+export type { LeaseAttachments } from "./lease/lease-attachments.js";
 export { LeaseTime } from "./lease/lease-time.js";
 export {
   type LeaseStatus,
@@ -32,7 +33,6 @@ export { Store, type StoreOptions, type StoreStat } from "./store.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
 export type {
   History,
-  LeaseAttachments,
   Revision,
   RevisionEvents,
   StoreEvent,

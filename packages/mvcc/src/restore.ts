@@ -4,12 +4,14 @@ import type { CheckpointPlace } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { KeysByLease } from "./lease/keys-by-lease.js";
+import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
 import type { RecordStore } from "./record-store.js";
 import { Restorer } from "./restorer.js";
 import { decodeMetaRevision } from "./revision-key.js";
 import type { TreeIndex } from "./tree-index.js";
-import type { LeaseAttachments, StrayRecord } from "./types.js";
+import type { StrayRecord } from "./types.js";
 
 export const SCHEDULED_COMPACT_KEY = utf8("scheduledCompactRev");
 export const FINISHED_COMPACT_KEY = utf8("finishedCompactRev");
@@ -49,22 +51,20 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
   const { records, leases } = options;
   const finished = decodeMetaRevision(records.get("meta", FINISHED_COMPACT_KEY));
   const scheduled = decodeMetaRevision(records.get("meta", SCHEDULED_COMPACT_KEY));
-  let restorer: Restorer;
-  let checkpoint: CurrentCheckpoint | undefined;
+  let read: ReadIndex;
   const view = await records.view();
   try {
-    const resumed = await resume(options, view, { scheduled, finished });
-    restorer = resumed?.restorer ?? new Restorer(records.sizes);
-    checkpoint = resumed?.checkpoint;
-    if (resumed === undefined) await restorer.scan(view);
+    read = (await resume(options, view, { scheduled, finished })) ?? (await scanAll(records, view));
   } finally {
     await view.close();
   }
-  restorer.attachLeases(leases);
+  const { index, restorer, checkpoint } = read;
+  const leased = new KeysByLease(index, (lease) => leases.has(lease));
+  leases.attachAll(leased);
   return {
-    index: restorer.index,
+    index,
     strays: restorer.strays,
-    hasLostLeases: restorer.hasLostLeases,
+    hasLostLeases: leased.hasLostLeases,
     currentRevision: Math.max(restorer.lastMain, finished, scheduled, 1),
     compactRevision: finished,
     resumeCompactionAt: scheduled > finished ? scheduled : -1,
@@ -72,9 +72,15 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
   };
 }
 
-interface Resumed {
+interface ReadIndex {
+  readonly index: TreeIndex;
   readonly restorer: Restorer;
-  readonly checkpoint: CurrentCheckpoint;
+  readonly checkpoint?: CurrentCheckpoint;
+}
+
+async function scanAll(records: RecordStore, view: View): Promise<ReadIndex> {
+  const restorer = new Restorer(records.sizes);
+  return { index: await restorer.scan(view), restorer };
 }
 
 /** Goes on from the checkpoint; undefined, with nothing changed, where none can be used. */
@@ -82,7 +88,7 @@ async function resume(
   { records, checkpoints, log }: RestoreOptions,
   view: View,
   compactions: Compactions,
-): Promise<Resumed | undefined> {
+): Promise<ReadIndex | undefined> {
   if (checkpoints === undefined) return undefined;
   const { sizes } = records;
   let problem: unknown;
@@ -113,19 +119,19 @@ async function scanRest(
   view: View,
   loaded: LoadedCheckpoint,
   { scheduled, finished }: Compactions,
-): Promise<Resumed | undefined> {
+): Promise<ReadIndex | undefined> {
   const { sizes } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
   const { position, revision } = loaded.appendix;
   const { putBytes } = sizes;
-  const restorer = new Restorer(sizes, loaded);
+  const restorer = new Restorer(sizes, loaded, finished);
   const appendixEnd = { position, revision, put: sizes.totalPut };
   const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes, appendixEnd };
-  await restorer.scan(view);
+  const index = await restorer.scan(view);
   if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
   // What has gone since is still in the checkpoint.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
-  for (const _ of restorer.index.compact({ at: finished, unitsMax, dead }));
-  return fits(records, restorer.index, loaded.someKeys) ? { restorer, checkpoint } : undefined;
+  for (const _ of index.compact({ at: finished, unitsMax, dead }));
+  return fits(records, index, loaded.someKeys) ? { index, restorer, checkpoint } : undefined;
 }

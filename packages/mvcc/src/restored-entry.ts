@@ -39,6 +39,17 @@ export function extendEntry(
   return index;
 }
 
+/** Whether a compaction leaves nothing of the entry's only revision, because of the key's next record. */
+export function replaces(
+  record: RestoredRecord,
+  entry: IndexEntry,
+  compactRevision: number,
+): boolean {
+  if (typeof entry !== "number" && entry.hasHistory) return false;
+  if (typeof record === "number") return record <= compactRevision;
+  return !record.isTombstone && record.main <= compactRevision;
+}
+
 /** A second tombstone in a row, which says nothing new: etcd warns and goes on. */
 export function isRepeated(entry: IndexEntry | undefined, record: RestoredRecord): boolean {
   if (typeof record === "number" || !record.isTombstone) return false;

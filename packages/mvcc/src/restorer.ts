@@ -1,5 +1,4 @@
 import type { FastBatch, View } from "@kvorum/backends";
-import type { LeaseId } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
@@ -7,12 +6,13 @@ import type { IndexEntry, Tombstone } from "./key-index.js";
 import { orderOfTexts } from "./key-order.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
+import { IndexFiller } from "./packed/index-filler.js";
 import { headOf, type RecordHead } from "./record-head.js";
 import type { RecordSizes } from "./record-sizes.js";
-import { extendEntry, isRepeated, type RestoredRecord } from "./restored-entry.js";
+import { extendEntry, isRepeated, type RestoredRecord, replaces } from "./restored-entry.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { TreeIndex } from "./tree-index.js";
-import type { LeaseAttachments, StrayRecord } from "./types.js";
+import type { StrayRecord } from "./types.js";
 
 /**
  * Enters records block by block, each block in key order: the first block makes the index in one
@@ -20,11 +20,11 @@ import type { LeaseAttachments, StrayRecord } from "./types.js";
  * random. A key's records stay in revision order. With a checkpoint it goes on from there.
  */
 export class Restorer {
-  readonly index: TreeIndex;
   readonly strays: StrayRecord[] = [];
   lastMain = 1;
   readonly #reader = new KeyValueReader();
-  #hasLoaded = false;
+  /** Undefined before the first block. */
+  #index: TreeIndex | undefined;
   /** Not met yet by the scan. */
   readonly #deletedSince: readonly Tombstone[];
   #nextDeleted = 0;
@@ -32,29 +32,31 @@ export class Restorer {
   #knownUpTo: number;
   /** Of `#knownUpTo` itself, which stands in the engine unless a compaction has passed it. */
   hasNewestKnown = false;
-  /** A newest record names a lease that doesn't exist: one of that name may be granted yet. */
-  hasLostLeases = false;
   #keys: string[] = [];
   #records: RestoredRecord[] = [];
   readonly #sizes: RecordSizes;
+  readonly #compactRevision: number;
 
-  /** @param checkpoint whose sizes `sizes` has; its index is taken over */
-  constructor(sizes: RecordSizes, checkpoint?: LoadedCheckpoint) {
-    this.index = checkpoint?.index ?? new TreeIndex();
+  /**
+   * @param checkpoint whose sizes `sizes` has; its index is taken over
+   * @param compactRevision at which the caller will compact the index; -1 for none
+   */
+  constructor(sizes: RecordSizes, checkpoint?: LoadedCheckpoint, compactRevision = -1) {
+    this.#compactRevision = compactRevision;
+    this.#index = checkpoint?.index;
     this.#sizes = sizes;
     this.#deletedSince = checkpoint?.tombstones ?? [];
     this.#knownUpTo = checkpoint?.header.revision ?? -1;
     if (checkpoint === undefined) return;
     this.lastMain = this.#knownUpTo;
-    this.#hasLoaded = true;
     for (const frame of checkpoint.appendix.frames) this.#addHeads(frame);
   }
 
   /** An engine that is still to be checked is whole at the end of the scan. */
-  async scan(view: View): Promise<void> {
+  async scan(view: View): Promise<TreeIndex> {
     const start = encodeRevisionKey(Math.max(0, this.#knownUpTo), 0);
     for await (const batch of view.scan("key", { start })) this.add(batch);
-    this.end();
+    return this.end();
   }
 
   /** The next records of bucket "key"; gives their memory back. */
@@ -78,35 +80,10 @@ export class Restorer {
     cursor.recycle();
   }
 
-  /** No more records come. */
-  end(): void {
+  /** No more records come. The index has the lease that each newest record names, even a lost one. */
+  end(): TreeIndex {
     this.#gatherDeleted(Number.POSITIVE_INFINITY, 0);
-    this.#enterBlock();
-  }
-
-  /** After `end`: until then the index has the lease that each newest record names, even a lost one. */
-  attachLeases(leases: LeaseAttachments): void {
-    // In blocks by lease, since the lessor keeps them in that order.
-    const block = new Map<LeaseId, string[]>();
-    const attachBlock = (): void => {
-      for (const [lease, keys] of block) {
-        for (const key of keys) leases.attach({ key, lease, previous: 0n });
-      }
-      block.clear();
-    };
-    let count = 0;
-    this.index.checkLeases((key, lease) => {
-      const keys = block.get(lease);
-      if (keys !== undefined) keys.push(key);
-      else if (leases.has(lease)) block.set(lease, [key]);
-      else {
-        this.hasLostLeases = true;
-        return false;
-      }
-      if (++count % limits.restoreBlockRecords === 0) attachBlock();
-      return true;
-    });
-    attachBlock();
+    return this.#enterBlock();
   }
 
   #addHeads(frame: AppendixFrame): void {
@@ -148,10 +125,17 @@ export class Restorer {
     if (this.#records.push(record) === limits.restoreBlockRecords) this.#enterBlock();
   }
 
-  #enterBlock(): void {
-    const isFirst = !this.#hasLoaded;
-    const keys: string[] = [];
-    const entries: IndexEntry[] = [];
+  /** Most changes behind a checkpoint are compacted, and their keys need no history. */
+  #extend(key: string, entry: IndexEntry | undefined, record: RestoredRecord): IndexEntry {
+    if (entry === undefined || !replaces(record, entry, this.#compactRevision))
+      return extendEntry(key, entry, record);
+    if (typeof entry === "number") this.#sizes.remove(entry, 0);
+    else this.#sizes.remove(entry.main, entry.sub);
+    return extendEntry(key, undefined, record);
+  }
+
+  #enterBlock(): TreeIndex {
+    const first = new IndexFiller();
     const order = orderOfTexts(this.#keys);
     for (let i = 0; i < order.length; ) {
       const key = this.#keys[order[i]!]!;
@@ -164,18 +148,18 @@ export class Restorer {
           // Behind a checkpoint, a compaction has deleted what stood between two tombstones.
           if (this.#knownUpTo === -1 && isRepeated(entry, record))
             this.strays.push(record as StrayRecord);
-          else entry = extendEntry(key, entry, record);
+          else entry = this.#extend(key, entry, record);
         }
         return entry!;
       };
-      if (isFirst) {
-        keys.push(key);
-        entries.push(extend(undefined));
-      } else this.index.change(key, extend);
+      if (this.#index === undefined) {
+        first.keys.characters.addText(key);
+        first.endKey(extend(undefined));
+      } else this.#index.change(key, extend);
     }
-    if (isFirst) this.index.load(keys, entries);
-    this.#hasLoaded = true;
+    this.#index ??= new TreeIndex(first.end());
     this.#keys = [];
     this.#records = [];
+    return this.#index;
   }
 }

@@ -1,5 +1,6 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, type Clock, type MainRevision } from "@kvorum/base";
+import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { Pins } from "./pins.js";
@@ -7,7 +8,7 @@ import type { RecordReader } from "./record-reader.js";
 import type { RecordStore } from "./record-store.js";
 import type { Slab } from "./slab.js";
 import { keyAfter, type TreeIndex } from "./tree-index.js";
-import type { LeaseAttachments, StrayRecord, WatchSink } from "./types.js";
+import type { StrayRecord, WatchSink } from "./types.js";
 
 /**
  * What has been done since the member started, for the metrics: a store that takes another's place

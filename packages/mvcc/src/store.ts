@@ -15,6 +15,7 @@ import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-read
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { readHistory } from "./history.js";
 import { readIndexedHistory } from "./indexed-history.js";
+import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
@@ -36,14 +37,7 @@ import {
 import { type RangeReader, readAtOnce, readInStretches } from "./stretches.js";
 import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn-apply.js";
 import { TxnRead } from "./txn-read.js";
-import type {
-  History,
-  KeyAt,
-  LeaseAttachments,
-  UnreadKeyValues,
-  WatchSink,
-  WatchSource,
-} from "./types.js";
+import type { History, KeyAt, UnreadKeyValues, WatchSink, WatchSource } from "./types.js";
 import { UnreadRecords } from "./unread-records.js";
 import { checkPut, WriteTransaction } from "./write-transaction.js";
 

@@ -4,9 +4,10 @@ import type { FoundRevision } from "./found-revision.js";
 import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
 import { censusOf, countKeys } from "./packed/count-keys.js";
 import { deletedKeys } from "./packed/deleted-keys.js";
-import { EntryTable } from "./packed/entry-table.js";
+import type { EntryTable } from "./packed/entry-table.js";
+import { IndexFiller, type IndexParts } from "./packed/index-filler.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
-import { type KeyRange, KeyTree } from "./packed/key-tree.js";
+import type { KeyRange, KeyTree } from "./packed/key-tree.js";
 
 /** What a put replaced. The object is reused: read it before the next call. */
 export interface PutOutcome {
@@ -23,14 +24,20 @@ export interface PutOutcome {
  * character a byte, whose order is byte order.
  */
 export class TreeIndex {
-  /** From keys to handles of `#entries`. A leaf with a deleted row is marked. */
-  readonly #tree = new KeyTree();
-  readonly #entries = new EntryTable();
+  readonly #tree: KeyTree;
+  readonly #entries: EntryTable;
+  readonly #withHistory: KeyIndex[];
+  #liveKeys: number;
   readonly #outcome: PutOutcome = { created: 0, version: 0, previousLease: 0n, entry: undefined };
-  #liveKeys = 0;
-  /** All objects, each once: a compaction looks at these and at the deleted rows alone. */
-  readonly #withHistory: KeyIndex[] = [];
   readonly #replaced: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+
+  /** Takes over the parts. */
+  constructor({ tree, entries, withHistory, liveKeys }: IndexParts = new IndexFiller().end()) {
+    this.#tree = tree;
+    this.#entries = entries;
+    this.#withHistory = withHistory;
+    this.#liveKeys = liveKeys;
+  }
 
   /** Keys that exist at the current revision. */
   get liveKeys(): number {
@@ -178,43 +185,25 @@ export class TreeIndex {
     if (!isLiveEntry(entry)) this.#tree.leafOf(key).isMarked = true;
   }
 
-  /** Adds many keys at once, which ascend strictly from above all others. Takes over the entries. */
-  load(keys: readonly string[], entries: readonly IndexEntry[]): void {
-    const deleted = keys.filter((_, i) => !isLiveEntry(entries[i]!));
-    const handles = entries.map((entry) => this.#add(entry));
-    this.#tree.append(keys, handles);
-    this.#liveKeys += keys.length - deleted.length;
-    for (const key of deleted) this.#tree.leafOf(key).isMarked = true;
-  }
-
   isLive(key: string): boolean {
     const handle = this.#tree.get(key);
     return handle !== undefined && this.#entries.isLive(handle);
   }
 
-  /** Tells `keeps` each key that has a lease, in order; where it says no, the key has none any more. */
-  checkLeases(keeps: (key: string, lease: bigint) => boolean): void {
-    const entries = this.#entries;
-    this.#walk({ start: "", end: undefined }, Number.POSITIVE_INFINITY, (leaf, i) => {
-      const lease = entries.leaseOf(leaf.valueAt(i));
-      if (lease !== 0n && !keeps(leaf.keyAt(i), lease)) entries.setLease(leaf.valueAt(i), 0n);
-    });
-  }
-
   /**
-   * Tells `visitor` up to `keysMax` keys from `from` on, in order, with what it holds of each.
+   * Tells `visitor` where up to `keysMax` keys from `from` on stand, in order, deleted ones too. It may
+   * change their leases, and nothing else.
    * @returns where to go on, or undefined at the end
    */
-  entries(
+  visitPacked(
     from: string,
     keysMax: number,
-    visitor: (key: string, entry: IndexEntry) => void,
+    visitor: (leaf: KeyLeaf, i: number, entries: EntryTable) => void,
   ): string | undefined {
-    return this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) => {
-      const key = leaf.keyAt(i);
-      const handle = leaf.valueAt(i);
-      visitor(key, handle >= 0 ? handle : this.#entries.unpack(key, handle));
-    });
+    const entries = this.#entries;
+    return this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) =>
+      visitor(leaf, i, entries),
+    );
   }
 
   /** The revision that a hash at `at` counts for the key; see `KeyIndex.keep`. */

@@ -1,5 +1,5 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
-import type { LeaseId, MainRevision } from "@kvorum/base";
+import type { MainRevision } from "@kvorum/base";
 import type { KeyRange } from "./packed/key-tree.js";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
@@ -96,18 +96,4 @@ export interface WatchSink {
   passed(main: MainRevision): void;
   /** A snapshot replaced the store's content: every watcher must catch up from history. */
   reset(): void;
-}
-
-/**
- * What the store asks of the lessor while it applies writes. Implemented by `Lessor`.
- */
-export interface LeaseAttachments {
-  has(lease: LeaseId): boolean;
-  /** `key` is attached to `lease` from now on; it was attached to `previous` (0n: to none). */
-  attach(options: {
-    readonly key: string;
-    readonly lease: LeaseId;
-    readonly previous: LeaseId;
-  }): void;
-  detach(options: { readonly key: string; readonly lease: LeaseId }): void;
 }

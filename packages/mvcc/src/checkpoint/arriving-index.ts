@@ -1,5 +1,6 @@
 import type { Bucket, ScanBatch } from "@kvorum/backends";
 import { asBuffer, type LeaseId } from "@kvorum/base";
+import { KeysByLease } from "../lease/keys-by-lease.js";
 import { RecordSizes } from "../record-sizes.js";
 import { SCHEDULED_COMPACT_KEY } from "../restore.js";
 import { Restorer } from "../restorer.js";
@@ -37,21 +38,20 @@ export class ArrivingIndex {
    * store: it is small, or the files can't hold what a start must find out
    */
   async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
-    this.#restorer.end();
+    const index = this.#restorer.end();
     if (this.#sizes.heldBytes < heldBytesMin) return false;
     // Of a compaction under way the index has all that is left to delete, so it needs no notes.
     const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
-    const { index, lastMain, strays } = this.#restorer;
-    this.#restorer.attachLeases({
-      has: (lease) => this.#leases.has(lease),
-      attach: () => {},
-      detach: () => {},
-    });
-    if (strays.length > 0 || this.#restorer.hasLostLeases) return false;
+    const { lastMain, strays } = this.#restorer;
+    const { hasLostLeases } = new KeysByLease(index, (lease) => this.#leases.has(lease));
+    if (strays.length > 0 || hasLostLeases) return false;
     const revision = Math.max(lastMain, compactRevision);
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
-    const goesOn = async () => true;
-    await writeCheckpoint(place, { index, sizes: this.#sizes, header, goesOn });
+    const slice = async (work: () => void): Promise<boolean> => {
+      work();
+      return true;
+    };
+    await writeCheckpoint(place, { index, sizes: this.#sizes, header, slice });
     return true;
   }
 }

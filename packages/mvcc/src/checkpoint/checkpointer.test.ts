@@ -81,6 +81,31 @@ test("a start reads what has come since", async () => {
   await opened.close();
 });
 
+test("the time in which a checkpoint waits for its file brings it no pause", async () => {
+  let nowMs = 0;
+  const pausesMs: number[] = [];
+  const fileOpen = fs.open.bind(fs);
+  fs.open = (path, mode) => {
+    nowMs += 1_000;
+    return fileOpen(path, mode);
+  };
+  const timed: Clock = {
+    ...clock,
+    nowMs: () => nowMs,
+    after: (delayMs, callback) => {
+      if (nowMs > 0) pausesMs.push(delayMs);
+      return clock.after(delayMs, callback);
+    },
+  };
+  const log = (message: string) => void lines.push({ message, fields: {} });
+  const checkpoints = { fs, path: PATH, lookIntervalMs: 1, sinceBytesMin: 1 };
+  const opened = await openStore({ store: { clock: timed, log, checkpoints } });
+  opened.store.put(putOf("a", "1"));
+  await line("wrote a checkpoint");
+  await opened.close();
+  expect(new Set(pausesMs)).toEqual(new Set([0]));
+});
+
 /** One is due after each large put, and there is no moment between compactions to begin it. */
 const NO_TIME = { sinceBytesMin: 1, appendixRecordBytesMin: 1e6, lookIntervalMs: 1e6 };
 

@@ -299,16 +299,17 @@ export class Checkpointer {
     const put = records.sizes.totalPut;
     await records.flush();
     const factor = goesFirst ? limits.firstPauseFactor : limits.pauseFactor / 2 ** this.#passedOver;
-    let sliceStartMs = clock.nowMs();
-    const goesOn = async (): Promise<boolean> => {
+    // The waits for the file don't count as work: on a busy member they are most of the time.
+    const slice = async (work: () => void): Promise<boolean> => {
+      const sliceStartMs = clock.nowMs();
+      work();
       if (this.#hurryUntilMs !== undefined) await turn(clock);
       else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
-      sliceStartMs = clock.nowMs();
       return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const appendix = () => this.#handOver(revision);
-    const source = { index, sizes: records.sizes, header, goesOn, appendix };
+    const source = { index, sizes: records.sizes, header, slice, appendix };
     const written = await writeCheckpoint(this.#options.place, source);
     if (written === undefined) return;
     this.#passedOver = 0;

@@ -1,6 +1,11 @@
 import type { FoundRevision } from "../found-revision.js";
-import { type Generation, type IndexEntry, KeyIndex } from "../key-index.js";
-import type { PayloadReader, PayloadWriter } from "./payload.js";
+import { type Generation, KeyIndex } from "../key-index.js";
+import type { EntryTable } from "../packed/entry-table.js";
+import { IndexFiller } from "../packed/index-filler.js";
+import type { KeyLeaf } from "../packed/key-leaf.js";
+import { TreeIndex } from "../tree-index.js";
+import { KeySample } from "./key-sample.js";
+import { PayloadReader, type PayloadWriter } from "./payload.js";
 
 /**
  * Entries of the index as they were at one revision, in key order:
@@ -13,128 +18,115 @@ import type { PayloadReader, PayloadWriter } from "./payload.js";
  * A main revision is stored as its distance from the one before.
  */
 export class EntryWriter {
+  readonly #into: PayloadWriter;
   readonly #at: number;
-  #previous = "";
+  readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  /** Where the key stands that was written last. */
+  #leaf: KeyLeaf | undefined;
+  #place = 0;
 
-  /** @param at later revisions are left out */
-  constructor(at: number) {
+  /**
+   * One for each stretch in which the index does not change.
+   * @param at later revisions are left out, and keys that did not exist by then
+   */
+  constructor(into: PayloadWriter, at: number) {
+    this.#into = into;
     this.#at = at;
   }
 
-  /** @returns whether the key existed by then */
-  write(into: PayloadWriter, key: string, entry: IndexEntry): boolean {
-    if (typeof entry === "number") {
-      if (entry > this.#at) return false;
-      this.#key(into, key);
-      into.number(0);
-      into.number(entry);
-      return true;
+  write(leaf: KeyLeaf, i: number, entries: EntryTable): void {
+    const into = this.#into;
+    const handle = leaf.valueAt(i);
+    if (handle >= 0 || entries.isRow(handle)) {
+      if (!entries.find(handle, this.#at, this.#found)) return;
+      this.#key(leaf, i);
+      if (handle < 0) writeAlone(into, this.#found, entries.leaseOf(handle));
+      else {
+        into.number(0);
+        into.number(handle);
+      }
+      return;
     }
-    if (!entry.hasHistory && entry.main <= this.#at) {
-      this.#key(into, key);
-      writeAlone(into, entry);
-      return true;
-    }
+    const entry = entries.object(handle) ?? entries.unpack(leaf.keyAt(i), handle);
     const generations = entry.generationsAt(this.#at);
-    if (generations.length === 0) return false;
-    this.#key(into, key);
+    if (generations.length === 0) return;
+    this.#key(leaf, i);
     into.number(generations.length);
     for (const generation of generations) writeGeneration(into, generation);
     // A put that came later has its lease in its own record.
     into.number64(entry.isLive && entry.main <= this.#at ? entry.lease : 0n);
-    return true;
   }
 
-  /** Call it where reading will begin anew. */
-  reset(): void {
-    this.#previous = "";
-  }
-
-  #key(into: PayloadWriter, key: string): void {
-    const previous = this.#previous;
-    const most = Math.min(previous.length, key.length);
-    let shared = 0;
-    while (shared < most && previous.charCodeAt(shared) === key.charCodeAt(shared)) shared++;
-    into.number(shared);
-    into.text(key.slice(shared));
-    this.#previous = key;
+  /** The first of a leaf is written whole. */
+  #key(leaf: KeyLeaf, i: number): void {
+    const shared = leaf === this.#leaf ? leaf.sharedLength(i, { earlier: this.#place }) : 0;
+    this.#into.number(shared);
+    this.#into.number(leaf.keyLengthAt(i) - shared);
+    leaf.copyKey(i, this.#into.characters, shared);
+    this.#leaf = leaf;
+    this.#place = i;
   }
 }
 
-/** Reads the entries of one payload; the fields hold the last one. */
+/** Makes an index of the payloads that an `EntryWriter` wrote. Only a key with a history gets a string. */
 export class EntryReader {
-  key = "";
-  entry: IndexEntry = 0;
-  readonly #from: PayloadReader;
+  readonly #filler = new IndexFiller();
+  readonly sample = new KeySample(this.#filler.keys);
   readonly #newest: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
-  /** The last key's bytes, and room behind them. */
-  #characters = Buffer.alloc(1_024);
 
-  constructor(from: PayloadReader) {
-    this.#from = from;
-  }
-
-  /** @returns false at the end */
-  next(): boolean {
-    const from = this.#from;
-    if (from.isAtEnd) return false;
-    this.#readKey();
-    const count = from.number();
-    if (count === 0) {
-      this.entry = from.number();
-      return true;
+  read(payload: Buffer): void {
+    const filler = this.#filler;
+    for (const from = new PayloadReader(payload); !from.isAtEnd; ) {
+      filler.keys.beginKey(from.number());
+      from.copyText(filler.keys.characters);
+      const lives = from.number();
+      if (lives === 0) {
+        const main = from.number();
+        this.sample.add(main);
+        filler.endKey(main);
+      } else if (lives === 1) this.#readLife(from);
+      else this.#endLives(from, readGenerations(from, lives));
     }
-    const index = count === 1 ? this.#readLife() : this.#readLives(count);
-    index.lease = from.number64();
-    this.entry = index.single ?? index;
-    return true;
   }
 
-  #readLives(count: number): KeyIndex {
-    const generations: Generation[] = [];
-    for (let i = 0; i < count; i++) generations.push(readGeneration(this.#from));
-    return KeyIndex.ofGenerations(this.key, generations, 0n);
+  /** No more payloads come. */
+  end(): TreeIndex {
+    return new TreeIndex(this.#filler.end());
   }
 
   /** Most keys have one, of which a compaction has left the newest revision. */
-  #readLife(): KeyIndex {
-    const from = this.#from;
+  #readLife(from: PayloadReader): void {
     const newest = this.#newest;
     newest.created = from.number();
     newest.version = from.number();
     const countAndEnd = from.number();
     if (countAndEnd !== ONE_REVISION) {
       const { created, version } = newest;
-      const life = readRevisions(from, { created, version, countAndEnd });
-      return KeyIndex.ofGenerations(this.key, [life], 0n);
+      this.#endLives(from, [readRevisions(from, { created, version, countAndEnd })]);
+      return;
     }
     newest.main = from.number();
     newest.sub = from.number();
-    return new KeyIndex(this.key, newest, 0n);
+    this.sample.add(newest.main);
+    this.#filler.endKeyAlone(newest, from.number64());
   }
 
-  #readKey(): void {
-    const shared = this.#from.number();
-    const length = this.#from.number();
-    if (shared + length > this.#characters.length) {
-      const grown = Buffer.alloc(2 * (shared + length));
-      this.#characters.copy(grown, 0, 0, shared);
-      this.#characters = grown;
-    }
-    const end = this.#from.copyText(this.#characters, shared, length);
-    this.key = this.#characters.latin1Slice(0, end);
+  #endLives(from: PayloadReader, lives: readonly Generation[]): void {
+    const entry = KeyIndex.ofGenerations(this.#filler.keys.key, lives, from.number64());
+    this.sample.add(entry.main);
+    this.#filler.endKey(entry);
   }
 }
 
 /** One life with one revision, as `writeGeneration` would write it, and its lease. */
-function writeAlone(into: PayloadWriter, entry: KeyIndex): void {
+function writeAlone(into: PayloadWriter, revision: FoundRevision, lease: bigint): void {
   into.number(1);
-  into.number(entry.created);
-  into.number(entry.version);
+  into.number(revision.created);
+  into.number(revision.version);
   into.number(ONE_REVISION);
-  into.number(entry.main);
-  into.number(entry.sub);
-  into.number64(entry.lease);
+  into.number(revision.main);
+  into.number(revision.sub);
+  into.number64(lease);
 }
 
 function writeGeneration(into: PayloadWriter, generation: Generation): void {
@@ -153,10 +145,12 @@ function writeGeneration(into: PayloadWriter, generation: Generation): void {
 /** `countAndEnd` of a life that goes on. */
 const ONE_REVISION = 2;
 
-function readGeneration(from: PayloadReader): Generation {
-  const created = from.number();
-  const version = from.number();
-  return readRevisions(from, { created, version, countAndEnd: from.number() });
+function readGenerations(from: PayloadReader, count: number): Generation[] {
+  return Array.from({ length: count }, () => {
+    const created = from.number();
+    const version = from.number();
+    return readRevisions(from, { created, version, countAndEnd: from.number() });
+  });
 }
 
 function readRevisions(

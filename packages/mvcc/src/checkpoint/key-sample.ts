@@ -1,24 +1,28 @@
-import type { IndexEntry } from "../key-index.js";
-
 /** Some keys from all over a checkpoint that is read, and the one that was changed last. */
 export class KeySample {
+  readonly #reading: { readonly key: string };
   #keys: string[] = [];
   #step = 1;
   #seen = 0;
   #newestKey: string | undefined;
   #newestMain = -1;
 
+  /** @param reading makes the key that is being read, for who asks */
+  constructor(reading: { readonly key: string }) {
+    this.#reading = reading;
+  }
+
   get keys(): readonly string[] {
     return this.#newestKey === undefined ? [] : [...this.#keys, this.#newestKey];
   }
 
-  add(key: string, entry: IndexEntry): void {
-    const main = typeof entry === "number" ? entry : entry.main;
+  /** @param main the newest revision of the key that is being read */
+  add(main: number): void {
     if (main > this.#newestMain) {
       this.#newestMain = main;
-      this.#newestKey = key;
+      this.#newestKey = this.#reading.key;
     }
-    if (this.#seen++ % this.#step !== 0 || this.#keys.push(key) < KEYS_MAX) return;
+    if (this.#seen++ % this.#step !== 0 || this.#keys.push(this.#reading.key) < KEYS_MAX) return;
     this.#keys = this.#keys.filter((_, i) => i % 2 === 0);
     this.#step *= 2;
   }

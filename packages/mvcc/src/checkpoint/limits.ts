@@ -11,10 +11,10 @@ export const limits = {
   sinceOfCheckpoint: 2,
   /**
    * The same two before an orderly stop, which writes one at once if that takes less time than the
-   * next start would need. Source: measured as 65 ns a byte of a checkpoint, 5 a byte of records.
+   * next start would need. Source: measured as 25 ns a byte of a checkpoint, 5 a byte of records.
    */
   stopSinceBytesMin: 32 * 1024 ** 2,
-  stopSinceOfCheckpoint: 10,
+  stopSinceOfCheckpoint: 5,
   /**
    * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
    * Source: an estimated second from the disk, where SQLite has them in scattered pages.
@@ -25,7 +25,7 @@ export const limits = {
   /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
   appendixShareMax: 1 / 4,
   /** The same before an orderly stop, by `keyBytes`. Source: a start took some 100 ns a byte of it. */
-  stopAppendixShareMax: 1 / 2,
+  stopAppendixShareMax: 1 / 4,
   /**
    * The size of the notes, in terms of their checkpoint, from which on it is written anew. Source: an
    * estimate; they are then of a fifth of its keys, and take a start as long as all of these.
@@ -46,13 +46,15 @@ export const limits = {
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
   /** What writing one takes when nothing else is done. Source: as above. */
-  msOfByte: 65e-6,
+  msOfByte: 25e-6,
   /** The longest that an orderly stop waits for one. Source: Docker gives it 10 s in all, others 30. */
   stopMsMax: 8_000,
   /** How often it is looked whether one is due. */
   lookIntervalMs: 1_000,
-  /** Keys that one synchronous stretch of writing looks at: a few milliseconds. */
-  sliceKeys: 2_000,
+  /** Keys that one synchronous stretch of writing looks at: some 2 ms, more where they have a history. */
+  sliceKeys: 4_000,
+  /** The same in blocks of sizes, of up to 4,096 records each. */
+  sliceSizeBlocks: 4,
   /** Pauses are so many times as long as the work before them: one is never in a hurry. */
   pauseFactor: 9,
   /**

@@ -1,7 +1,7 @@
 import type { File } from "@kvorum/base";
-import type { IndexEntry, Tombstone } from "../key-index.js";
+import type { Tombstone } from "../key-index.js";
 import type { RecordSizes } from "../record-sizes.js";
-import { TreeIndex } from "../tree-index.js";
+import type { TreeIndex } from "../tree-index.js";
 import { type AppendixFrame, appendixFrameOf } from "./appendix-frame.js";
 import {
   type CheckpointHeader,
@@ -12,7 +12,6 @@ import {
 } from "./checkpoint-place.js";
 import { EntryReader } from "./entry-codec.js";
 import { type Frame, readFrames } from "./frame-file.js";
-import { KeySample } from "./key-sample.js";
 import { PayloadReader } from "./payload.js";
 
 export interface LoadedCheckpoint {
@@ -78,27 +77,23 @@ async function readIndex(
   sizes: RecordSizes,
 ): Promise<Omit<LoadedCheckpoint, "tombstones" | "tombstonesEnd"> | string> {
   let header: CheckpointHeader | undefined;
-  const index = new TreeIndex();
-  const sample = new KeySample();
+  const entries = new EntryReader();
   const frames = readFrames(file);
   for await (const { kind, payload, end } of frames) {
     if (kind === "header") header = decodeHeader(payload);
     if (header === undefined) return "it has another version";
     if (kind === "end") {
       const appendix = await readAppendix(frames, { position: end, revision: header.revision });
-      return { header, index, someKeys: sample.keys, sizeBytes: end, appendix };
+      return {
+        header,
+        index: entries.end(),
+        someKeys: entries.sample.keys,
+        sizeBytes: end,
+        appendix,
+      };
     }
     if (kind === "sizes") readSizes(payload, sizes);
-    if (kind !== "keys") continue;
-    const reader = new EntryReader(new PayloadReader(payload));
-    const keys: string[] = [];
-    const entries: IndexEntry[] = [];
-    while (reader.next()) {
-      sample.add(reader.key, reader.entry);
-      keys.push(reader.key);
-      entries.push(reader.entry);
-    }
-    index.load(keys, entries);
+    if (kind === "keys") entries.read(payload);
   }
   return "it is damaged";
 }

@@ -3,19 +3,15 @@ import { MemoryFileSystem } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { RecordSizes } from "../record-sizes.js";
 import { Restorer } from "../restorer.js";
+import { filledIndex } from "../testing/filled-index.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, putOf } from "../testing/requests.js";
-import { TreeIndex } from "../tree-index.js";
 import { FORMAT_VERSION } from "./checkpoint-place.js";
 import { limits } from "./limits.js";
 
 test("a start takes more noted tombstones than can be sorted at once", () => {
   const keys = Array.from({ length: 2 ** 20 + 2 }, (_, i) => String(1e7 + i));
-  const index = new TreeIndex();
-  index.load(
-    keys,
-    keys.map((_, i) => 2 + i),
-  );
+  const index = filledIndex(keys.map((key, i) => [key, 2 + i]));
   const revision = 1 + keys.length;
   const restorer = new Restorer(new RecordSizes(), {
     ...{ index, someKeys: [], sizeBytes: 0, tombstonesEnd: 0 },

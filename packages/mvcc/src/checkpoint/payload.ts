@@ -5,47 +5,45 @@ import {
   writeVarint,
   writeVarint64,
 } from "@kvorum/base";
+import { ByteRun } from "../packed/byte-run.js";
 
 /** Numbers and texts, one behind the other, for `PayloadReader`. */
 export class PayloadWriter {
-  #bytes = Buffer.allocUnsafe(1_024);
-  #length = 0;
+  /** For whoever writes a text in pieces, behind its length. */
+  readonly characters = new ByteRun();
 
   get length(): number {
-    return this.#length;
+    return this.characters.length;
   }
 
   /** @param value a safe integer, not negative */
   number(value: number): void {
-    this.#reserve(VARINT_BYTES_MAX);
-    this.#length = writeVarint(this.#bytes, this.#length, value);
+    const run = this.characters;
+    const bytes = run.reserve(VARINT_BYTES_MAX);
+    if (value < 0x80) bytes[run.length++] = value;
+    else run.length = writeVarint(bytes, run.length, value);
   }
 
   /** @param value a signed 64-bit number */
   number64(value: bigint): void {
-    this.#reserve(VARINT_BYTES_MAX);
-    this.#length = writeVarint64(this.#bytes, this.#length, value);
+    const run = this.characters;
+    // Most are, and any other takes several objects.
+    if (value === 0n) this.number(0);
+    else run.length = writeVarint64(run.reserve(VARINT_BYTES_MAX), run.length, value);
   }
 
   /** One character a byte. */
   text(text: string): void {
     this.number(text.length);
-    this.#reserve(text.length);
-    this.#length += this.#bytes.write(text, this.#length, "latin1");
+    const run = this.characters;
+    run.length += run.reserve(text.length).write(text, run.length, "latin1");
   }
 
   /** What was written, valid until something is written again; the writer begins anew. */
   take(): Buffer {
-    const bytes = this.#bytes.subarray(0, this.#length);
-    this.#length = 0;
+    const bytes = this.characters.bytes.subarray(0, this.length);
+    this.characters.length = 0;
     return bytes;
-  }
-
-  #reserve(bytes: number): void {
-    if (this.#length + bytes <= this.#bytes.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(2 * this.#bytes.length, this.#length + bytes));
-    this.#bytes.copy(grown, 0, 0, this.#length);
-    this.#bytes = grown;
   }
 }
 
@@ -91,11 +89,10 @@ export class PayloadReader {
     return this.bytes.latin1Slice(this.#at - length, this.#at);
   }
 
-  /** As `text`, into `into` at `at`, where there is room. @returns where it ends */
-  copyText(into: Buffer, at: number, length: number): number {
-    const end = at + length;
-    // A call of `copy` takes longer than most of these.
-    for (let to = at; to < end; to++) into[to] = this.bytes[this.#at++]!;
-    return end;
+  /** As `text`, without a string. */
+  copyText(into: ByteRun): void {
+    const length = this.number();
+    into.add(this.bytes, this.#at, this.#at + length);
+    this.#at += length;
   }
 }

@@ -20,10 +20,10 @@ export interface CheckpointSource {
   readonly sizes: RecordSizes;
   readonly header: CheckpointHeader;
   /**
-   * Awaited after each slice. False ends the checkpoint, without a trace: a compaction is to begin,
-   * which alone changes what was known at or below the revision.
+   * Does a slice of the work at once, and may pause after it. False ends the checkpoint, without a
+   * trace: a compaction is to begin, which alone changes what was known at or below the revision.
    */
-  readonly goesOn: () => Promise<boolean>;
+  readonly slice: (work: () => void) => Promise<boolean>;
   /** What has come while it was written, asked for at the end. */
   readonly appendix?: () => AsyncIterable<AppendixFrame>;
 }
@@ -50,7 +50,7 @@ export async function writeCheckpoint(
   const file = await fs.open(temporary, "create");
   try {
     const written = await writeAll(file, source).finally(() => file.close());
-    if (written !== undefined && (await source.goesOn())) {
+    if (written !== undefined && (await source.slice(() => {}))) {
       await fs.rename(temporary, place);
       await fs.syncDirectory(dirname(path));
       return written;
@@ -70,7 +70,10 @@ async function writeAll(
 ): Promise<WrittenCheckpoint | undefined> {
   const output = new Output(file);
   await output.write("header", encodeHeader(source.header));
-  if (!(await writeKeys(output, source)) || !(await writeSizes(output, source))) return undefined;
+  const keys = { kind: "keys", slice: keySlices(source) } as const;
+  const sizes = { kind: "sizes", slice: sizeSlices(source) } as const;
+  for (const part of [keys, sizes])
+    if (!(await writeSlices(output, source, part))) return undefined;
   await output.write("end", Buffer.alloc(0));
   const { sizeBytes } = output;
   let { revision } = source.header;
@@ -105,42 +108,50 @@ class Output {
   }
 }
 
-async function writeKeys(output: Output, source: CheckpointSource): Promise<boolean> {
+/** Adds a slice to the payload, which is empty where a frame begins. @returns whether more is left */
+type Slice = (payload: PayloadWriter) => boolean;
+
+async function writeSlices(
+  output: Output,
+  source: CheckpointSource,
+  { kind, slice }: { readonly kind: FrameKind; readonly slice: Slice },
+): Promise<boolean> {
   const payload = new PayloadWriter();
-  const writer = new EntryWriter(source.header.revision);
-  const write = async () => {
-    writer.reset();
-    await output.write("keys", payload.take());
+  let hasMore = true;
+  const work = (): void => {
+    hasMore = slice(payload);
   };
-  for (let from: string | undefined = ""; from !== undefined; ) {
-    from = source.index.entries(from, limits.sliceKeys, (key, entry) => {
-      writer.write(payload, key, entry);
-    });
-    if (payload.length >= limits.frameBytes) await write();
-    if (!(await source.goesOn())) return false;
+  while (hasMore) {
+    if (!(await source.slice(work))) return false;
+    if (!hasMore || payload.length >= limits.frameBytes) await output.write(kind, payload.take());
   }
-  await write();
   return true;
 }
 
-async function writeSizes(output: Output, source: CheckpointSource): Promise<boolean> {
-  const { sizes, header } = source;
-  const payload = new PayloadWriter();
-  let previous = 0;
-  const write = async () => {
-    previous = 0;
-    await output.write("sizes", payload.take());
+function keySlices({ index, header }: CheckpointSource): Slice {
+  let from: string | undefined = "";
+  return (payload) => {
+    const writer = new EntryWriter(payload, header.revision);
+    from = index.visitPacked(from!, limits.sliceKeys, (leaf, i, entries) =>
+      writer.write(leaf, i, entries),
+    );
+    return from !== undefined;
   };
-  for (let block: number | undefined = 0; block !== undefined; ) {
-    block = sizes.visitBlock(block, header.revision, (main, sub, bytes) => {
-      payload.number(main - previous);
-      payload.number(sub);
-      payload.number(bytes);
-      previous = main;
-    });
-    if (payload.length >= limits.frameBytes) await write();
-    if (!(await source.goesOn())) return false;
-  }
-  await write();
-  return true;
+}
+
+function sizeSlices({ sizes, header }: CheckpointSource): Slice {
+  let block: number | undefined = 0;
+  let previous = 0;
+  return (payload) => {
+    if (payload.length === 0) previous = 0;
+    for (let left = limits.sliceSizeBlocks; left > 0 && block !== undefined; left--) {
+      block = sizes.visitBlock(block, header.revision, (main, sub, bytes) => {
+        payload.number(main - previous);
+        payload.number(sub);
+        payload.number(bytes);
+        previous = main;
+      });
+    }
+    return block !== undefined;
+  };
 }

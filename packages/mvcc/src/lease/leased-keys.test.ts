@@ -1,8 +1,11 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
+import { TreeIndex } from "../tree-index.js";
+import { KeysByLease } from "./keys-by-lease.js";
 import { LeasedKeys } from "./leased-keys.js";
 
 const LEASES = [1n, 2n, 255n, 256n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
+const LOST = 3n;
 const BEGINNINGS = ["\0", "\x01", "/events/", "\xff"];
 
 test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
@@ -29,4 +32,25 @@ test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
       expect(keys.spanOf(each)).toEqual(span);
     }
   }
+});
+
+test("takes the keys of an index, but for those whose lease is lost", () => {
+  const prng = createPrng(1);
+  const index = new TreeIndex();
+  const model = new Map<string, bigint>();
+  for (let main = 2; main < 6_000; main++) {
+    const key = BEGINNINGS[prng.below(BEGINNINGS.length)]! + prng.below(1_000);
+    model.set(key, [...LEASES, 0n, LOST][prng.below(LEASES.length + 2)]!);
+    index.put(key, main, 0, model.get(key)!);
+  }
+  const found = new KeysByLease(index, (lease) => lease !== LOST);
+  expect(found.hasLostLeases).toBe(true);
+  const keys = new LeasedKeys(found);
+  for (const lease of LEASES) {
+    keys.add(lease, "/later");
+    const wanted = [...model.keys()].filter((key) => model.get(key) === lease);
+    expect(keys.of(lease)).toEqual([...wanted, "/later"].sort());
+  }
+  expect(keys.of(LOST)).toEqual([]);
+  expect(new KeysByLease(index, (lease) => lease !== LOST).hasLostLeases).toBe(false);
 });

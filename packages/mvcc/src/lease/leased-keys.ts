@@ -1,5 +1,7 @@
 import { bigintToBytes, bytesToLatin1, type LeaseId } from "@kvorum/base";
 import { type KeyRange, KeyTree } from "../packed/key-tree.js";
+import { TreeFiller } from "../packed/tree-filler.js";
+import type { KeysByLease } from "./keys-by-lease.js";
 
 /** The lowest and the highest of some keys, one character a byte. */
 export interface KeySpan {
@@ -15,10 +17,15 @@ export interface KeySpan {
  * each.
  */
 export class LeasedKeys {
-  readonly #tree = new KeyTree();
+  readonly #tree: KeyTree;
   /** The lease that was asked for last, and what stands before its keys. */
   #lease: LeaseId | undefined;
   #head = "";
+
+  /** @param restored the keys that it has at first */
+  constructor(restored?: KeysByLease) {
+    this.#tree = restored === undefined ? new KeyTree() : treeOf(restored);
+  }
 
   add(lease: LeaseId, key: string): void {
     this.#tree.set(this.#headOf(lease) + key, 0);
@@ -54,7 +61,7 @@ export class LeasedKeys {
   }
 
   #headOf(lease: LeaseId): string {
-    if (lease !== this.#lease) this.#head = `${bytesToLatin1(bigintToBytes(lease))}\0`;
+    if (lease !== this.#lease) this.#head = headOf(lease);
     this.#lease = lease;
     return this.#head;
   }
@@ -62,3 +69,21 @@ export class LeasedKeys {
 
 /** The id and a zero, so that a one in its place ends the lease's keys. */
 const HEAD_LENGTH = 9;
+
+function headOf(lease: LeaseId): string {
+  return `${bytesToLatin1(bigintToBytes(lease))}\0`;
+}
+
+function treeOf(keys: KeysByLease): KeyTree {
+  const filler = new TreeFiller();
+  // Without their sign the ids have the order of their bytes.
+  for (const unsigned of BigUint64Array.from(keys.leases).sort()) {
+    const head = headOf(unsigned);
+    for (const place of keys.placesOf(BigInt.asIntN(64, unsigned))) {
+      filler.characters.addText(head);
+      keys.copyKey(place, filler.characters);
+      filler.endKey(0);
+    }
+  }
+  return filler.end();
+}

@@ -1,10 +1,11 @@
 import { apiError, leasepb, limits } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LeaseId } from "@kvorum/base";
 import type { BufferedStore } from "../buffered-store.js";
-import type { LeaseAttachments } from "../types.js";
 import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
 import { ExpiryQueue } from "./expiry-queue.js";
+import type { KeysByLease } from "./keys-by-lease.js";
 import type { Lease } from "./lease.js";
+import type { LeaseAttachments } from "./lease-attachments.js";
 import { type KeySpan, LeasedKeys } from "./leased-keys.js";
 import { leaseLimits } from "./limits.js";
 import { spreadExpiries } from "./spread-expiries.js";
@@ -219,6 +220,10 @@ export class Lessor implements LeaseAttachments {
     if (previous === lease) return;
     if (previous !== 0n) this.#keys.delete(previous, key);
     if (this.#leases.has(lease)) this.#keys.add(lease, key);
+  }
+
+  attachAll(keys: KeysByLease): void {
+    this.#keys = new LeasedKeys(keys);
   }
 
   /** A no-op when `key` is attached to another lease or to none. */

@@ -2,6 +2,7 @@ import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { DeadRevisions } from "../dead-revisions.js";
 import { KeyIndex } from "../key-index.js";
+import { entriesOf, filledIndex } from "../testing/filled-index.js";
 import { TreeIndex } from "../tree-index.js";
 import { EntryTable } from "./entry-table.js";
 
@@ -36,16 +37,10 @@ class Both {
 
   /** As a start makes it: some keys at once, the others one by one. */
   restore(loadedShare: number): void {
-    const entries = new Map<string, number | KeyIndex>();
-    this.index.entries("", KEYS * 2, (key, entry) => entries.set(key, entry));
-    const loaded = [...entries.keys()].slice(0, entries.size * loadedShare);
-    this.index = new TreeIndex();
-    this.index.load(
-      loaded,
-      loaded.map((key) => entries.get(key)!),
-    );
-    for (const [key, entry] of [...entries].slice(loaded.length))
-      this.index.change(key, () => entry);
+    const entries = entriesOf(this.index);
+    const loaded = Math.floor(entries.length * loadedShare);
+    this.index = filledIndex(entries.slice(0, loaded));
+    for (const [key, entry] of entries.slice(loaded)) this.index.change(key, () => entry);
   }
 }
 

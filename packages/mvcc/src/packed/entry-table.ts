@@ -35,12 +35,14 @@ export class EntryTable {
     const { shortLife } = entry;
     if (shortLife !== undefined) return handleOf(this.deleted.addLife(shortLife), DELETED);
     if (entry.hasHistory) return this.addObject(entry);
-    const handle = entry.single ?? this.#addRow(entry);
+    const handle = this.addAlone(entry, entry.lease);
     entry.detach();
     return handle;
   }
 
-  #addRow({ main, sub, created, version, lease }: KeyIndex): number {
+  /** As `add`, of a key that exists and has no other revision. Copies it. */
+  addAlone({ main, sub, created, version }: FoundRevision, lease: bigint): number {
+    if (created === main && version === 1 && sub === 0 && lease === 0n) return main;
     const isNew = this.#freeRow === NONE;
     const row = isNew ? this.#rowCount++ : this.#freeRow;
     this.#blocks[row >> BLOCK_BITS] ??= new Float64Array(FIELDS << BLOCK_BITS);
@@ -115,6 +117,10 @@ export class EntryTable {
     }
   }
 
+  isRow(handle: number): boolean {
+    return handle < 0 && (~handle & KIND_MASK) === ROW;
+  }
+
   isLive(handle: number): boolean {
     return this.object(handle)?.isLive ?? !isDeleted(handle);
   }
@@ -164,8 +170,7 @@ export class EntryTable {
   /** What `find` returns. Mostly no row is read for it: these lie in no order. */
   exists(handle: number, at: number): boolean {
     if (handle >= 0) return handle <= at;
-    const isRow = (~handle & KIND_MASK) === ROW;
-    return (isRow && this.#newestOfRows <= at) || this.find(handle, at, this.#found);
+    return (this.isRow(handle) && this.#newestOfRows <= at) || this.find(handle, at, this.#found);
   }
 
   /** False only if the key has no revision in `[from, to)`. */

@@ -1,4 +1,5 @@
 import { asInteger } from "./as-integer.js";
+import type { ByteRun } from "./byte-run.js";
 
 /**
  * The keys in `[low, high)`, in order and each with a number, outside the heap. All of them begin
@@ -52,6 +53,29 @@ export class KeyLeaf {
 
   keyAt(i: number): string {
     return this.#prefix + this.#suffixes.latin1Slice(this.#starts[i]!, this.#starts[i + 1]!);
+  }
+
+  keyLengthAt(i: number): number {
+    return this.#prefix.length + this.#starts[i + 1]! - this.#starts[i]!;
+  }
+
+  /** Adds a key to `into`, without its first `skipped` characters. */
+  copyKey(i: number, into: ByteRun, skipped = 0): void {
+    const ofSuffix = skipped - this.#prefix.length;
+    if (ofSuffix < 0) into.addText(this.#prefix, skipped);
+    into.add(this.#suffixes, this.#starts[i]! + Math.max(0, ofSuffix), this.#starts[i + 1]!);
+  }
+
+  /** How many characters a key shares with one at an earlier place. */
+  sharedLength(i: number, { earlier }: { readonly earlier: number }): number {
+    const suffixes = this.#suffixes;
+    const start = this.#starts[i]!;
+    const other = this.#starts[earlier]!;
+    // The higher key is no prefix of the lower one, so it does not end first.
+    const most = this.#starts[earlier + 1]! - other;
+    let length = 0;
+    while (length < most && suffixes[other + length] === suffixes[start + length]) length++;
+    return this.#prefix.length + length;
   }
 
   valueAt(i: number): number {
@@ -123,12 +147,27 @@ export class KeyLeaf {
     for (let j = i + 1; j <= this.count; j++) starts[j] = starts[j + 1]! - length;
   }
 
-  /** Makes these all that it holds, in no more memory than they need. `keys` ascend. */
-  fill(keys: readonly string[], values: readonly number[]): void {
-    this.count = 0;
-    this.#prefix = sharedPrefix(this.low, this.high ?? "");
-    this.#resize(keys.reduce((sum, key) => sum + key.length - this.#prefix.length, 0));
-    for (let i = 0; i < keys.length; i++) this.insert(i, keys[i]!, values[i]!);
+  /**
+   * Makes these all that it holds, in no more memory than they need.
+   * @param source with a prefix no longer than its bounds share; it may be its own
+   */
+  take(source: PackedKeys, { from, to }: { readonly from: number; readonly to: number }): void {
+    const prefix = sharedPrefix(this.low, this.high ?? "");
+    const dropped = prefix.length - source.prefixLength;
+    const { suffixes: old, starts, values } = source;
+    let start = starts[from]!;
+    const suffixes = Buffer.allocUnsafeSlow(starts[to]! - start - dropped * (to - from));
+    for (let i = from, used = 0; i < to; i++) {
+      const end = starts[i + 1]!;
+      for (let at = start + dropped; at < end; at++) suffixes[used++] = old[at]!;
+      this.#starts[i - from + 1] = used;
+      this.#values[i - from] = values[i]!;
+      start = end;
+    }
+    this.#prefix = prefix;
+    this.#suffixes = suffixes;
+    this.count = to - from;
+    this.census = undefined;
   }
 
   /** Gives the keys from place `from` on to a new leaf behind this one, and returns that. */
@@ -136,10 +175,16 @@ export class KeyLeaf {
     const next = new KeyLeaf({ low: this.keyAt(from), high: this.high });
     next.next = this.next;
     next.isMarked = this.isMarked;
-    next.#takePart(this, { from, to: this.count });
+    const own = {
+      prefixLength: this.#prefix.length,
+      suffixes: this.#suffixes,
+      starts: this.#starts,
+      values: this.#values,
+    };
+    next.take(own, { from, to: this.count });
     this.next = next;
     this.high = next.low;
-    this.#takePart(this, { from: 0, to: from });
+    this.take(own, { from: 0, to: from });
     return next;
   }
 
@@ -157,27 +202,15 @@ export class KeyLeaf {
     this.high = next.high;
     this.next = next.next;
     this.isMarked ||= next.isMarked;
-    this.fill(keys, values);
+    this.#fill(keys, values);
   }
 
-  /** As `fill`, without a string for each key, from a leaf that had a wider range; also from itself. */
-  #takePart(source: KeyLeaf, { from, to }: { readonly from: number; readonly to: number }): void {
-    const prefix = sharedPrefix(this.low, this.high ?? "");
-    const dropped = prefix.length - source.#prefix.length;
-    const old = source.#suffixes;
-    let start = source.#starts[from]!;
-    const suffixes = Buffer.allocUnsafeSlow(source.#starts[to]! - start - dropped * (to - from));
-    for (let i = from, used = 0; i < to; i++) {
-      const end = source.#starts[i + 1]!;
-      for (let at = start + dropped; at < end; at++) suffixes[used++] = old[at]!;
-      this.#starts[i - from + 1] = used;
-      this.#values[i - from] = source.#values[i]!;
-      start = end;
-    }
-    this.#prefix = prefix;
-    this.#suffixes = suffixes;
-    this.count = to - from;
-    this.census = undefined;
+  /** As `take`, of strings. */
+  #fill(keys: readonly string[], values: readonly number[]): void {
+    this.count = 0;
+    this.#prefix = sharedPrefix(this.low, this.high ?? "");
+    this.#resize(keys.reduce((sum, key) => sum + key.length - this.#prefix.length, 0));
+    for (let i = 0; i < keys.length; i++) this.insert(i, keys[i]!, values[i]!);
   }
 
   #resize(bytes: number): void {
@@ -185,6 +218,15 @@ export class KeyLeaf {
     this.#suffixes.copy(suffixes, 0, 0, this.#starts[this.count]);
     this.#suffixes = suffixes;
   }
+}
+
+/** Keys with their numbers, laid out as in a leaf. */
+export interface PackedKeys {
+  /** Of what stands before each suffix. */
+  readonly prefixLength: number;
+  readonly suffixes: Uint8Array;
+  readonly starts: Int32Array;
+  readonly values: Float64Array;
 }
 
 /** So many keys of a leaf exist at every revision from `since` on. */

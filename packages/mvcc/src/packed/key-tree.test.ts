@@ -1,6 +1,7 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { type KeyRange, KeyTree } from "./key-tree.js";
+import { TreeFiller } from "./tree-filler.js";
 
 const ALL = { start: "", end: undefined };
 const numbered = (i: number): string => `/pods/${String(i).padStart(8, "0")}`;
@@ -12,6 +13,19 @@ function pairsOf(tree: KeyTree, range: KeyRange): [string, number][] {
     return true;
   });
   return pairs;
+}
+
+/** Each with its place as its value, and begun with some of what it shares with the one before. */
+function filled(keys: readonly string[]): KeyTree {
+  const filler = new TreeFiller();
+  keys.forEach((key, i) => {
+    let shared = 0;
+    while (shared < Math.min(key.length, i % 20) && key[shared] === keys[i - 1]![shared]) shared++;
+    filler.beginKey(shared);
+    filler.characters.addText(key, shared);
+    filler.endKey(i);
+  });
+  return filler.end();
 }
 
 const KEYS: Record<string, (prng: Prng, step: number) => string> = {
@@ -28,15 +42,9 @@ test.each(Object.entries(KEYS))("holds what a Map holds, with keys %s", (_, keyO
   const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
   console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
-  const tree = new KeyTree();
   const first = [...new Set(Array.from({ length: 700 }, (_, i) => keyOf(prng, i)))].sort();
   const model = new Map(first.map((key, i) => [key, i]));
-  for (const keys of [first.slice(0, 100), [], first.slice(100)]) {
-    tree.append(
-      keys,
-      keys.map((key) => model.get(key)!),
-    );
-  }
+  const tree = filled(first);
   const compare = ({ start, end }: KeyRange): void => {
     const keys = [...model.keys()].filter(
       (key) => key >= start && (end === undefined || key < end),
@@ -81,7 +89,6 @@ test.each(["ascending", "descending"])(
 );
 
 test("keys can't be appended before others", () => {
-  const tree = new KeyTree();
-  tree.set("b", 1);
-  for (const key of ["a", "b"]) expect(() => tree.append([key], [2])).toThrow("behind all others");
+  const keys = Array.from({ length: 1_000 }, (_, i) => numbered(1_000 - i));
+  expect(() => filled(keys)).toThrow("behind all others");
 });

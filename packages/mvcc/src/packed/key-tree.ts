@@ -1,6 +1,6 @@
 import { assert } from "@kvorum/base";
 import { BTree } from "./btree.js";
-import { KeyLeaf, LEAF_KEYS_MAX } from "./key-leaf.js";
+import { KeyLeaf } from "./key-leaf.js";
 
 /**
  * An ordered map from keys to numbers: a B-tree of leaves that hold their keys outside the heap.
@@ -72,22 +72,15 @@ export class KeyTree {
     else if (leaf.next?.isSparse) this.#join(leaf);
   }
 
-  /** Adds keys without a search for each. They ascend strictly, from above all that it ever held. */
-  append(keys: readonly string[], values: readonly number[]): void {
-    if (keys.length === 0) return;
-    const isNew = !this.#seek(keys[0]!);
-    const isLast = this.#leaf.next === undefined && ~this.#place === this.#leaf.count;
-    assert(isNew && isLast, "keys are appended behind all others");
-    for (let from = 0; from < keys.length; from += APPENDED_KEYS) {
-      const to = from + APPENDED_KEYS;
-      const leaf = new KeyLeaf({ low: keys[from]!, high: keys[to] });
-      leaf.fill(keys.slice(from, to), values.slice(from, to));
-      this.#leaves.set(leaf.low, leaf);
-      this.#leaf.high = leaf.low;
-      this.#leaf.next = leaf;
-      this.#leaf = leaf;
-    }
-    this.#key = undefined;
+  /** For `TreeFiller`: a leaf whose keys are above all others, and which begins where the last one ends. */
+  append(leaf: KeyLeaf): void {
+    const last = this.#leaf;
+    const isBehind = last.count === 0 || last.keyAt(last.count - 1) < leaf.low;
+    assert(last.next === undefined && isBehind, "keys are appended behind all others");
+    this.#leaves.set(leaf.low, leaf);
+    last.high = leaf.low;
+    last.next = leaf;
+    this.#leaf = leaf;
   }
 
   /**
@@ -143,8 +136,7 @@ export interface KeyRange {
 }
 
 /** How full ascending keys leave a leaf: there is room for some that come late. */
-const ASCENDING_FILL = 7 / 8;
-const APPENDED_KEYS = LEAF_KEYS_MAX * ASCENDING_FILL;
+export const ASCENDING_FILL = 7 / 8;
 
 /** The place of a key that was searched, or of the next higher one. */
 function firstFrom(place: number): number {

@@ -2,8 +2,11 @@ import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, type BufferedBackendOptions } from "../buffered-backend.js";
+import type { KeysByLease } from "../lease/keys-by-lease.js";
+import type { LeaseAttachments } from "../lease/lease-attachments.js";
+import { LeasedKeys } from "../lease/leased-keys.js";
 import { Store, type StoreOptions } from "../store.js";
-import type { LeaseAttachments, RevisionEvents, WatchSink } from "../types.js";
+import type { RevisionEvents, WatchSink } from "../types.js";
 
 /** Attachments as the store tells them, by lease. */
 export class FakeLeases implements LeaseAttachments {
@@ -15,6 +18,11 @@ export class FakeLeases implements LeaseAttachments {
 
   has(lease: LeaseId): boolean {
     return this.keys.has(lease);
+  }
+
+  attachAll(keys: KeysByLease): void {
+    const leased = new LeasedKeys(keys);
+    for (const lease of this.keys.keys()) this.keys.set(lease, new Set(leased.of(lease)));
   }
 
   attach({ key, lease, previous }: { key: string; lease: LeaseId; previous: LeaseId }): void {

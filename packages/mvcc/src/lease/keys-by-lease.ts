@@ -1,0 +1,47 @@
+import type { LeaseId } from "@kvorum/base";
+import type { ByteRun } from "../packed/byte-run.js";
+import { type KeyLeaf, LEAF_KEYS_MAX } from "../packed/key-leaf.js";
+import type { TreeIndex } from "../tree-index.js";
+
+/**
+ * Where the keys of each lease stand in an index, which must not change while this is used. A restore
+ * finds them in key order, and the lessor keeps them by lease.
+ */
+export class KeysByLease {
+  /** A key named a lease that doesn't exist: one of that name may be granted yet. */
+  hasLostLeases = false;
+  readonly #leaves: KeyLeaf[] = [];
+  /** Each is a leaf's number times `LEAF_KEYS_MAX`, plus the key's place in it. */
+  readonly #places = new Map<LeaseId, number[]>();
+
+  /** A key whose lease doesn't exist has none in the index afterwards. */
+  constructor(index: TreeIndex, exists: (lease: LeaseId) => boolean) {
+    index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {
+      const lease = entries.leaseOf(leaf.valueAt(i));
+      if (lease === 0n) return;
+      if (this.#leaves.at(-1) !== leaf) this.#leaves.push(leaf);
+      const place = (this.#leaves.length - 1) * LEAF_KEYS_MAX + i;
+      const places = this.#places.get(lease);
+      if (places !== undefined) places.push(place);
+      else if (exists(lease)) this.#places.set(lease, [place]);
+      else {
+        this.hasLostLeases = true;
+        entries.setLease(leaf.valueAt(i), 0n);
+      }
+    });
+  }
+
+  /** Those that have keys, in no order. */
+  get leases(): Iterable<LeaseId> {
+    return this.#places.keys();
+  }
+
+  /** The lease's keys in order, for `copyKey`. */
+  placesOf(lease: LeaseId): readonly number[] {
+    return this.#places.get(lease) ?? [];
+  }
+
+  copyKey(place: number, into: ByteRun): void {
+    this.#leaves[Math.floor(place / LEAF_KEYS_MAX)]!.copyKey(place % LEAF_KEYS_MAX, into);
+  }
+}
