@@ -309,7 +309,8 @@ export class Checkpointer {
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const appendix = () => this.#handOver(revision);
-    const source = { index, sizes: records.sizes, header, slice, appendix };
+    const flush = () => records.flush();
+    const source = { index, sizes: records.sizes, header, slice, flush, appendix };
     const written = await writeCheckpoint(this.#options.place, source);
     if (written === undefined) return;
     this.#passedOver = 0;

@@ -53,7 +53,7 @@ export class EntryWriter {
     this.#key(leaf, i);
     into.number(generations.length);
     for (const generation of generations) writeGeneration(into, generation);
-    // A put that came later has its lease in its own record.
+    // The index has forgotten the lease of a key that has changed since; a start finds that change.
     into.number64(entry.isLive && entry.main <= this.#at ? entry.lease : 0n);
   }
 

@@ -24,6 +24,11 @@ export interface CheckpointSource {
    * trace: a compaction is to begin, which alone changes what was known at or below the revision.
    */
   readonly slice: (work: () => void) => Promise<boolean>;
+  /**
+   * Makes all changes so far durable, where the index changes meanwhile. A key that has changed since
+   * the revision is written without its lease, so the file is wrong for an engine without that change.
+   */
+  readonly flush?: () => Promise<void>;
   /** What has come while it was written, asked for at the end. */
   readonly appendix?: () => AsyncIterable<AppendixFrame>;
 }
@@ -74,6 +79,7 @@ async function writeAll(
   const sizes = { kind: "sizes", slice: sizeSlices(source) } as const;
   for (const part of [keys, sizes])
     if (!(await writeSlices(output, source, part))) return undefined;
+  await source.flush?.();
   await output.write("end", Buffer.alloc(0));
   const { sizeBytes } = output;
   let { revision } = source.header;
