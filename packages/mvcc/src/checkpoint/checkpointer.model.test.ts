@@ -9,16 +9,18 @@ import {
   type Prng,
   SimulatedClock,
 } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { BufferedBackend } from "../buffered-backend.js";
+import { limits as storeLimits } from "../limits.js";
 import { Store } from "../store.js";
 import { FakeLeases } from "../testing/open-store.js";
 import { RandomRequests } from "../testing/random-requests.js";
 import { plain, rangeOf } from "../testing/requests.js";
 import { ArrivingIndex } from "./arriving-index.js";
 import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-place.js";
+import { limits } from "./limits.js";
 
-const RUNS = 30;
+const RUNS = Number(process.env.KVORUM_SEEDS ?? 30);
 const LIVES = 6;
 const STEPS = 120;
 const MODES: readonly CrashMode[] = ["drop", "tear", "keep"];
@@ -35,9 +37,11 @@ interface Life {
   end(): void;
 }
 
+afterEach(() => void vi.restoreAllMocks());
+
 /**
  * A store with checkpoints at any moment, on a simulated disk, crashed at any operation. After each
- * start it must equal one that read everything. KVORUM_SEED repeats a run.
+ * start it must equal one that read everything. KVORUM_SEED repeats a run, KVORUM_SEEDS makes more.
  */
 test("a start from a checkpoint equals one that reads the whole store", async () => {
   const given = process.env.KVORUM_SEED;
@@ -71,6 +75,12 @@ class Run {
   async all(): Promise<number> {
     await this.#settled(this.#fs.makeDirectory("/member"));
     await this.#settled(this.#fs.syncDirectory("/"));
+    // So that the few keys here take several slices, frames and blocks, as those of a large store do.
+    if (this.#prng.below(2) === 0) {
+      vi.spyOn(limits, "sliceKeys", "get").mockReturnValue(2 as never);
+      vi.spyOn(limits, "frameBytes", "get").mockReturnValue(20);
+      vi.spyOn(storeLimits, "restoreBlockRecords", "get").mockReturnValue(3);
+    } else vi.restoreAllMocks();
     let used = 0;
     for (let life = 0; life < LIVES; life++) {
       const copy = await this.#settled(copyOf(this.#disk));
@@ -151,7 +161,7 @@ class Run {
     });
     const backend = await engine.open({ directory: "/db" });
     const buffered = new BufferedBackend({
-      ...{ backend, clock, commitIntervalMs: 5, commitOpsMax: 20 },
+      ...{ backend, clock, commitIntervalMs: this.#random.pick([5, 100]), commitOpsMax: 20 },
       onFault: (error) => {
         if (!process.isOver) throw error;
       },
