@@ -85,7 +85,9 @@ export async function startServer(target: Target, options: StartOptions): Promis
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
-      throw failure(isLate ? "does not serve" : "ended before it served");
+      throw failure(
+        isLate ? `does not serve within ${READY_WITHIN_MS / 1000} s` : "ended before it served",
+      );
     }
     await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
   }
