@@ -10,7 +10,12 @@ const LOG_CHARACTERS_MAX = 400_000;
 
 /** What runs a member: a Kvorum node on an engine, or a real etcd. */
 export type Program =
-  | { readonly kind: "kvorum"; readonly engine: string }
+  | {
+      readonly kind: "kvorum";
+      readonly engine: string;
+      /** Asked at each start for the command and its first arguments; absent: the executable. */
+      readonly command?: () => readonly string[];
+    }
   | { readonly kind: "etcd"; readonly path: string };
 
 export interface MemberSpec {
@@ -85,7 +90,9 @@ export class ClusterMember {
     if (this.#child !== undefined) throw new Error(`${this.name} runs already`);
     this.#log = "";
     const { program } = this.spec;
-    const child = spawn(program.kind === "kvorum" ? KVORUM : program.path, this.#args(), {
+    const [command, ...first] =
+      program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path];
+    const child = spawn(command!, [...first, ...this.#args()], {
       stdio: ["ignore", "ignore", "pipe"],
     });
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {

@@ -107,7 +107,7 @@ function comparableTxn(
   return { header: plain(response.header), succeeded: response.succeeded, responses };
 }
 
-function hex(bytes: Uint8Array): string {
+export function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 

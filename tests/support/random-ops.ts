@@ -35,11 +35,13 @@ const TTL_SECONDS = 100_000;
  */
 export class RandomOps {
   readonly #prng: Prng;
+  readonly #keys: number;
   revision = 1;
   compacted = 0;
 
-  constructor(prng: Prng) {
+  constructor(prng: Prng, keys = KEYS) {
     this.#prng = prng;
+    this.#keys = keys;
   }
 
   next(): RandomOp {
@@ -50,10 +52,10 @@ export class RandomOps {
     if (draw < 940) return { kind: "txn", request: this.#txn(2) };
     if (draw < 945) return { kind: "compact", request: this.#compact() };
     if (draw < 965) {
-      return { kind: "leaseGrant", request: { ID: this.#lease(), TTL: TTL_SECONDS } };
+      return { kind: "leaseGrant", request: { ID: this.lease(), TTL: TTL_SECONDS } };
     }
-    if (draw < 975) return { kind: "leaseRevoke", request: { ID: this.#lease() } };
-    return { kind: "leaseTimeToLive", request: { ID: this.#lease(), keys: true } };
+    if (draw < 975) return { kind: "leaseRevoke", request: { ID: this.lease() } };
+    return { kind: "leaseTimeToLive", request: { ID: this.lease(), keys: true } };
   }
 
   #chance(percent: number): boolean {
@@ -62,7 +64,7 @@ export class RandomOps {
 
   #key(): Buffer {
     if (this.#chance(1)) return Buffer.alloc(0);
-    const number = this.#prng.below(KEYS);
+    const number = this.#prng.below(this.#keys);
     if (number < 4) return Buffer.from([0xff, number, 0]);
     return Buffer.from(`k/${String(number).padStart(2, "0")}`);
   }
@@ -79,7 +81,8 @@ export class RandomOps {
     return Buffer.alloc(this.#prng.below(12), 97 + this.#prng.below(26));
   }
 
-  #lease(): bigint {
+  /** One of a few, which may have been granted. */
+  lease(): bigint {
     const ids = [...Array(LEASES - 1).keys()].map((i) => BigInt(1000 + i));
     return [...ids, -5n][this.#prng.below(LEASES)]!;
   }
@@ -90,7 +93,7 @@ export class RandomOps {
     return put({
       key: this.#key(),
       value: ignoreValue && this.#chance(90) ? Buffer.alloc(0) : this.#value(),
-      lease: this.#chance(15) && !(ignoreLease && this.#chance(90)) ? this.#lease() : 0n,
+      lease: this.#chance(15) && !(ignoreLease && this.#chance(90)) ? this.lease() : 0n,
       prevKv: this.#chance(30),
       ignoreValue,
       ignoreLease,
@@ -136,7 +139,7 @@ export class RandomOps {
       { $case: "createRevision" as const, value: number },
       { $case: "modRevision" as const, value: number },
       { $case: "value" as const, value: this.#value() },
-      { $case: "lease" as const, value: this.#lease() },
+      { $case: "lease" as const, value: this.lease() },
     ];
     return {
       ...Compare.decode(new Uint8Array()),

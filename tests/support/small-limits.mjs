@@ -1,0 +1,85 @@
+import { isMainThread } from "node:worker_threads";
+import { createPrng } from "../../packages/base/dist/index.js";
+import { defaultLimits as transportLimits } from "../../packages/grpc/dist/limits.js";
+import { limits as checkpointLimits } from "../../packages/mvcc/dist/checkpoint/limits.js";
+import { leaseLimits } from "../../packages/mvcc/dist/lease/limits.js";
+import { limits as storeLimits } from "../../packages/mvcc/dist/limits.js";
+import { watchLimits } from "../../packages/mvcc/dist/watch/limits.js";
+import { raftLimits } from "../../packages/raft/dist/limits.js";
+import { serverLimits } from "../../packages/server/dist/limits.js";
+
+/**
+ * For `node --import small-limits.mjs?seed=7 main.js`: lowers the bounds at which a member changes its
+ * way, so that a store of a megabyte goes the ways of one of many gigabytes. None of them may change an
+ * answer. The seed says which are lowered, and how far: to the figure here, or a few times that.
+ */
+const SMALLEST = new Map([
+  [
+    storeLimits,
+    {
+      ...{ commitBytesMax: 2_000, commitTrickleBytes: 500, commitSliceOps: 3, commitPartOps: 2 },
+      ...{ bufferedBytesPressure: 20_000, spareSlabsMax: 1, recentGenerationsMax: 1 },
+      ...{ rangeChunkUnits: 100, rangeStallRecords: 1, readAheadRecords: 2, rangeScanKeys: 1 },
+      ...{ replyReadBytes: 100, unreadBatchBytes: 100, listedRestsMax: 1, lentPinMs: 1 },
+      ...{ sortRunRecords: 2, sortRunBytes: 500, historyBytesMax: 500, wholeRevisionEventsMax: 1 },
+      ...{ indexedEventsMax: 1, indexedBytesMax: 100, indexSearchKeys: 2, indexedKeysMax: 50 },
+      ...{ indexCompactionUnits: 2, compactionSortStep: 2, compactionSliceSteps: 1 },
+      ...{ compactionHashBytes: 1, compactionStepRecords: 2, compactionPatienceMin: 10 },
+      ...{ scanViewBatches: 1, hashChunkRecords: 3, restoreBlockRecords: 4 },
+    },
+  ],
+  [
+    checkpointLimits,
+    {
+      ...{ sinceBytesMin: 10_000, stopSinceBytesMin: 100, lookIntervalMs: 5, notesBytesMin: 100 },
+      ...{ appendixSinceBytesMin: 1_000, appendixRecordBytesMin: 1, settledFramesMax: 1 },
+      ...{ settledSmallRecordsMax: 5, sliceKeys: 10, sliceSizeBlocks: 1, viewBatches: 1 },
+      ...{ frameBytes: 100, syncBytes: 1_000, readBytes: 100 },
+    },
+  ],
+  [
+    watchLimits,
+    {
+      ...{ watchersPerRoundMax: 1, revisionsPerBatchMax: 1, scannedRevisionsMin: 2, slicesMax: 1 },
+      ...{ catchUpResponseBytesMax: 100, deliveriesMax: 1, deliveryBytesMax: 100, keysAheadMax: 1 },
+      ...{ fetchedEventsMax: 1, pacedWatchersMax: 1, recentRevisionsMax: 1, recentBytesMax: 500 },
+      ...{ keptPreviousBytesMax: 10, joinedEventBytesMax: 10, pieceEventsMax: 1, pieceBytes: 100 },
+      ...{ copiedBodyBytesMax: 50, turnBytesMax: 500, repeatsMax: 2, repeatsOfBatchMax: 1 },
+    },
+  ],
+  [leaseLimits, { expiredPerPassMax: 1, deadEntriesMin: 1 }],
+  [raftLimits, { deadSlotsMin: 1 }],
+  [
+    serverLimits,
+    {
+      ...{ applyEntriesPerTurnMax: 1, proposalsUnderWayMax: 1, applyingBytesMax: 1_000 },
+      ...{ raftMessageBytesMax: 1_000, raftInflightMessagesMax: 2, raftInflightBytesMax: 5_000 },
+      ...{ logMemoryBytesMax: 1_000, logTailBytesMax: 100, logPiecesMax: 1, logTrimEntries: 1 },
+      ...{ raftCommittedBytesMax: 1_000, proposalSlabBytes: 8_192, purgeMs: 100 },
+    },
+  ],
+  [
+    transportLimits,
+    {
+      ...{ copyReplyBytesMax: 100, outputHighBytes: 1_000, turnBytesMax: 1_000 },
+      ...{ streamHighBytes: 100, feedHighBytes: 100, lightChunkBytes: 10, readTurnBytesMin: 10 },
+    },
+  ],
+]);
+
+/** Without these there is no checkpoint, whatever the others are. */
+const ALWAYS = new Set(["sinceBytesMin", "lookIntervalMs"]);
+const KEPT_ONE_IN = 4;
+const FACTORS = [1, 1, 2, 3, 7, 20];
+
+// An engine's threads get the flags of the process, and have none of these bounds.
+if (isMainThread) {
+  const prng = createPrng(Number(new URL(import.meta.url).searchParams.get("seed")));
+  for (const [limits, smallest] of SMALLEST) {
+    for (const [name, least] of Object.entries(smallest)) {
+      if (!(name in limits)) throw new Error(`there is no limit ${name}`);
+      if (prng.below(KEPT_ONE_IN) === 0 && !ALWAYS.has(name)) continue;
+      limits[name] = Math.min(limits[name], least * FACTORS[prng.below(FACTORS.length)]);
+    }
+  }
+}
