@@ -251,3 +251,15 @@ test("a member that is alone holds one election, however long a log it replays m
   expect(again.consensus.node.status().hardState.term).toBe(term + 1);
   await node.stop();
 });
+
+test("a member that serves does not say that it waits", async () => {
+  const warnings: string[] = [];
+  const quiet = () => {};
+  const warn = (message: string) => void warnings.push(message);
+  const logger = { debug: quiet, info: quiet, warn, error: warn, fatal: warn };
+  const node = new SimulatedMember(createPrng(1), { logger });
+  const { consensus } = await node.start();
+  await node.clock.run(2 * consensus.requestTimeoutMs);
+  expect(warnings).not.toContain("failed to publish local member to cluster through raft");
+  await node.stop();
+});

@@ -1,6 +1,13 @@
-import { type ClusterId, goDuration, hexId, type MemberId } from "@kvorum/base";
+import { type ClusterId, goDuration, hexId, type LogIndex, type MemberId } from "@kvorum/base";
 import { etcdVersion, majorMinor } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
+
+/** How far a member is that waits to serve. */
+interface Standing {
+  readonly hasLeader: boolean;
+  readonly committedIndex: LogIndex;
+  readonly appliedIndex: LogIndex;
+}
 
 /** The events in a member's life, in etcd's words. */
 export class MemberLog {
@@ -36,11 +43,19 @@ export class MemberLog {
   }
 
   published(timeoutMs: number): void {
-    const { name, advertiseClientUrls, logger } = this.#options;
-    logger.info("published local member to cluster through raft", {
-      ...this.#ids,
-      "local-member-attributes": `{Name:${name} ClientURLs:[${advertiseClientUrls.join(" ")}]}`,
-      "publish-timeout": goDuration(timeoutMs),
+    const fields = this.#publication(timeoutMs);
+    this.#options.logger.info("published local member to cluster through raft", fields);
+  }
+
+  unpublished(timeoutMs: number, { hasLeader, committedIndex, appliedIndex }: Standing): void {
+    this.#options.logger.warn("failed to publish local member to cluster through raft", {
+      ...this.#publication(timeoutMs),
+      error: "context deadline exceeded",
+      reason: hasLeader
+        ? "this member serves when it has caught up with the leader"
+        : "no leader is known: a majority of the members must run and reach each other's peer URLs",
+      "commit-index": committedIndex,
+      "applied-index": appliedIndex,
     });
   }
 
@@ -82,6 +97,15 @@ export class MemberLog {
 
   closed(): void {
     this.#options.logger.info("closed etcd server", this.#place());
+  }
+
+  #publication(timeoutMs: number) {
+    const { name, advertiseClientUrls } = this.#options;
+    return {
+      ...this.#ids,
+      "local-member-attributes": `{Name:${name} ClientURLs:[${advertiseClientUrls.join(" ")}]}`,
+      "publish-timeout": goDuration(timeoutMs),
+    };
   }
 
   #place() {

@@ -1,5 +1,5 @@
 import type { RequestListener } from "node:http";
-import type { ClusterId, MemberId } from "@kvorum/base";
+import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
 import { Applier } from "../apply/applier.js";
 import { ApplyFigures } from "../apply/apply-figures.js";
@@ -73,21 +73,24 @@ export class Member {
   readonly #applyFigures: ApplyFigures;
   readonly #leadership: Leadership;
   readonly #passwords: Passwords;
+  /** Says in the log why the member does not serve yet. */
+  #reminder: Timer | undefined;
   #stopping: Promise<void> | undefined;
 
   /**
    * Opens the data directory, joins or begins the cluster, and publishes this member. Resolves when
    * it serves clients.
-   * @param servePeers called with the handler of the peer port before the others are talked to
+   * @param onOpened called with the member and the handler of its peer port, before the others are
+   *   talked to: it can be asked how it is, but must not be given clients yet
    * @throws StorageError | BackendError naming what is wrong with the directory or its files
    */
   static async start(
     options: MemberOptions,
-    servePeers: (handler: RequestListener) => void,
+    onOpened: (member: Member, peerHandler: RequestListener) => void,
   ): Promise<Member> {
     const member = new Member(await openMember(options));
     try {
-      servePeers(member.#peers.handle);
+      onOpened(member, member.#peers.handle);
       await member.#begin();
     } catch (error) {
       await member.stop();
@@ -203,17 +206,27 @@ export class Member {
     this.#peers.membersChanged(this.cluster.members());
     this.consensus.start();
     this.consensus.campaignIfAlone();
+    const { node, requestTimeoutMs } = this.consensus;
+    this.#reminder = options.clock.every(requestTimeoutMs, () =>
+      this.#log.unpublished(requestTimeoutMs, {
+        hasLeader: node.leader !== 0n,
+        committedIndex: node.committedIndex,
+        appliedIndex: this.applyLoop.appliedIndex,
+      }),
+    );
     await this.#membership.publisher.publishAttributes({
       id: this.id,
       name: options.name,
       clientUrls: options.advertiseClientUrls,
     });
-    this.#log.published(this.consensus.requestTimeoutMs);
+    this.#reminder.clear();
+    this.#log.published(requestTimeoutMs);
   }
 
   async #stop(): Promise<void> {
     const { publisher, versions, changes, downgrades } = this.#membership;
     this.#log.closing();
+    this.#reminder?.clear();
     publisher.stop();
     versions.stop();
     downgrades.stop();

@@ -7,6 +7,7 @@ import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "../config/config.js";
 import type { ListenUrl } from "../config/listen-url.js";
 import { createClientHttp, createMetricsHttp } from "../http/client-http.js";
+import type { HealthOptions } from "../http/health.js";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
 import { connectionLimitOfProcess } from "../listen/connection-limit.js";
 import type { PeerListener } from "../listen/peer-listener.js";
@@ -85,7 +86,12 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
-    member = await Member.start(memberOptionsOf(config, parts), servePeers(peerPorts, options));
+    const handOver = servePeers(peerPorts, options);
+    member = await Member.start(memberOptionsOf(config, parts), (opened, peerHandler) => {
+      member = opened;
+      handOver(peerHandler);
+      serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
+    });
   } catch (error) {
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
@@ -95,7 +101,7 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   const servesUi = config.http.servesUi && config.grpc.gateway;
   const metricsText = () => metrics.text();
   const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
-  serveAll(options, { member, metrics, v2, ui }, listening);
+  serveClients(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
   return running({ member, v2, ui }, listening, close);
 }
@@ -193,20 +199,34 @@ const SERVING = {
   tls: "serving client traffic securely",
 } as const;
 
-function serveAll(
+function healthOptionsOf(
   { config, logger, commandLine }: NodeOptions,
-  served: Served,
-  listening: readonly Listening[],
-): void {
-  const { member, metrics, v2, ui } = served;
-  const health = {
+  { member, metrics }: Pick<Served, "member" | "metrics">,
+): HealthOptions {
+  return {
     node: healthOf(member, { commandLine, metricsText: () => metrics.text() }),
     requestTimeoutMs: config.raft.requestTimeoutMs,
     counters: metrics.labelled,
     logger,
   };
+}
+
+/**
+ * Before the member serves, as in etcd. It may wait minutes for a quorum or a large snapshot, and a
+ * probe of liveness without an answer would end it each time.
+ */
+function serveMetrics(health: HealthOptions, listening: readonly Listening[]): void {
+  const http = createMetricsHttp(health);
+  for (const { listener, serves } of listening) {
+    if (serves === "metrics") listener.serve({ grpc: undefined, http });
+  }
+}
+
+function serveClients(options: NodeOptions, served: Served, listening: readonly Listening[]): void {
+  const { config, logger } = options;
+  const { member, v2, ui } = served;
   const pages = createClientHttp({
-    ...health,
+    ...healthOptionsOf(options, served),
     gateway: config.grpc.gateway ? member.gateway.pages : undefined,
     v2: v2?.pages,
     ui: ui?.pages,
@@ -221,15 +241,11 @@ function serveAll(
     refusesCommonNames: () =>
       config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
   });
-  const metricsPages = createMetricsHttp(health);
   if (config.clientTls.certFile !== undefined || config.clientTls.keyFile !== undefined) {
     logger.info("starting with client TLS", tlsFields(config.clientTls));
   }
   for (const { listener, serves, security } of listening) {
-    if (serves === "metrics") {
-      listener.serve({ grpc: undefined, http: metricsPages });
-      continue;
-    }
+    if (serves === "metrics") continue;
     logger.info("ready to serve client requests");
     listener.serve({
       grpc: serves === "http" ? undefined : member.grpc,
