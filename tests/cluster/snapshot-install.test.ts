@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { eventually, kvorumOn, settled, TestCluster } from "../support/cluster.js";
+import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
+import { PeerNetwork } from "../support/cluster-network.js";
 import { runInstallRounds } from "../support/install-rounds.js";
 import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.js";
 
@@ -72,6 +73,29 @@ test("a follower that was away gets what the leader has in its log alone", async
     for (const member of [...others, follower]) member.launch();
     await cluster.equalHash();
     expect(follower.log).not.toContain("applied snapshot");
+  } finally {
+    await cluster.stop();
+  }
+}, 120_000);
+
+test("a leader keeps its log for a follower that is connected and behind", async () => {
+  const network = new PeerNetwork();
+  const cluster = await TestCluster.start({
+    programs: Array(3).fill(kvorumOn("lmdb")),
+    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+    network,
+  });
+  try {
+    const [leader, follower] = [await cluster.leader(), await cluster.follower()];
+    await cluster.equalHash();
+    const id = (await idOf(follower)).toString(16);
+    network.lose([{ to: { port: follower.spec.advertisedPeerPort, id } }]);
+    for (let i = 0; i < PUTS; i++) await leader.rpc.call(kv.put, put({ key: Buffer.from("k") }));
+    await expect.poll(() => leader.log).toContain("saved snapshot to disk");
+    network.heal();
+    await cluster.equalHash();
+    expect(follower.log).not.toContain("applied snapshot");
+    expect(leader.log).toContain("keeping the log for a follower that is behind");
   } finally {
     await cluster.stop();
   }

@@ -48,6 +48,16 @@ export const serverLimits = {
   /** Entries of the log that are forgotten together, once no member needs them. */
   logTrimEntries: 500,
   /**
+   * The log is kept for a follower that catches up until it has taken no entry for this long. Source:
+   * etcd releaseDelayAfterSnapshot; a member with a large store starts again in a fraction of it.
+   */
+  lagStandstillMs: 30_000,
+  /**
+   * Or until it is behind by this many times what it was at first, and what the log usually holds.
+   * Source: a choice, which leaves room for a burst of writes and bounds the leader's disk.
+   */
+  lagGrowthMax: 2,
+  /**
    * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
    * read some 200 MB of the log a second.
    */

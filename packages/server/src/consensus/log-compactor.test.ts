@@ -16,6 +16,7 @@ let events: string[];
 let applied: { index: number; term: number };
 let failing: string;
 let isLogNeeded: boolean;
+let laggingAt: number;
 let matchedByAll: number;
 let segmentEntries: number;
 const unload = vi.fn();
@@ -28,6 +29,7 @@ beforeEach(() => {
   applied = { index: 0, term: 1 };
   failing = "";
   isLogNeeded = false;
+  laggingAt = Number.POSITIVE_INFINITY;
   matchedByAll = 0;
   segmentEntries = Number.POSITIVE_INFINITY;
 });
@@ -82,6 +84,7 @@ function open(isPersistent = true): LogCompactor {
       } as Pick<SnapStore, "save" | "purge"> as SnapStore,
       isPersistent,
       isLogNeeded: () => isLogNeeded,
+      spareFollowers: (wanted) => Math.min(wanted, laggingAt),
       flush: () => step("flush"),
       applied: () => applied,
       confState: () => ({
@@ -129,6 +132,13 @@ test("long entries make snapshots in between, which leave the log to the followe
   expect(events.splice(0)).toEqual(["flush", "file 60 of 0 members", "record 60", "release 60"]);
   await reach(compactor, COUNT + 1);
   expect(events).toEqual(SNAPSHOT_AT_101);
+});
+
+test("the entries that a follower is catching up with stay, and so do their segments", async () => {
+  laggingAt = 20;
+  unloaded = { first: 21, last: 90 };
+  await reach(open(), COUNT + 1);
+  expect(events.slice(-2)).toEqual(["compact 20", "release 21"]);
 });
 
 test("while a member gets a snapshot, the entries behind it stay", async () => {

@@ -15,6 +15,8 @@ export interface LogCompactorOptions {
   readonly isPersistent: boolean;
   /** A member that has just been sent a snapshot goes on from the entries behind it. */
   readonly isLogNeeded: () => boolean;
+  /** How far the log may go, `wanted` at most, without leaving a follower that catches up behind. */
+  readonly spareFollowers: (wanted: LogIndex) => LogIndex;
   /** Makes all that is applied durable in the engine. */
   readonly flush: () => Promise<void>;
   readonly applied: () => { readonly index: LogIndex; readonly term: Term };
@@ -129,11 +131,11 @@ export class LogCompactor {
   }
 
   #compactAt(index: LogIndex): void {
-    const { member, node, isLogNeeded } = this.#options;
+    const { member, node, isLogNeeded, spareFollowers } = this.#options;
     this.#countedIndex = index;
     const compactTo = index - member.snapshotCatchUpEntries;
     if (isLogNeeded()) member.logger.info("skip compaction since there is an inflight snapshot");
-    else if (compactTo > 0) node.compact(compactTo);
+    else if (compactTo > 0) node.compact(spareFollowers(compactTo));
   }
 
   #purge(): void {

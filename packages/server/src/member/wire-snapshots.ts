@@ -1,6 +1,7 @@
 import type { ApplyLoop } from "../apply/apply-loop.js";
 import type { MemberParts } from "../boot/open-member.js";
 import type { Consensus } from "../consensus/consensus.js";
+import { LaggingFollowers } from "../consensus/lagging-followers.js";
 import { LogCompactor } from "../consensus/log-compactor.js";
 import type { Peers } from "../consensus/peers.js";
 import { SnapshotTaker } from "../consensus/snapshot-taker.js";
@@ -28,6 +29,11 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
   const { options, disk, opened, opening, cluster, position } = parts;
   const { logger } = options;
   const { log, dataDir, backend } = disk;
+  const lagging = new LaggingFollowers({
+    member: options,
+    status: () => consensus.node.status(),
+    isConnected: (id) => peers.connectedSinceMs(id) !== undefined,
+  });
   const compactor = new LogCompactor(
     {
       member: options,
@@ -36,6 +42,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
       snaps: timedSnapStore(options, dataDir.snapDirectory),
       isPersistent: backend.capabilities.persistent,
       isLogNeeded: () => peers.needsLog(),
+      spareFollowers: (wanted) => lagging.spare(wanted),
       flush: () => opened.buffered.flush(),
       applied: () => position.current,
       confState: () => consensus.node.status().confState,

@@ -165,7 +165,13 @@ async function install(
   const confState = confStateOf(log.memberId);
   const compactor = new LogCompactor(
     {
-      ...{ member, wal: log.wal, isPersistent: true, isLogNeeded: () => false },
+      ...{
+        member,
+        wal: log.wal,
+        isPersistent: true,
+        isLogNeeded: () => false,
+        spareFollowers: (wanted: number) => wanted,
+      },
       node: {} as RawNode,
       snaps: new SnapStore({ fs, directory: dataDir.snapDirectory }),
       flush: async () => {},
