@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
 import { PeerNetwork } from "../support/cluster-network.js";
@@ -96,6 +97,31 @@ test("a leader keeps its log for a follower that is connected and behind", async
     await cluster.equalHash();
     expect(follower.log).not.toContain("applied snapshot");
     expect(leader.log).toContain("keeping the log for a follower that is behind");
+  } finally {
+    await cluster.stop();
+  }
+}, 120_000);
+
+test("the members of a large store are started again without a snapshot", async () => {
+  // Any store counts as large.
+  const limits = new URL("../../packages/server/dist/limits.js", import.meta.url);
+  const patch = `import { serverLimits } from "${limits}"; serverLimits.lagStoreShare = 1e9;`;
+  const main = fileURLToPath(new URL("main.js", limits));
+  const command = () => [process.execPath, "--import", `data:text/javascript,${patch}`, main];
+  const cluster = await TestCluster.start({
+    programs: Array(3).fill({ ...kvorumOn("lmdb"), command }),
+    args: ["--snapshot-count", "5", "--snapshot-catchup-entries", "3"],
+  });
+  try {
+    for (const role of ["follower", "leader"] as const) {
+      const away = await cluster[role]();
+      await away.stop();
+      const { rpc } = await cluster.leader();
+      for (let i = 0; i < PUTS; i++) await rpc.call(kv.put, put({ key: Buffer.from("k") }));
+      away.launch();
+      await cluster.equalHash();
+      expect(away.log, role).not.toContain("applied snapshot");
+    }
   } finally {
     await cluster.stop();
   }

@@ -58,6 +58,11 @@ export const serverLimits = {
    */
   lagGrowthMax: 2,
   /**
+   * For any follower it is kept while it is no longer than this share of the store. Source: a choice
+   * that costs the disk little; a follower took entries of 9 kB at half the speed of a store's records.
+   */
+  lagStoreShare: 0.1,
+  /**
    * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
    * read some 200 MB of the log a second.
    */

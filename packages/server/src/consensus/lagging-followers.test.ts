@@ -8,8 +8,11 @@ import { LaggingFollowers } from "./lagging-followers.js";
 const COUNT = 100;
 const CATCH_UP = 50;
 
-/** `compact` does what a leader does at `lastIndex`, whose followers 2, 3, … stand at `matches`. */
-function leader() {
+/**
+ * `compact` does what a leader does at `lastIndex`, whose followers 2, 3, … stand as given; a number is
+ * the match of one that is sent entries. An entry has one byte.
+ */
+function leader({ storeBytes = 0 } = {}) {
   const clock = new SimulatedClock();
   const reasons: unknown[] = [];
   const logger = recordingLogger(
@@ -21,10 +24,15 @@ function leader() {
     member: { clock, logger, snapshotCountEntries: COUNT, snapshotCatchUpEntries: CATCH_UP },
     status: () => status,
     isConnected: (id) => !away.has(id),
+    logBytesAfter: (index) => status.lastIndex - index,
+    storeBytes: () => storeBytes,
   });
-  const compact = (lastIndex: number, ...matches: number[]) => {
+  const compact = (lastIndex: number, ...standings: (number | Partial<Progress>)[]) => {
     status.lastIndex = lastIndex;
-    status.progress = new Map(matches.map((match, i) => [BigInt(2 + i), { match } as Progress]));
+    const all = standings.map((match) =>
+      typeof match === "number" ? { state: "replicate", match, next: lastIndex + 1 } : match,
+    );
+    status.progress = new Map(all.map((progress, i) => [BigInt(2 + i), progress as Progress]));
     const index = followers.spare(lastIndex - CATCH_UP);
     status.firstIndex = index + 1;
     return index;
@@ -41,12 +49,13 @@ test("the log stays for the slowest follower, however long it takes to catch up"
   expect(compact(100_000, 100_000, 99_990, 99_950)).toBe(99_950);
 });
 
-test("it stays for none that is away, or needs a snapshot in any case", () => {
-  const { away, compact } = leader();
+test("beside a small store it stays for none that is away, or needs a snapshot in any case", () => {
+  const { away, reasons, compact } = leader();
   away.add(2n);
   expect(compact(1_000, 10, 900)).toBe(900);
   away.clear();
   expect(compact(1_100, 899, 1_100)).toBe(1_050);
+  expect(reasons).toEqual([]);
 });
 
 test("a follower that goes away while it catches up has some time to come back", () => {
@@ -75,4 +84,28 @@ test("one that has caught up is judged anew when it falls behind again", () => {
   expect(compact(100, 10)).toBe(10);
   expect(compact(200, 200)).toBe(150);
   expect(compact(5_000, 210)).toBe(210);
+});
+
+test("beside a large store it stays for one that is away, up to a share of the store", () => {
+  const { away, reasons, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
+  const gone = { state: "probe", match: 10, next: 11 } as const;
+  away.add(2n);
+  expect([100, 1_010, 1_011, 1_012].map((last) => compact(last, gone))).toEqual([10, 10, 961, 962]);
+  expect(reasons).toEqual(["it is away"]);
+});
+
+test("one that comes back in time may take longer than that to catch up", () => {
+  const { away, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
+  away.add(2n);
+  expect(compact(1_000, 10)).toBe(10);
+  away.clear();
+  expect(compact(1_500, 20)).toBe(20);
+});
+
+test("a new leader keeps a margin for one that has never answered it, and only once", () => {
+  const { away, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
+  const silent = { state: "probe", match: 0, next: 501 } as const;
+  away.add(2n);
+  const compacted = [600, 1_400, 1_500, 1_600].map((last) => compact(last, silent));
+  expect(compacted).toEqual([500 - CATCH_UP, 500 - CATCH_UP, 1_450, 1_550]);
 });

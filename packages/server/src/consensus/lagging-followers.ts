@@ -1,5 +1,5 @@
 import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
-import type { RaftStatus } from "@kvorum/raft";
+import type { Progress, RaftStatus } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
 
@@ -10,26 +10,34 @@ export interface LaggingFollowersOptions {
   >;
   readonly status: () => Pick<RaftStatus, "progress" | "firstIndex" | "lastIndex">;
   readonly isConnected: (id: MemberId) => boolean;
+  /** What the log behind an entry takes on the disk, rounded up to segments. */
+  readonly logBytesAfter: (index: LogIndex) => number;
+  /** What is in use of the engine's files. */
+  readonly storeBytes: () => number;
 }
 
+/** A follower that was seen catching up. */
 interface Lag {
-  /** Entries by which the follower may be behind. */
+  /** Entries by which it may be behind. */
   readonly entriesMax: number;
-  readonly match: LogIndex;
-  /** Since when it is known to stand at `match`. */
+  readonly position: LogIndex;
+  /** Since when it is known to stand there. */
   readonly sinceMs: number;
 }
 
 /**
- * Followers that are working through entries which the leader is about to drop. Without them they
- * would need the whole store; and while a large one travels, more entries gather than a follower takes
- * before the next compaction of the log, so it would need the store again and again.
+ * Followers that lack entries which the leader is about to drop, and would then need the whole store.
+ * The log stays for two kinds of them, each within a bound:
  *
- * The log stays for them until they stand still or fall much further behind, which bounds its length.
+ * - One that is catching up, until it stands still or falls much further behind. While a large store
+ *   travels, more entries gather than a follower takes before the log is next compacted, so it would
+ *   need the store again and again.
+ * - Any other, while what it lacks is small beside the store: a restart costs no snapshot then.
  */
 export class LaggingFollowers {
   readonly #options: LaggingFollowersOptions;
-  #lags = new Map<MemberId, Lag>();
+  /** Those that the log was kept for at the last compaction; undefined: one that is away. */
+  #spared = new Map<MemberId, Lag | undefined>();
 
   constructor(options: LaggingFollowersOptions) {
     this.#options = options;
@@ -37,40 +45,64 @@ export class LaggingFollowers {
 
   /** How far the log may be compacted, `wanted` at most. The caller does so. */
   spare(wanted: LogIndex): LogIndex {
-    const { member, status } = this.#options;
-    const { progress, firstIndex, lastIndex } = status();
-    const lags = new Map<MemberId, Lag>();
-    for (const [id, { match }] of progress) {
-      if (match >= wanted || match < firstIndex - 1) continue;
-      const behind = lastIndex - match;
-      const lag = this.#lagOf(id, { match, behind });
-      if (lag === undefined) continue;
+    const { logger } = this.#options.member;
+    const { progress, firstIndex, lastIndex } = this.#options.status();
+    const before = this.#spared;
+    this.#spared = new Map();
+    let allowed = wanted;
+    for (const [id, follower] of progress) {
+      const position = this.#positionOf(follower, firstIndex);
+      if (position === undefined || position >= wanted) continue;
+      const behind = lastIndex - position;
+      const lag = this.#lagOf(id, before.get(id), { position, behind });
+      const reason = this.#isCheap(position) ? undefined : this.#whyHopeless(lag, behind);
       const fields = { "remote-peer-id": hexId(id), "entries-behind": behind };
-      const isStalled = member.clock.nowMs() - lag.sinceMs >= serverLimits.lagStandstillMs;
-      if (isStalled || behind > lag.entriesMax) {
-        const reason = isStalled ? "it takes no entries" : "it is slower than the cluster's writes";
-        member.logger.warn("a follower will need a snapshot", { ...fields, reason });
-        continue;
+      if (reason === undefined) {
+        logger.info("keeping the log for a follower that is behind", fields);
+        this.#spared.set(id, lag);
+        allowed = Math.min(allowed, position);
+      } else if (before.has(id)) {
+        logger.warn("a follower will need a snapshot", { ...fields, reason });
       }
-      member.logger.info("keeping the log for a follower that is behind", fields);
-      lags.set(id, lag);
     }
-    this.#lags = lags;
-    return Math.min(wanted, ...[...lags.values()].map(({ match }) => match));
+    return allowed;
+  }
+
+  /** The entry behind which a follower needs the log; undefined when that is gone already. */
+  #positionOf({ state, match, next }: Progress, firstIndex: LogIndex): LogIndex | undefined {
+    const position = state === "replicate" ? match : next - 1;
+    if (position < firstIndex - 1) return undefined;
+    if (match > 0) return position;
+    // It has not answered this leader, who begins to ask at the end of the log that it was elected with.
+    return Math.max(firstIndex - 1, position - this.#options.member.snapshotCatchUpEntries);
   }
 
   /** Undefined for one that is away, unless it was seen catching up: it may be starting again. */
   #lagOf(
     id: MemberId,
-    { match, behind }: { readonly match: LogIndex; readonly behind: number },
+    known: Lag | undefined,
+    { position, behind }: { readonly position: LogIndex; readonly behind: number },
   ): Lag | undefined {
     const { member, isConnected } = this.#options;
+    if (known?.position === position) return known;
     const sinceMs = member.clock.nowMs();
-    const known = this.#lags.get(id);
-    if (known !== undefined) return known.match === match ? known : { ...known, match, sinceMs };
+    if (known !== undefined) return { ...known, position, sinceMs };
     if (!isConnected(id)) return undefined;
     const usualEntries = member.snapshotCountEntries + member.snapshotCatchUpEntries;
     const entriesMax = serverLimits.lagGrowthMax * Math.max(behind, usualEntries);
-    return { entriesMax, match, sinceMs };
+    return { entriesMax, position, sinceMs };
+  }
+
+  #isCheap(position: LogIndex): boolean {
+    const { logBytesAfter, storeBytes } = this.#options;
+    return logBytesAfter(position) <= serverLimits.lagStoreShare * storeBytes();
+  }
+
+  /** Undefined for a follower that may yet catch up. */
+  #whyHopeless(lag: Lag | undefined, behind: number): string | undefined {
+    if (lag === undefined) return "it is away";
+    const standingMs = this.#options.member.clock.nowMs() - lag.sinceMs;
+    if (standingMs >= serverLimits.lagStandstillMs) return "it takes no entries";
+    return behind > lag.entriesMax ? "it is slower than the cluster's writes" : undefined;
   }
 }

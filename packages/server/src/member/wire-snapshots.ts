@@ -7,6 +7,7 @@ import type { Peers } from "../consensus/peers.js";
 import { SnapshotTaker } from "../consensus/snapshot-taker.js";
 import { installPlace } from "../state/install-snapshot.js";
 import type { ReceivedStores } from "../state/received-stores.js";
+import { SEGMENT_BYTES } from "../storage/limits.js";
 import { timedSnapStore } from "../storage/snap-files/timed-snap-store.js";
 
 export interface SnapshotsWiring {
@@ -33,6 +34,9 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     member: options,
     status: () => consensus.node.status(),
     isConnected: (id) => peers.connectedSinceMs(id) !== undefined,
+    logBytesAfter: (index) =>
+      (1 + log.wal.segmentsBetween(index, Number.POSITIVE_INFINITY)) * SEGMENT_BYTES,
+    storeBytes: () => opened.buffered.stat().sizeInUseBytes,
   });
   const compactor = new LogCompactor(
     {
