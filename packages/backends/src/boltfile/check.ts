@@ -1,5 +1,6 @@
 import type { File } from "@kvorum/base";
 import { BackendError } from "../port.js";
+import { ChildPages } from "./child-pages.js";
 import { FIRST_DATA_PAGE, formatError } from "./format.js";
 import { PROBLEMS_MAX, TREE_LEVELS_MAX } from "./limits.js";
 import type { Meta } from "./meta.js";
@@ -64,15 +65,14 @@ class Checker {
   }
 
   /** Checks the page and all below it. */
-  async #tree(node: Node): Promise<void> {
+  async #tree(node: Node, read = () => this.#reader.page(node.id)): Promise<void> {
     if (this.#problems.length > PROBLEMS_MAX) return;
-    await this.#attempt(() => this.#page(node));
+    await this.#attempt(async () => this.#page(node, await read()));
   }
 
-  async #page(node: Node): Promise<void> {
+  async #page(node: Node, bytes: Buffer): Promise<void> {
     const { path } = this.#reader;
     const { id, low, high, level } = node;
-    const bytes = await this.#reader.page(id);
     if (!this.#markReachable(id, bytes.length / this.#meta.pageSize)) return;
     const place: PagePlace = { path, id, label: `page ${id}`, low, high };
     const page = parsePage(bytes, place);
@@ -81,10 +81,10 @@ class Checker {
     }
     if (!page.isBranch) return this.#leaf({ page, place, level });
     const { ids, keys } = readBranch(page, place);
+    const children = new ChildPages(this.#reader, ids);
     for (let i = 0; i < ids.length; i++) {
-      this.#reader.readAhead(ids, i);
       const bounds = { low: keys[i], high: keys[i + 1] ?? high };
-      await this.#tree({ id: ids[i]!, ...bounds, level: level + 1 });
+      await this.#tree({ id: ids[i]!, ...bounds, level: level + 1 }, () => children.next());
     }
   }
 

@@ -24,16 +24,14 @@ export const BUCKETS_MAX = 4_096;
 /** Problems that a check lists before it stops: the first ones tell the story. */
 export const PROBLEMS_MAX = 1_000;
 
-/** One read of neighbouring pages. Measured: 256 KiB is near the full speed of the page cache. */
-export const READ_WINDOW_BYTES = 256 * 1024;
-/** Windows kept, 2 MiB in all: the one being parsed, those read ahead, and some to return to. */
-export const READ_WINDOWS_MAX = 8;
-/** Single pages kept, for files whose pages lie scattered. */
-export const READ_SINGLES_MAX = 64;
-/** Pages looked ahead among the siblings of a page, to hide the latency of scattered reads. */
-export const READ_AHEAD_PAGES = 8;
-/** So many wanted pages in one window make a window read cheaper than single reads. */
-export const READ_WINDOW_WORTH_PAGES = 4;
+/** Children of a branch that are asked for together, by their likely length; two groups at a time. */
+export const READ_GROUP_BYTES = 2 * 1024 * 1024;
+/** The same in pages. Scattered, each is a read in the thread pool, behind which the log's writes wait. */
+export const READ_GROUP_PAGES_MAX = 64;
+/** Between two pages that are fetched by one read. Source: a read costs about as much as copying these. */
+export const READ_GAP_BYTES_MAX = 32 * 1024;
+/** A longer page is read when it is its turn, so that memory holds no group of them. */
+export const READ_AHEAD_PAGE_BYTES_MAX = 256 * 1024;
 
 /** Bounds of a `ScanBatch`, from the storage engine port. */
 export const BATCH_RECORDS_MAX = 4_096;

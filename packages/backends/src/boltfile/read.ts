@@ -44,7 +44,7 @@ export interface BoltFile {
   readonly buckets: readonly string[];
   /**
    * The records of one bucket in key order; nothing for a bucket that the file does not have. The
-   * bytes are the receiver's to keep, but they are slices of read windows of up to 256 KiB: copy
+   * bytes are the receiver's to keep, but they are slices of reads of some megabytes: copy
    * what is kept for long.
    * @throws BackendError "FORMAT" | "IO" while iterating
    */

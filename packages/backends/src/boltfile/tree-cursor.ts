@@ -1,3 +1,4 @@
+import { ChildPages } from "./child-pages.js";
 import { formatError } from "./format.js";
 import { TREE_LEVELS_MAX } from "./limits.js";
 import { type Branch, type PagePlace, type ParsedPage, parsePage, readBranch } from "./page.js";
@@ -11,6 +12,7 @@ export interface LeafVisit {
 
 interface Frame {
   readonly branch: Branch;
+  readonly children: ChildPages;
   readonly high: Buffer | undefined;
   next: number;
 }
@@ -39,7 +41,7 @@ export class TreeCursor {
   async nextLeaf(): Promise<LeafVisit | undefined> {
     if (!this.#isStarted) {
       this.#isStarted = true;
-      const leaf = await this.#descend(this.#root, undefined, undefined);
+      const leaf = this.#descend(await this.#reader.page(this.#root), { id: this.#root });
       if (leaf !== undefined) return leaf;
     }
     for (let frame = this.#stack.at(-1); frame !== undefined; frame = this.#stack.at(-1)) {
@@ -50,22 +52,21 @@ export class TreeCursor {
         continue;
       }
       frame.next++;
-      this.#reader.readAhead(ids, i);
-      const leaf = await this.#descend(ids[i]!, keys[i], keys[i + 1] ?? frame.high);
+      const bounds = { id: ids[i]!, low: keys[i], high: keys[i + 1] ?? frame.high };
+      const leaf = this.#descend(await frame.children.next(), bounds);
       if (leaf !== undefined) return leaf;
     }
     return undefined;
   }
 
   /** Visits one page: a leaf is returned, a branch is pushed onto the stack. */
-  async #descend(
-    id: number,
-    low: Buffer | undefined,
-    high: Buffer | undefined,
-  ): Promise<LeafVisit | undefined> {
+  #descend(
+    bytes: Buffer,
+    { id, low, high }: Pick<PagePlace, "id"> & Partial<Pick<PagePlace, "low" | "high">>,
+  ): LeafVisit | undefined {
     const path = this.#reader.path;
     const place: PagePlace = { path, id, label: `page ${id}`, low, high };
-    const page = parsePage(await this.#reader.page(id), place);
+    const page = parsePage(bytes, place);
     if (page.isBranch) this.#seen ??= new PageSet(this.#reader.pageCount);
     if (this.#seen?.add(id) === false) {
       throw formatError(path, `page ${id}: multiple references`);
@@ -74,7 +75,8 @@ export class TreeCursor {
     if (this.#stack.length >= TREE_LEVELS_MAX) {
       throw formatError(path, `page ${id}: the tree has more than ${TREE_LEVELS_MAX} levels`);
     }
-    this.#stack.push({ branch: readBranch(page, place), high, next: 0 });
+    const branch = readBranch(page, place);
+    this.#stack.push({ branch, children: new ChildPages(this.#reader, branch.ids), high, next: 0 });
     return undefined;
   }
 }
