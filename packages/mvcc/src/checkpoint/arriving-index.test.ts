@@ -1,6 +1,7 @@
 import { BUCKETS, MemoryDisk } from "@kvorum/backends";
 import { bigintToBytes, MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
+import { MvccError } from "../error.js";
 import { SCHEDULED_COMPACT_KEY } from "../restore.js";
 import { encodeRevisionKey } from "../revision-key.js";
 import { FakeLeases, openStore } from "../testing/open-store.js";
@@ -61,5 +62,13 @@ test("nor need those of a store whose compaction is under way", async () => {
 
 test("a key whose lease is not in the store is left to a start that reads all", async () => {
   const { index } = await arrived([]);
+  expect(await index.write({ fs: new MemoryFileSystem(), path: "/checkpoint-db" }, 1)).toBe(false);
+});
+
+test("a damaged record is refused, or leaves its store without a checkpoint", async () => {
+  const damaged = { keys: [encodeRevisionKey(30, 0)], values: [Buffer.from([0x0a, 0x7f])] };
+  expect(() => new ArrivingIndex().add("key", damaged)).toThrow(MvccError);
+  const { index } = await arrived([LEASE]);
+  index.offer("key", damaged);
   expect(await index.write({ fs: new MemoryFileSystem(), path: "/checkpoint-db" }, 1)).toBe(false);
 });

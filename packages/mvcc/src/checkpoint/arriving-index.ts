@@ -1,5 +1,6 @@
 import type { Bucket, ScanBatch } from "@kvorum/backends";
 import { asBuffer, type LeaseId } from "@kvorum/base";
+import { MvccError } from "../error.js";
 import { KeysByLease } from "../lease/keys-by-lease.js";
 import { RecordSizes } from "../record-sizes.js";
 import { SCHEDULED_COMPACT_KEY } from "../restore.js";
@@ -19,16 +20,32 @@ export class ArrivingIndex {
   readonly #leases = new Set<LeaseId>();
   /** By key, of bucket "meta". */
   readonly #meta = new Map<string, Uint8Array>();
+  #isDamaged = false;
 
-  /** Records in the order of a view's scans; nothing of their memory is kept. */
+  /**
+   * Records in the order of a view's scans; nothing of their memory is kept.
+   * @throws MvccError "CORRUPT"
+   */
   add(bucket: Bucket, batch: ScanBatch): void {
     const { keys, values } = batch;
     if (bucket === "key") {
       this.#restorer.add(batch);
     } else if (bucket === "lease") {
-      for (const key of keys) this.#leases.add(asBuffer(key).readBigInt64BE(0));
+      // A key of another length names no lease.
+      for (const key of keys)
+        if (key.length === 8) this.#leases.add(asBuffer(key).readBigInt64BE(0));
     } else if (bucket === "meta") {
       keys.forEach((key, i) => void this.#meta.set(textOf(key), Buffer.from(values[i]!)));
+    }
+  }
+
+  /** As `add`, but a damaged record only costs the checkpoint: a start then reads all, and names it. */
+  offer(bucket: Bucket, batch: ScanBatch): void {
+    try {
+      if (!this.#isDamaged) this.add(bucket, batch);
+    } catch (error) {
+      if (!(error instanceof MvccError)) throw error;
+      this.#isDamaged = true;
     }
   }
 
@@ -38,8 +55,8 @@ export class ArrivingIndex {
    * store: it is small, or the files can't hold what a start must find out
    */
   async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
+    if (this.#isDamaged || this.#sizes.heldBytes < heldBytesMin) return false;
     const index = this.#restorer.end();
-    if (this.#sizes.heldBytes < heldBytesMin) return false;
     // Of a compaction under way the index has all that is left to delete, so it needs no notes.
     const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
     const { lastMain, strays } = this.#restorer;

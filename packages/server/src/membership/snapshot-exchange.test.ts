@@ -41,9 +41,14 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const fs = new MemoryFileSystem();
   await fs.makeDirectory("/snap");
   const progress = new Map<bigint, Pick<Progress, "match">>();
-  const node = { status: () => ({ progress }), reportSnapshot() {}, pendingSnapshotIndex: INDEX };
+  const node = {
+    status: () => ({ progress }),
+    reportSnapshot() {},
+    pendingSnapshotIndex: INDEX,
+    committedIndex: INDEX,
+  };
   const sent: Sent[] = [];
-  const discarded: number[] = [];
+  const discarded: (number | string)[] = [];
   const unseen = { observe() {} };
   const exchange = new SnapshotExchange({
     member: {
@@ -56,6 +61,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     place: { fs, dataDir: { snapDirectory: "/snap" } } as unknown as InstallPlace,
     received: {
       discard: async (index: number) => void discarded.push(index),
+      discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
     transport: {
       snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
@@ -164,9 +170,9 @@ test("a leader holds its log for no snapshot that failed, and not for ever", asy
 test("what raft has no use for is discarded", async () => {
   const { exchange, discarded } = await leader();
   const confState = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [] };
-  for (const index of [INDEX, INDEX - 1]) {
+  for (const index of [INDEX, INDEX - 1, INDEX + 1]) {
     const metadata = { index, term: 3, confState: { ...confState, autoLeave: false } };
     exchange.stepped({ ...snapshotTo(2n), snapshot: { metadata, data: Buffer.alloc(0) } });
   }
-  expect(discarded).toEqual([INDEX - 1]);
+  expect(discarded).toEqual([INDEX - 1, `db file ${INDEX - 1}`, INDEX + 1]);
 });

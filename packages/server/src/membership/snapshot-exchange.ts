@@ -128,9 +128,11 @@ export class SnapshotExchange {
 
   /** Nobody needs what was received with this message. */
   drop(message: Message): void {
-    const { received, member } = this.#options;
+    const { received, member, consensus } = this.#options;
     const index = indexOf(message);
-    received.discard(index).catch((error: unknown) => {
+    const isPassed = index <= consensus().node.committedIndex;
+    const discarded = [received.discard(index), isPassed && received.discardDatabase(index)];
+    Promise.all(discarded).catch((error: unknown) => {
       rethrowInvariant(error);
       member.logger.warn("failed to remove a snapshot that was not needed", {
         "snapshot-index": index,

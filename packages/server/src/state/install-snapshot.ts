@@ -1,11 +1,13 @@
 import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
 import { type File, type FileSystem, hex16, type LogIndex } from "@kvorum/base";
+import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
-import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
-import { importBolt } from "../storage/snapshot/import-bolt.js";
+import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
+import { type ImportBoltOptions, importBolt } from "../storage/snapshot/import-bolt.js";
+import { writeGathered } from "../storage/snapshot/write-gathered.js";
 import { StorageError } from "../storage/storage-error.js";
 import { readPosition } from "./position.js";
 import { removeStore } from "./remove-store.js";
@@ -79,11 +81,7 @@ async function writeArriving(
   sync: (file: File) => Promise<void>,
 ): Promise<void> {
   try {
-    let position = 0;
-    for await (const chunk of bytes) {
-      await file.write(chunk, position);
-      position += chunk.length;
-    }
+    await writeGathered(file, bytes);
     await sync(file);
   } finally {
     await file.close();
@@ -119,11 +117,16 @@ export async function buildFromReceived(place: InstallPlace, index: LogIndex): P
   }
   const path = receivedDatabasePath(dataDir, index);
   if ((await fs.stat(path)) === undefined) throw missingDatabase(path);
-  const fill: Fill = async (backend) => {
+  const importFile = async (backend: ImportBoltOptions["backend"], keys?: ArrivingIndex) => {
     const file = await fs.open(path, "read");
-    await importBolt({ file, backend }).finally(() => file.close());
+    const onBatch = keys?.add.bind(keys);
+    await importBolt({ file, backend, onBatch }).finally(() => file.close());
   };
-  const open = (directory: string) => fillStore(engine, { directory, warn, fill });
+  const open = (directory: string) => {
+    const { persistent } = engine.capabilities;
+    const fill = persistent ? withCheckpoint({ fs, directory }, importFile) : importFile;
+    return fillStore(engine, { directory, warn, fill });
+  };
   return buildStore(place, directoryFor(dataDir, index), { index, open });
 }
 

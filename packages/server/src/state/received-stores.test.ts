@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { mvccpb } from "@kvorum/api";
 import {
   type Backend,
@@ -15,7 +15,13 @@ import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
-import { buildFromReceived, type InstallPlace } from "./install-snapshot.js";
+import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
+import {
+  buildFromReceived,
+  hasReceived,
+  type InstallPlace,
+  saveReceivedDatabase,
+} from "./install-snapshot.js";
 import { writePosition } from "./position.js";
 import { ReceivedStores } from "./received-stores.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";
@@ -152,4 +158,36 @@ describe("a leader's records", () => {
     await refused;
     expect(await leftovers()).toEqual([]);
   });
+});
+
+describe("a leader's db file", () => {
+  async function receive(index: number): Promise<void> {
+    const spool = { fs: nodeFileSystem, path: join(path, "spool") };
+    const { chunks } = await saveDatabase(await leaderAt(index, "new"), spool);
+    await saveReceivedDatabase(place, { index, arrival: 1 }, chunks);
+  }
+
+  test("that the log has passed is removed, unless it is being installed", async () => {
+    const stores = receiver();
+    stores.claim(INDEX);
+    for (const index of [INDEX, INDEX + 1]) {
+      await receive(index);
+      await stores.discardDatabase(index);
+      expect(await hasReceived(place, index)).toBe(index === INDEX);
+    }
+  });
+
+  test("of a large store gets a checkpoint as it is imported", async () => {
+    const value = keyValueOf("v".repeat(1 << 20));
+    const keyAt = (main: number) => Buffer.concat([bigintToBytes(BigInt(main)), KEY.subarray(8)]);
+    await leader.commit(
+      Array.from({ length: 260 }, (_, i) => ({ bucket: "key", key: keyAt(3 + i), value })),
+    );
+    await receive(INDEX);
+    const { backend, directory } = await buildFromReceived(place, INDEX);
+    await backend.close();
+    expect(await readdir(dataDir.memberDirectory)).toContain(
+      `checkpoint-${basename(directory)}.index`,
+    );
+  }, 120_000);
 });

@@ -1,10 +1,8 @@
 import { basename } from "node:path";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import type { LogIndex } from "@kvorum/base";
-import { ArrivingIndex } from "@kvorum/mvcc";
-import { checkpointPath } from "../storage/data-dir-paths.js";
+import { type LogIndex, removeInSteps } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
-import { type Fill, fillStore } from "../storage/snapshot/fill-store.js";
+import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { saveFiles } from "../storage/snapshot/save-files.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
@@ -13,6 +11,7 @@ import {
   type BuiltStore,
   buildStore,
   type InstallPlace,
+  receivedDatabasePath,
   type StoreContent,
 } from "./install-snapshot.js";
 import { removeStore } from "./remove-store.js";
@@ -83,6 +82,19 @@ export class ReceivedStores {
     if (store !== undefined) await this.#discard(store);
   }
 
+  /**
+   * The log has passed a snapshot while it arrived, so that nobody will need its db file. An older one
+   * than that which was claimed goes with that.
+   */
+  async discardDatabase(index: LogIndex): Promise<void> {
+    const { fs, engine, dataDir } = this.#place;
+    // An engine that forgets may have been built from this very file.
+    if (!engine.capabilities.persistent || index <= (this.#claimed ?? 0)) return;
+    const path = receivedDatabasePath(dataDir, index);
+    if ((await fs.stat(path)) === undefined) return;
+    await removeInSteps({ fs, directory: dataDir.snapDirectory, name: basename(path) });
+  }
+
   /** Gives up what arrives and closes what is complete, which a later start finds. */
   async close(): Promise<void> {
     const arriving = [...this.#arriving];
@@ -135,12 +147,9 @@ type OpenContent = StoreContent["open"];
 
 function openerOfRecords(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
   return (directory) => {
-    const fill: Fill = async (store) => {
-      // So that the store need not be read again when it is opened.
-      const keys = new ArrivingIndex();
-      await importRecords(source, store, (block) => keys.add(block.bucket, block));
-      await keys.write({ fs, path: checkpointPath(directory) });
-    };
+    const fill = withCheckpoint({ fs, directory }, (store, index) =>
+      importRecords(source, store, (block) => index.add(block.bucket, block)),
+    );
     return fillStore(engine, { directory, warn, fill });
   };
 }

@@ -1,4 +1,7 @@
 import type { Backend, FastEngine, FillingStore, OpenOptions } from "@kvorum/backends";
+import type { FileSystem } from "@kvorum/base";
+import { ArrivingIndex } from "@kvorum/mvcc";
+import { checkpointPath } from "../data-dir-paths.js";
 
 /** Commits the content of a new store; resolves when the last commit has. */
 export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
@@ -16,6 +19,21 @@ export async function fillStore(
   const store = await filled(await engine.openToFill(options), fill);
   await store.close();
   return engine.open(options);
+}
+
+/**
+ * Of a large store the records that `fill` shows to `index` become a checkpoint, so that they need not
+ * be read again when it is opened.
+ */
+export function withCheckpoint(
+  { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+  fill: (store: Pick<FillingStore, "commit">, index: ArrivingIndex) => Promise<void>,
+): Fill {
+  return async (store) => {
+    const index = new ArrivingIndex();
+    await fill(store, index);
+    await index.write({ fs, path: checkpointPath(directory) });
+  };
 }
 
 async function filled<Store extends FillingStore>(store: Store, fill: Fill): Promise<Store> {

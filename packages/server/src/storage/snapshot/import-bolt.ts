@@ -1,4 +1,4 @@
-import { BUCKETS, type Bucket, type FillingStore } from "@kvorum/backends";
+import { BUCKETS, type Bucket, type FillingStore, type ScanBatch } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { Importer } from "./importer.js";
@@ -11,6 +11,8 @@ export interface ImportBoltOptions {
   readonly backend: Pick<FillingStore, "commit">;
   /** Buckets to leave out. */
   readonly exclude?: readonly Bucket[];
+  /** Sees the records before they are committed. */
+  readonly onBatch?: ((bucket: Bucket, batch: ScanBatch) => void) | undefined;
   readonly onProgress?: SnapshotProgress;
 }
 
@@ -29,7 +31,7 @@ export interface ImportReport {
  * @throws BackendError "FORMAT" when the file is damaged; those of `Backend.commit`
  */
 export async function importBolt(options: ImportBoltOptions): Promise<ImportReport> {
-  const { file, backend, exclude = [], onProgress } = options;
+  const { file, backend, exclude = [], onBatch, onProgress } = options;
   const bolt = await readBoltFile(file);
   const known = BUCKETS.filter((bucket) => bolt.buckets.includes(bucket));
   const totalBytes = bolt.sizeBytes;
@@ -42,6 +44,7 @@ export async function importBolt(options: ImportBoltOptions): Promise<ImportRepo
     for (const bucket of known) {
       if (exclude.includes(bucket)) continue;
       for await (const batch of bolt.scan(bucket)) {
+        onBatch?.(bucket, batch);
         await importer.add(bucket, batch);
         if (bucket === "key") lastRevision = batch.keys.at(-1);
       }

@@ -10,7 +10,7 @@ import { SnapStore } from "../snap-files/snap-store.js";
 import { fromSystemError } from "../storage-error.js";
 import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
-import { type Fill, fillStore } from "./fill-store.js";
+import { fillStore, withCheckpoint } from "./fill-store.js";
 import { type ImportReport, importBolt } from "./import-bolt.js";
 import { checkRestoreOptions, type NewCluster, type RestoreOptions } from "./restore-options.js";
 
@@ -18,6 +18,8 @@ export interface RestoreReport extends ImportReport {
   /** The cluster that the data dir belongs to now. */
   readonly cluster: NewCluster;
 }
+
+type Put = Op & { readonly value: Uint8Array };
 
 /** Everything a restored log says was decided in this term. */
 const TERM = 1;
@@ -90,22 +92,27 @@ async function restoreContent(
   into: { readonly source: File; readonly cluster: NewCluster; readonly directory: string },
 ): Promise<ImportReport> {
   let report!: ImportReport;
-  const fill: Fill = async (backend) => {
+  const place = { fs: options.fs, directory: into.directory };
+  const fill = withCheckpoint(place, async (backend, index) => {
     report = await importBolt({
       file: into.source,
       backend,
       exclude: ["members", "members_removed"],
+      onBatch: (bucket, batch) => index.offer(bucket, batch),
       ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     });
-    await backend.commit(foundingOps(options, into.cluster, report.latestRevision));
-  };
+    const puts = foundingPuts(options, into.cluster, report.latestRevision);
+    for (const { bucket, key, value } of puts)
+      index.offer(bucket, { keys: [key], values: [value] });
+    await backend.commit(puts);
+  });
   await (await fillStore(options.engine, { directory: into.directory, fill })).close();
   return report;
 }
 
 /** What the new cluster's first entries would have written, and the revision's raise. */
-function foundingOps(options: RestoreOptions, cluster: NewCluster, latestRevision: number): Op[] {
-  const ops: Op[] = [];
+function foundingPuts(options: RestoreOptions, cluster: NewCluster, latestRevision: number): Put[] {
+  const ops: Put[] = [];
   if (options.markCompacted) {
     // An empty record at the new revision, and a compaction that is to run up to it.
     const revision = revisionKey(latestRevision + options.bumpRevision);

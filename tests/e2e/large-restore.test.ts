@@ -1,0 +1,59 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { scratchDirectory, startKvorum } from "../support/processes.js";
+import { deleteRange, kv, lease, put, Rpc, range } from "../support/rpc.js";
+
+const run = (tool: string, args: readonly string[]) =>
+  promisify(execFile)(
+    fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url)),
+    args,
+  );
+const LEASE = 7n;
+const KEYS = range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
+
+async function served<Value>(
+  dataDir: string,
+  ask: (rpc: Rpc, node: Awaited<ReturnType<typeof startKvorum>>) => Promise<Value>,
+): Promise<Value> {
+  const node = await startKvorum("leveldb", { dataDir, args: ["--log-level", "info"] });
+  const rpc = new Rpc(node.endpoint);
+  try {
+    return await ask(rpc, node);
+  } finally {
+    rpc.close();
+    await node.stop();
+  }
+}
+
+test("the first start of a large store that was restored does not read it through", async () => {
+  const directory = scratchDirectory("large-restore");
+  const file = join(directory, "saved.snap");
+  const before = await served(join(directory, "first"), async (rpc, { endpoint }) => {
+    await rpc.call(lease.leaseGrant, { ID: LEASE, TTL: 3_600 });
+    const value = Buffer.alloc(1 << 20, "v");
+    for (let i = 0; i < 260; i++)
+      await rpc.call(kv.put, put({ key: Buffer.from(`k${i % 50}`), value }));
+    await rpc.call(kv.put, put({ key: Buffer.from("leased"), lease: LEASE }));
+    await rpc.call(kv.deleteRange, deleteRange({ key: Buffer.from("k7") }));
+    await run("kvorumctl", ["--endpoints", endpoint, "snapshot", "save", file]);
+    return rpc.call(kv.range, KEYS);
+  });
+  for (const bump of [0, 1_000_000_000]) {
+    const dataDir = join(directory, `bumped-${bump}`);
+    await run("kvorumutl", [
+      ...["snapshot", "restore", file, "--backend", "leveldb", "--data-dir", dataDir],
+      ...(bump === 0 ? [] : ["--bump-revision", `${bump}`, "--mark-compacted"]),
+    ]);
+    await served(dataDir, async (rpc, { log }) => {
+      const revision = before.header!.revision + bump;
+      expect(log()).toContain(`"checkpoint-rev":${revision}`);
+      const { header, kvs } = await rpc.call(kv.range, KEYS);
+      expect([header!.revision, kvs]).toEqual([revision, before.kvs]);
+      const { keys } = await rpc.call(lease.leaseTimeToLive, { ID: LEASE, keys: true });
+      expect(keys.map(String)).toEqual(["leased"]);
+    });
+  }
+}, 300_000);
