@@ -4,10 +4,11 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 import type { ClusterMember } from "../support/cluster-member.js";
-import { kv, put } from "../support/rpc.js";
+import { kv, put, range } from "../support/rpc.js";
 
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
+const PATIENT = { timeout: 60_000 };
 
 async function residentBytes(member: ClusterMember): Promise<number> {
   const page = await (await fetch(`${member.clientUrl}/metrics`)).text();
@@ -51,3 +52,44 @@ test("a member whose engine stalls leaves its backlog in the log, and catches up
     await cluster.stop();
   }
 }, 300_000);
+
+test.each(["goes on", "is killed"])(
+  "a member that installs a snapshot is part of the quorum, and has all when it %s",
+  async (fate) => {
+    const cluster = await TestCluster.start({
+      programs: Array(3).fill(kvorumOn(ENGINE)),
+      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+    });
+    try {
+      const slow = await cluster.follower();
+      await slow.stop();
+      const leader = await cluster.leader();
+      const other = await cluster.follower();
+      const key = Buffer.from("k");
+      for (let i = 0; i < 50; i++) await leader.rpc.call(kv.put, put({ key }));
+      await expect.poll(() => leader.log, PATIENT).toContain("saved snapshot to disk");
+      const stall = join(slow.spec.dataDir, "member", "stall-install");
+      writeFileSync(stall, "");
+      slow.launch();
+      await expect.poll(() => slow.log, PATIENT).toContain("opened snapshot backend");
+
+      await other.stop("SIGKILL");
+      // More than stays in memory, and than a segment of the log holds.
+      const value = Buffer.alloc(MB, "v");
+      for (let i = 0; i < 70; i++) await leader.rpc.call(kv.put, put({ key, value }));
+      await leader.stop("SIGKILL");
+      expect(slow.log).not.toContain("applied snapshot");
+      if (fate === "is killed") await slow.stop("SIGKILL");
+      rmSync(stall);
+      if (fate === "is killed") slow.launch();
+      other.launch();
+      await other.serving();
+      const { kvs } = await other.rpc.call(kv.range, range({ key, keysOnly: true }));
+      expect(kvs[0]?.version).toBe(120);
+      await cluster.equalHash();
+    } finally {
+      await cluster.stop();
+    }
+  },
+  300_000,
+);

@@ -1,11 +1,18 @@
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { loadEngine } from "@kvorum/backends";
 
 const lmdb = await loadEngine("lmdb");
 
-/** LMDB, whose commits wait as long as the file `stall` stands beside its directory. */
+async function stalled(directory, name) {
+  while (existsSync(join(dirname(directory), name))) await delay(20);
+}
+
+/**
+ * LMDB, whose commits wait as long as the file `stall` stands beside its directory. A store that came
+ * from a leader can't be read through, and so not be installed, as long as `stall-install` does.
+ */
 export const engine = {
   name: "stalling",
   capabilities: lmdb.capabilities,
@@ -13,8 +20,13 @@ export const engine = {
     const backend = await lmdb.open(options);
     const commit = backend.commit.bind(backend);
     backend.commit = async (ops) => {
-      while (existsSync(join(dirname(options.directory), "stall"))) await delay(20);
+      await stalled(options.directory, "stall");
       return commit(ops);
+    };
+    const view = backend.view.bind(backend);
+    backend.view = async (...how) => {
+      if (basename(options.directory) !== "db") await stalled(options.directory, "stall-install");
+      return view(...how);
     };
     return backend;
   },

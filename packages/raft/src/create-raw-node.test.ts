@@ -12,6 +12,7 @@ import {
   type RawNodeOptions,
   type Ready,
 } from "./index.js";
+import { createMessage } from "./messages.js";
 
 const noConfState = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 
@@ -246,4 +247,33 @@ describe("a group of three", () => {
       { type: MessageType.ReadIndexResp, to: 3n, index: 2 },
     ]);
   });
+});
+
+it("takes entries while a snapshot is installed, and neither delivers them nor campaigns", () => {
+  const confState = { voters: [1n, 2n], ...noConfState };
+  const entries = [11, 12].map((index) => {
+    return { type: EntryType.Normal, term: 1, index, data: new Uint8Array(100) };
+  });
+  const backlog = { applyingBytesMax: 1_000, read: () => entries };
+  const node = createRawNode(options({ confState, backlog }));
+  const snapshot = { metadata: { index: 10, term: 1, confState }, data: new Uint8Array(0) };
+  const ends = { from: 2n, to: 1n, term: 1 };
+  node.step({ ...createMessage(MessageType.Snap, ends), snapshot });
+  drain(node);
+  node.step({
+    ...createMessage(MessageType.App, ends),
+    index: 10,
+    logTerm: 1,
+    entries,
+    commit: 12,
+  });
+  const ready = node.ready();
+  node.saved(ready);
+  expect(ready.messagesAfterSync).toMatchObject([{ index: 12, reject: false }]);
+  node.campaign();
+  node.unload(0);
+  expect([node.hasReady(), node.appliedIndex]).toEqual([false, 0]);
+  expect(node.unloaded).toEqual({ first: 11, last: 12 });
+  node.installed(snapshot);
+  expect([node.ready().committedEntries, node.appliedIndex]).toEqual([entries, 10]);
 });

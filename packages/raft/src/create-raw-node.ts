@@ -6,6 +6,7 @@ import type { Core } from "./core.js";
 import { Delivery } from "./delivery.js";
 import { describeConfState } from "./describe.js";
 import { campaign } from "./election.js";
+import { installSnapshot } from "./follower.js";
 import { createMessage, noEntries } from "./messages.js";
 import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.js";
 import { RaftLog } from "./raft-log.js";
@@ -38,6 +39,7 @@ import {
   EntryType,
   type Message,
   MessageType,
+  type Snapshot,
 } from "./types.js";
 
 /** A member of a Raft group, restarted from what `options` say the disk holds. */
@@ -157,6 +159,10 @@ class RaftNode implements RawNode {
 
   saved(ready: Ready): void {
     this.#readies.saved(ready);
+  }
+
+  installed(snapshot: Snapshot): void {
+    installSnapshot(this.#core, snapshot);
   }
 
   applied(index: LogIndex): void {

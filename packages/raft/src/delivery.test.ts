@@ -67,6 +67,6 @@ test("a snapshot takes the place of what was read back", () => {
   log.commitTo(61);
   log.beginSave();
   log.endSave();
-  log.snapshotSaved(60);
+  log.snapshotInstalled(60);
   expect(drain({ applies: true })).toEqual([normal(61)]);
 });

@@ -61,7 +61,8 @@ export class Delivery {
   /** The last entry that may leave the memory. Unapplied ones go only while the application lags. */
   lastToUnload(): LogIndex {
     const log = this.#log;
-    const isBehind = this.#isFull() || !log.isLoaded(log.delivered + 1);
+    const isBehind =
+      log.pendingSnapshot !== undefined || this.#isFull() || !log.isLoaded(log.delivered + 1);
     return isBehind ? log.deliverable : log.applied;
   }
 

@@ -94,13 +94,13 @@ function restore(core: Core, snapshot: Snapshot): boolean {
 }
 
 /**
- * The snapshot is saved, and its configuration in force. Not before: the host may still be applying
- * older conf changes, which belong to the configuration before.
+ * The application has taken the snapshot over, and its configuration is in force. Not before: the host
+ * may still be applying older conf changes, which belong to the configuration before.
  */
 export function installSnapshot(core: Core, snapshot: Snapshot): void {
   const { log, tracker } = core;
   const { index, confState } = snapshot.metadata;
-  log.snapshotSaved(index);
+  log.snapshotInstalled(index);
   tracker.clear();
   tracker.switchTo(normalizeConfState(confState), log.lastIndex);
   const config = describeConfState(tracker.config);

@@ -85,7 +85,7 @@ describe("commit and applied", () => {
     expect(() => logOf([1], { commit: 2 })).toThrow("state.commit 2 is out of range [0, 1]");
   });
 
-  it("wait for a snapshot to be saved", () => {
+  it("wait for a snapshot to be installed", () => {
     const log = logOf([1, 1], { commit: 2 });
     const snapshot = (index: number) => ({
       metadata: { confState: noConfState, index, term: 3 },
@@ -99,7 +99,7 @@ describe("commit and applied", () => {
     expect(indexes(log.beginSave())).toEqual([11]);
     expect(log.hasDeliverable()).toBe(false);
     log.endSave();
-    log.snapshotSaved(10);
+    log.snapshotInstalled(10);
     expect(log.applied).toBe(10);
     expect(indexes(log.deliver(1_000))).toEqual([11]);
   });

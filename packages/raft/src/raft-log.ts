@@ -35,7 +35,7 @@ export class RaftLog {
   #delivered: LogIndex;
   #applied: LogIndex;
   readonly #durability: Durability;
-  /** A snapshot that took the place of the log and is not saved yet. */
+  /** A snapshot that took the place of the log and is not installed yet. */
   #pendingSnapshot: Snapshot | undefined;
   #snapshotHanded = false;
   /** The last slice cut, shared by all messages and the Ready that want the same one. */
@@ -249,8 +249,8 @@ export class RaftLog {
     return this.#pendingSnapshot;
   }
 
-  /** The snapshot at `index` is saved; unless a newer one replaced it, entries flow again. */
-  snapshotSaved(index: LogIndex): void {
+  /** The snapshot at `index` is installed; unless a newer one replaced it, entries flow again. */
+  snapshotInstalled(index: LogIndex): void {
     if (this.#pendingSnapshot?.metadata.index === index) {
       this.#pendingSnapshot = undefined;
       this.#snapshotHanded = false;

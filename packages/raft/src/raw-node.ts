@@ -20,6 +20,7 @@ import type {
  *   2. send `messages` at any time (a leader's MsgApp may travel while its own sync runs)
  *   3. once this and every earlier Ready is durable: send `messagesAfterSync`, call `saved(ready)`
  *   4. apply `committedEntries` in order, then call `applied(index)`
+ *   5. make a saved `snapshot` the application's state, then call `installed(snapshot)`
  */
 export interface Ready {
   readonly softState: SoftState | undefined;
@@ -33,8 +34,8 @@ export interface Ready {
   /** Votes, requests for votes, and acknowledgements of `entries`: not before all is durable. */
   readonly messagesAfterSync: readonly Message[];
   /**
-   * Committed and, on this member, durable. Never delivered twice. None while a `snapshot` is being
-   * saved; what follows it comes after `saved`.
+   * Committed and, on this member, durable. Never delivered twice. What follows a `snapshot` comes
+   * after `installed`.
    */
   readonly committedEntries: readonly Entry[];
   readonly readStates: readonly ReadState[];
@@ -186,7 +187,7 @@ export interface RawNode {
    * entry as long as no member joins. The last index for a member alone, 0 for who doesn't lead.
    */
   readonly matchedByAll: LogIndex;
-  /** Of a leader's snapshot that takes the place of the log, until its Ready is saved. */
+  /** Of a leader's snapshot that takes the place of the log, until it is installed. */
   readonly pendingSnapshotIndex: LogIndex | undefined;
   transferLeader(to: MemberId): void;
   /** The last message to `id` could not be sent. */
@@ -196,13 +197,15 @@ export interface RawNode {
 
   hasReady(): boolean;
   ready(): Ready;
-  /**
-   * All that `ready` asked to save is durable. Called once for each Ready, in order. With a
-   * snapshot it also means that the application has taken it over: entries delivered before are
-   * void, and the snapshot's configuration is in force.
-   */
+  /** All that `ready` asked to save is durable. Called once for each Ready, in order. */
   saved(ready: Ready): void;
-  /** Entries up to `index` have been applied. A saved snapshot counts as applied already. */
+  /**
+   * The application has taken a saved snapshot over: entries delivered before are void, and the
+   * snapshot's configuration is in force. Until then this member takes entries and votes, but
+   * doesn't campaign. Called in order; a snapshot that a newer one follows may be left out.
+   */
+  installed(snapshot: Snapshot): void;
+  /** Entries up to `index` have been applied. An installed snapshot counts as applied already. */
   applied(index: LogIndex): void;
 
   /**

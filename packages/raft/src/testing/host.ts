@@ -56,7 +56,7 @@ export class Host {
   #readFrom: LogIndex = 0;
   #wantedFrom: LogIndex = 0;
   #saving: Ready[] = [];
-  #applying: (readonly Entry[])[] = [];
+  #applying: (readonly Entry[] | Snapshot)[] = [];
 
   constructor(
     id: MemberId,
@@ -123,7 +123,8 @@ export class Host {
     const ready = this.#saving.shift();
     assert(ready !== undefined, "nothing to save");
     this.#write(ready, ready.entries.length);
-    if (ready.snapshot !== undefined) this.#install(ready.snapshot);
+    // All that waits is void: entries before it, and snapshots that were not installed.
+    if (ready.snapshot !== undefined) this.#applying = [ready.snapshot];
     for (const message of ready.messagesAfterSync) this.#sinks.send(message);
     this.node.saved(ready);
   }
@@ -143,7 +144,9 @@ export class Host {
   }
 
   apply(): void {
-    for (const entry of this.#applying.shift() ?? []) this.#applyEntry(entry);
+    const next = this.#applying.shift() ?? [];
+    if ("metadata" in next) this.#install(next);
+    else for (const entry of next) this.#applyEntry(entry);
     this.node.applied(this.applied);
     this.node.unload(this.#loadedBytesMax);
   }
@@ -166,6 +169,8 @@ export class Host {
   /** Makes a checkpoint of the application and forgets the log but for `kept` entries before it. */
   compact(kept: number): void {
     const { disk } = this;
+    // The disk has a snapshot that the application has yet to take over.
+    if (this.applied < disk.applied) return;
     disk.checkpoint = [...this.state];
     disk.confState = this.confState;
     disk.applied = this.applied;
@@ -225,10 +230,10 @@ export class Host {
   }
 
   #install(snapshot: Snapshot): void {
-    this.#applying = [];
     this.state = [...decodeState(snapshot.data)];
     this.applied = snapshot.metadata.index;
     this.confState = snapshot.metadata.confState;
+    this.node.installed(snapshot);
   }
 
   #applyEntry(entry: Entry): void {

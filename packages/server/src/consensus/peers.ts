@@ -20,6 +20,8 @@ export interface Peers {
   connectedSinceMs(id: MemberId): number | undefined;
   /** Takes up the members as they are now: new ones are dialed, removed ones let go. */
   membersChanged(members: readonly ClusterMember[]): void;
+  /** Dials those of them that are not known yet. */
+  connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void;
   /** The version another member announces; undefined when it doesn't answer. */
   serverVersionOf(member: ClusterMember): Promise<string | undefined>;
   /**

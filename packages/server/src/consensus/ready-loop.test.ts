@@ -21,6 +21,8 @@ let proposer: Proposer;
 let loop: ReadyLoop;
 let writes: Write[];
 let events: string[];
+/** What an install waits for. */
+let installing: Promise<void>;
 let onSend: ((messages: readonly Message[]) => void) | undefined;
 
 beforeEach(() => {
@@ -28,6 +30,7 @@ beforeEach(() => {
   clock = new SimulatedClock();
   writes = [];
   events = [];
+  installing = Promise.resolve();
   onSend = undefined;
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const wake = () => loop.wake();
@@ -53,7 +56,10 @@ beforeEach(() => {
     },
     snapshots: {
       save: async ({ metadata }) => void events.push(`save snapshot ${metadata.index}`),
-      install: async ({ metadata }) => void events.push(`install snapshot ${metadata.index}`),
+      install: ({ metadata }) => {
+        events.push(`install snapshot ${metadata.index}`);
+        return installing;
+      },
     },
     onSoftState: ({ role }) => void events.push(role),
     onFault: (error) => void events.push(`fault: ${String(error)}`),
@@ -199,27 +205,64 @@ test("a snapshot is noted, then what follows it is written, then it is installed
   expect(node.savedReadies.length).toBe(3);
 });
 
+/** The next install lasts until it is ended, well or with an error. */
+function slowInstall(): (error?: Error) => Promise<void> {
+  let end: (error?: Error) => void;
+  installing = new Promise((resolve, reject) => {
+    end = (error) => (error === undefined ? resolve() : reject(error));
+  });
+  return (error) => {
+    end(error);
+    return clock.run(0);
+  };
+}
+
+test("entries are written and acknowledged while a snapshot is installed", async () => {
+  const endInstall = slowInstall();
+  await turn(restoring(9, { messagesAfterSync: [messageTo(2n)] }));
+  await settle(writes[0]);
+  await turn({ ...appending(10), messagesAfterSync: [messageTo(3n)] });
+  await settle(writes[1]);
+  expect(events).toEqual(["save snapshot 9", "send 2", "install snapshot 9", "send 3"]);
+  expect(node.installedIndexes).toEqual([]);
+  node.readies.push(readyWith({ committedEntries: [entry(10)] }));
+  await endInstall();
+  expect(node.installedIndexes).toEqual([9]);
+  expect(events.at(-1)).toBe("apply 10");
+});
+
+test("a stop waits for the install under way, whose failure is a fault", async () => {
+  const endInstall = slowInstall();
+  await turn(restoring(9));
+  await settle(writes[0]);
+  await turn(appending(10));
+  void loop.stop().then(() => events.push("stopped"));
+  await settle(writes[1]);
+  await endInstall(new Error("ENOSPC"));
+  expect(events.slice(2)).toEqual(["fault: Error: ENOSPC", "stopped"]);
+  expect(node.installedIndexes).toEqual([]);
+});
+
 test("of the snapshots that come during an install only the newest is installed", async () => {
+  const endInstall = slowInstall();
   const vote = { ...messageTo(2n), type: MessageType.VoteResp };
   const acknowledgement = { ...messageTo(3n), type: MessageType.AppResp };
   await turn(restoring(9));
-  await turn(
-    restoring(20, { entries: [entry(21)], messagesAfterSync: [acknowledgement, vote] }),
-    restoring(30),
-    restoring(40, { hardState: hardState(40) }),
-    appending(41),
-  );
   await settle(writes[0]);
+  await turn(restoring(20, { entries: [entry(21)], messagesAfterSync: [acknowledgement, vote] }));
+  await turn(restoring(30), restoring(40, { hardState: hardState(40) }), appending(41));
+  await endInstall();
   await settle(writes[1]);
   expect(writes.map(({ indexes }) => indexes)).toEqual([[], [41]]);
   expect(writes[1]!.commit).toBe(40);
   // Nothing was promised of what was not written, but each Ready is accounted for, in order.
   expect(events).toEqual([
-    ...["save snapshot 9", "install snapshot 9", "save snapshot 40", "install snapshot 40"],
-    "send 2",
+    ...["save snapshot 9", "install snapshot 9", "save snapshot 40"],
+    ...["send 2", "install snapshot 40"],
   ]);
-  const installed = node.savedReadies.map(({ snapshot }) => snapshot?.metadata.index);
-  expect(installed).toEqual([9, 20, 30, 40, undefined]);
+  const saved = node.savedReadies.map(({ snapshot }) => snapshot?.metadata.index);
+  expect(saved).toEqual([9, 20, 30, 40, undefined]);
+  expect(node.installedIndexes).toEqual([9, 40]);
 });
 
 test("proposals that come during a write wait for its end and go together", async () => {

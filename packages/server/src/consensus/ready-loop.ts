@@ -10,6 +10,7 @@ import {
   type Snapshot,
   type SoftState,
 } from "@kvorum/raft";
+import { serverLimits } from "../limits.js";
 import type { Proposer } from "./proposer.js";
 import type { ReadIndexQueue } from "./read-index.js";
 
@@ -46,7 +47,7 @@ export interface ReadyLoopOptions {
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
   readonly onSoftState: (state: SoftState) => void;
-  /** The log could not be written: nothing more can be acknowledged, the node must stop. */
+  /** The log could not be written, or a snapshot not installed: the node must stop. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -63,10 +64,15 @@ export interface ReadyLoopOptions {
  * flight at once: the second would only wait behind the first in the file system, and a torn tail
  * could then hide an acknowledged batch behind a hole. A Ready that comes while a write is under
  * way (a read state, say) is worked off at once; only its part for the log waits.
+ *
+ * A leader's snapshot is acknowledged once it is saved, and the log goes on while it is installed.
+ * That takes minutes for a large store: a member that took no entries meanwhile would be missing in
+ * the quorum, and behind the leader's log again afterwards.
  */
 export class ReadyLoop {
   readonly #options: ReadyLoopOptions;
   #saving = false;
+  #installing = false;
   /** Accepted and not yet durable, in order; those of the write under way are not among them. */
   #toSave: Ready[] = [];
   #scheduled = false;
@@ -85,10 +91,10 @@ export class ReadyLoop {
     this.#options.clock.soon(this.#turn);
   };
 
-  /** No further turn begins; resolves once the write under way has settled. */
+  /** No further turn begins; resolves once the write and the install under way have settled. */
   stop(): Promise<void> {
     this.#stopped = true;
-    if (!this.#saving) return Promise.resolve();
+    if (!this.#saving && !this.#installing) return Promise.resolve();
     return new Promise((resolve) => {
       this.#idle = resolve;
     });
@@ -112,11 +118,15 @@ export class ReadyLoop {
     if (!this.#saving) this.#save();
     if (ready.committedEntries.length > 0) apply(ready.committedEntries);
     else if (ready.readStates.length > 0) reads.applied(node.appliedIndex);
-    if (ready.entries.length > 0) onLogging?.(ready.entries);
+    // Entries that wait for a snapshot leave the memory here; others do as those before are applied.
+    if (node.pendingSnapshotIndex !== undefined) node.unload(serverLimits.logMemoryBytesMax);
+    else if (ready.entries.length > 0) onLogging?.(ready.entries);
   }
 
   /** Writes all that was accepted since the last write, as one batch where no snapshot divides it. */
   #save(): void {
+    // One snapshot at a time; of those that come meanwhile only the newest is needed.
+    if (this.#installing && this.#toSave[0]?.snapshot !== undefined) return;
     const batch = this.#takeBatch();
     const { readies } = batch;
     if (readies.length === 0) return;
@@ -131,8 +141,8 @@ export class ReadyLoop {
       () => this.#saved(batch),
       (error: unknown) => {
         this.#saving = false;
-        this.#idle?.();
         this.#fail(error);
+        this.#goOn();
       },
     );
   }
@@ -172,15 +182,34 @@ export class ReadyLoop {
     const single = batch.length === 1 ? first : undefined;
     const entries = single?.entries ?? batch.flatMap((ready) => ready.entries);
     await log.append(newestHardState(batch), entries, { sync: true });
-    if (snapshot !== undefined) await snapshots.install(snapshot);
   }
 
   #saved({ superseded, readies }: Batch): void {
     this.#saving = false;
     for (const ready of superseded) this.#pass(ready);
     this.#acknowledge(readies);
+    const snapshot = readies[0]?.snapshot;
+    if (snapshot !== undefined) void this.#install(snapshot);
+    this.#goOn();
+  }
+
+  async #install(snapshot: Snapshot): Promise<void> {
+    const { snapshots, node } = this.#options;
+    this.#installing = true;
+    try {
+      await snapshots.install(snapshot);
+      node.installed(snapshot);
+    } catch (error) {
+      this.#fail(error);
+    }
+    this.#installing = false;
+    this.#goOn();
+  }
+
+  /** After a write or an install. */
+  #goOn(): void {
     if (this.#stopped) {
-      this.#idle?.();
+      if (!this.#saving && !this.#installing) this.#idle?.();
       return;
     }
     this.#turn();

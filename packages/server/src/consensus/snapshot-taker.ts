@@ -8,6 +8,7 @@ import { type OpenedStore, type OpenStoreOptions, replaceContent } from "../stat
 import { type Position, readPosition } from "../state/position.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { removeStore } from "../state/remove-store.js";
+import { decodeMembership, type SnapMember } from "../storage/snap-files/membership-json.js";
 import type { LogCompactor } from "./log-compactor.js";
 import type { SnapshotSink } from "./ready-loop.js";
 
@@ -21,6 +22,8 @@ export interface SnapshotTakerOptions {
   readonly compactor: LogCompactor;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The members that a snapshot names, before its content is there. */
+  readonly onBegin: (members: readonly SnapMember[]) => void;
   readonly onPosition: (position: Position) => void;
   /** The members are those of the snapshot now. */
   readonly onMembers: () => void;
@@ -70,10 +73,11 @@ export class SnapshotTaker implements SnapshotSink {
     return this.#removing;
   }
 
-  async #install({ metadata }: Snapshot): Promise<Position> {
+  async #install({ metadata, data }: Snapshot): Promise<Position> {
     const { place, received, opened, opening, cluster, logger, onPosition } = this.#options;
     const { index } = metadata;
     logger.info("applying snapshot", { "incoming-leader-snapshot-index": index });
+    this.#options.onBegin(decodeMembership(data).members);
     const { backend, directory } = received.take(index) ?? (await buildFromReceived(place, index));
     logger.info("applySnapshot: opened snapshot backend", { "snapshot-index": index });
     const position = readPosition((bucket, key) => backend.get(bucket, key));
@@ -92,6 +96,7 @@ export class SnapshotTaker implements SnapshotSink {
     });
     return position;
   }
+
   /** In the background: nobody waits for it. */
   #remove(directory: string): void {
     const { place, clock, logger } = this.#options;

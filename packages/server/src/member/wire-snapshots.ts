@@ -68,6 +68,8 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     logger,
     applyLoop,
     compactor,
+    // A new member knows no other yet, and without streams it can't keep up with a busy leader.
+    onBegin: (members) => peers.connect(members),
     onPosition: (taken) => {
       position.current = taken;
     },

@@ -108,6 +108,10 @@ export class PeerLink implements Peers {
     for (const id of known) this.#transport.removePeer(id);
   }
 
+  connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void {
+    for (const { id, peerUrls } of members) this.#transport.addPeer(id, peerUrls);
+  }
+
   /** Members of a cluster that is being joined: they may be answered before they are known. */
   addRemotes(members: readonly ClusterMember[]): void {
     for (const { id, peerUrls } of members) this.#transport.addRemote(id, peerUrls);

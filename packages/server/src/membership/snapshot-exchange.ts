@@ -32,8 +32,8 @@ export interface SnapshotExchangeOptions {
 const LOG_HOLD_MS = 30_000;
 
 /**
- * How long a receiver may take to make the snapshot its store, before the log is held as for one that
- * has. Source: a large store takes a minute on a busy machine.
+ * How long a receiver may take to acknowledge the snapshot, before the log is held as for one that has.
+ * Source: an older release makes it its store first, which takes a minute on a busy machine.
  */
 const INSTALL_MS_MAX = 600_000;
 

@@ -184,7 +184,7 @@ async function install(
   const node = new FakeNode();
   await new Promise<void>((resolve, reject) => {
     const loop = new ReadyLoop({
-      ...{ node, clock, log: log.wal, apply: () => {}, send: () => resolve() },
+      ...{ node, clock, log: log.wal, apply: () => {}, send: () => {} },
       proposer: { flush() {} } as unknown as Proposer,
       reads: { flush() {} } as unknown as ReadIndexQueue,
       snapshots: {
@@ -197,6 +197,7 @@ async function install(
           await adopt(place, index, directory);
           await removeStore({ fs, directory: dataDir.engineDirectory });
           compactor.release(index);
+          resolve();
         },
       },
       onSoftState: () => {},
@@ -208,7 +209,6 @@ async function install(
         snapshot: { metadata: { confState, index: NEW_INDEX, term: 3 }, data },
         hardState: { term: 3, vote: 0n, commit: NEW_INDEX },
         entries: [entry(NEW_INDEX + 1, 3)],
-        messagesAfterSync: [{} as never],
         mustSync: true,
       }),
     );

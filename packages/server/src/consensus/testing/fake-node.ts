@@ -6,6 +6,7 @@ import type {
   RaftStatus,
   RawNode,
   Ready,
+  Snapshot,
 } from "@kvorum/raft";
 
 const NOTHING: Ready = {
@@ -38,6 +39,7 @@ export class FakeNode implements RawNode {
   readonly proposed: string[][] = [];
   readonly reads: Uint8Array[] = [];
   readonly savedReadies: Ready[] = [];
+  readonly installedIndexes: LogIndex[] = [];
   /** Handed out one by one. */
   readonly readies: Ready[] = [];
 
@@ -57,6 +59,9 @@ export class FakeNode implements RawNode {
   }
   saved(ready: Ready): void {
     this.savedReadies.push(ready);
+  }
+  installed({ metadata }: Snapshot): void {
+    this.installedIndexes.push(metadata.index);
   }
   applied(index: LogIndex): void {
     this.appliedIndex = index;
