@@ -25,6 +25,11 @@ export const serverLimits = {
    * a round trip of 100 ms.
    */
   raftInflightBytesMax: 32 * 1024 * 1024,
+  /**
+   * Heartbeat intervals for which a follower waits for entries that later ones have overtaken. Source:
+   * a choice, well below an election time-out.
+   */
+  earlyAppendTicks: 3,
   /** Data of entries in the apply loop's queue, above which the next ones wait in the log. */
   applyingBytesMax: 16 * 1024 * 1024,
   /**

@@ -2,6 +2,7 @@ import type { Clock, LogIndex, MemberId, Timer } from "@kvorum/base";
 import type { Entry, Message, RawNode, SoftState } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import { requestTimeoutMsOf } from "../timing.js";
+import { EarlyAppends } from "./early-appends.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { Proposer } from "./proposer.js";
@@ -17,6 +18,7 @@ export interface ConsensusOptions {
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   readonly requestBytesMax: number;
+  /** Of proposals that wait for their turn; and of a leader's entries that do. */
   readonly queuedBytesMax?: number | undefined;
   readonly apply: (entries: readonly Entry[]) => void;
   readonly onLogging?: (entries: readonly Entry[]) => void;
@@ -39,6 +41,7 @@ export class Consensus {
   readonly reads: ReadIndexQueue;
   /** How long a proposal, a read or a forwarded request may take. */
   readonly requestTimeoutMs: number;
+  readonly #arriving: EarlyAppends;
   readonly #heartbeats: HeartbeatWatch;
   readonly #loop: ReadyLoop;
   readonly #timers: Timer[] = [];
@@ -50,6 +53,8 @@ export class Consensus {
     this.#options = options;
     const { node, clock, ids } = options;
     this.node = node;
+    const { queuedBytesMax = serverLimits.proposalsQueuedBytesMax } = options;
+    this.#arriving = new EarlyAppends(node, queuedBytesMax);
     const requestTimeoutMs = requestTimeoutMsOf(options);
     this.requestTimeoutMs = requestTimeoutMs;
     const wake = () => this.#loop.wake();
@@ -62,7 +67,7 @@ export class Consensus {
       requestTimeoutMs,
       wake,
       requestBytesMax: options.requestBytesMax,
-      queuedBytesMax: options.queuedBytesMax,
+      queuedBytesMax,
       timeoutCause: (startMs) => cause.of(startMs),
     });
     this.#heartbeats = new HeartbeatWatch({ ...options, onLate: options.onLateHeartbeat });
@@ -100,6 +105,7 @@ export class Consensus {
     this.#timers.push(
       clock.every(heartbeatIntervalMs, () => {
         this.node.tick();
+        this.#arriving.tick();
         this.#loop.wake();
       }),
       clock.every(serverLimits.timeoutCheckMs, () => {
@@ -110,7 +116,13 @@ export class Consensus {
     this.#loop.wake();
   }
 
-  /** Something was stepped or changed in the core: work it off in the next turn. */
+  /** A message of another member. */
+  step(message: Message): void {
+    this.#arriving.step(message);
+    this.#loop.wake();
+  }
+
+  /** Something was changed in the core: work it off in the next turn. */
   wake(): void {
     this.#loop.wake();
   }

@@ -57,8 +57,7 @@ export class PeerLink implements Peers {
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
         step: (message) => {
-          consensus().node.step(message);
-          consensus().wake();
+          consensus().step(message);
           if (isSnapshot(message)) this.#snapshots.stepped(message);
         },
         isRemoved: (other) => cluster.isRemoved(other),
