@@ -1,4 +1,7 @@
 import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { rootCertificates } from "node:tls";
 import { describe, expect, test } from "vitest";
 import type { TlsOptions } from "./client-options.js";
@@ -30,4 +33,23 @@ describe("TLS options", () => {
   ])("that are %s are refused", (_, tls, reason) => {
     expect(() => open(tls)).toThrow(`the TLS options are not usable: ${reason}`);
   });
+});
+
+test("a server may send megabytes ahead, of one call and of all", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const connections = new Connections({ endpoints: [`127.0.0.1:${port}`] });
+  try {
+    connections.pick(undefined).getChannel().getConnectivityState(true);
+    const [session] = await once(server, "session");
+    const windows = () => [
+      session.remoteSettings.initialWindowSize,
+      session.state.remoteWindowSize,
+    ];
+    await expect.poll(() => Math.min(...windows())).toBeGreaterThan(1_000_000);
+  } finally {
+    connections.close();
+    server.close();
+  }
 });

@@ -10,6 +10,11 @@ export const limits = {
   dialTimeoutMs: 2_000,
   /** clientv3's defaultClientMaxSendSize */
   sendBytesMax: 2 * 1024 ** 2,
+  /**
+   * What a server may send ahead, of one call and of all. HTTP/2 begins with 64 KiB a round trip; grpc-go
+   * widens that by itself, up to 16 MiB, and grpc-js does not.
+   */
+  receiveWindowBytes: 4 * 1024 ** 2,
   /** gRPC's floor for client pings; a server closes connections that ping more often. */
   keepaliveTimeMs: 10_000,
   /** etcdctl's --keepalive-timeout */
