@@ -53,3 +53,4 @@ export {
   writeVarint64,
 } from "./varint.js";
 export { waitForSign } from "./wait-for-sign.js";
+export { writeGathered } from "./write-gathered.js";

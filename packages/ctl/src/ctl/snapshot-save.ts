@@ -1,4 +1,4 @@
-import { goDuration, syncPath } from "@kvorum/base";
+import { goDuration, syncPath, writeGathered } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
@@ -82,14 +82,17 @@ async function writePartial(
   const bar = new ProgressBar(context.io.stderr, "snapshot");
   let sizeBytes = 0;
   let version = "";
-  try {
-    logLine(context.io, "info", "fetching snapshot", { endpoint });
+  async function* blobs(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       version ||= chunk.version;
-      await file.write(chunk.blob, sizeBytes);
+      yield chunk.blob;
       sizeBytes += chunk.blob.length;
       bar.update(sizeBytes, sizeBytes + Number(chunk.remainingBytes));
     }
+  }
+  try {
+    logLine(context.io, "info", "fetching snapshot", { endpoint });
+    await writeGathered(file, blobs());
     if (sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
       const text = `sha256 checksum not found [bytes: ${sizeBytes}]`;
       throw new CtlError("interrupted", text);

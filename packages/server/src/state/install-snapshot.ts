@@ -1,13 +1,12 @@
 import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
-import { type File, type FileSystem, hex16, type LogIndex } from "@kvorum/base";
+import { type File, type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { type ImportBoltOptions, importBolt } from "../storage/snapshot/import-bolt.js";
-import { writeGathered } from "../storage/snapshot/write-gathered.js";
 import { StorageError } from "../storage/storage-error.js";
 import { readPosition } from "./position.js";
 import { removeStore } from "./remove-store.js";

@@ -2,8 +2,6 @@
 export const IMPORT_COMMIT_OPS = 10_000;
 /** The same in bytes of keys and values; two such commits are in memory at a time. */
 export const IMPORT_COMMIT_BYTES = 4 * 1024 * 1024;
-/** One write of a db file that arrives. etcd sends it in pieces of 32 KiB. */
-export const ARRIVING_WRITE_BYTES = 1024 * 1024;
 /**
  * Bytes of a snapshot that wait in memory for its receiver; more wait in a file. Source: a few turns
  * of the event loop at the pace of a scan.

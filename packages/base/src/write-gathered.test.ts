@@ -1,10 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { ARRIVING_WRITE_BYTES } from "./limits.js";
-import { writeGathered } from "./write-gathered.js";
+import { GATHERED_WRITE_BYTES, writeGathered } from "./write-gathered.js";
 
-const content = randomBytes(3.5 * ARRIVING_WRITE_BYTES);
+const content = randomBytes(3.5 * GATHERED_WRITE_BYTES);
 
 async function* piecesOf(size: number, failure?: Error): AsyncGenerator<Buffer> {
   for (let at = 0; at < content.length; at += size) yield content.subarray(at, at + size);

@@ -1,5 +1,8 @@
-import type { File } from "@kvorum/base";
-import { ARRIVING_WRITE_BYTES } from "./limits.js";
+import { asBuffer } from "./bytes.js";
+import type { File } from "./file-system.js";
+
+/** One write, in bytes. Source: a choice; etcd sends a snapshot in pieces of 32 KiB. */
+export const GATHERED_WRITE_BYTES = 1024 * 1024;
 
 /**
  * Writes pieces of any size from the file's beginning on, by few writes: each takes a turn of the event
@@ -7,17 +10,17 @@ import { ARRIVING_WRITE_BYTES } from "./limits.js";
  */
 export async function writeGathered(
   file: Pick<File, "write">,
-  pieces: AsyncIterable<Buffer>,
+  pieces: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  let gathering = Buffer.allocUnsafeSlow(ARRIVING_WRITE_BYTES);
-  let lent = Buffer.allocUnsafeSlow(ARRIVING_WRITE_BYTES);
+  let gathering = Buffer.allocUnsafeSlow(GATHERED_WRITE_BYTES);
+  let lent = Buffer.allocUnsafeSlow(GATHERED_WRITE_BYTES);
   let length = 0;
   let position = 0;
   let writing = Promise.resolve();
   try {
     for await (const piece of pieces) {
       for (let at = 0; at < piece.length; ) {
-        const copied = piece.copy(gathering, length, at);
+        const copied = asBuffer(piece).copy(gathering, length, at);
         at += copied;
         length += copied;
         if (length < gathering.length) continue;
