@@ -30,6 +30,8 @@ export const serverLimits = {
    * a choice, well below an election time-out.
    */
   earlyAppendTicks: 3,
+  /** Messages that wait for them. Source: etcd streamBufSize, the most that one batch can bring. */
+  earlyAppendsMax: 4_096,
   /** Data of entries in the apply loop's queue, above which the next ones wait in the log. */
   applyingBytesMax: 16 * 1024 * 1024,
   /**

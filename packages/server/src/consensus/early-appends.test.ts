@@ -39,7 +39,7 @@ function follower(bytesMax = 1_000 * ENTRY_BYTES) {
     return answers();
   };
   receive(1);
-  return { early, answers, receive, tick };
+  return { node, early, answers, receive, tick };
 }
 
 const { earlyAppendTicks } = serverLimits;
@@ -52,6 +52,19 @@ test("a batch that comes last message first is taken whole, and nothing is refus
   expect(receive(2)).toEqual([6]);
   expect(receive(9, 11, 9, 7, 10, 8)).toEqual([11]);
   expect(tick(earlyAppendTicks)).toEqual([]);
+});
+
+test("a commit index and entries that begin at the same place are both taken", () => {
+  const { node, early, receive } = follower();
+  early.step(append(3));
+  early.step({ ...append(3), entries: [], commit: 2 });
+  expect([receive(2), node.committedIndex]).toEqual([[3], 2]);
+});
+
+test("a leader that asks again with each heartbeat is answered", () => {
+  const { receive, tick } = follower();
+  const answers = Array.from({ length: earlyAppendTicks }, () => [...receive(9), ...tick(1)]);
+  expect(answers.flat()).toEqual(["no 8"]);
 });
 
 test("the leader learns of a message that was lost, however many follow it", () => {

@@ -54,13 +54,11 @@ export class EarlyAppends {
   /** Those that are needed last make room. */
   #keep(message: Message): void {
     const kept = this.#kept;
-    const at = kept.findLastIndex(({ index }) => index > message.index) + 1;
-    const isRepeated = kept[at]?.index === message.index;
-    if (at === kept.length) this.#ticks = 0;
-    if (isRepeated) this.#bytes -= bytesOf(kept[at]!);
-    kept.splice(at, isRepeated ? 1 : 0, message);
+    if (message.index < (kept.at(-1)?.index ?? Number.POSITIVE_INFINITY)) this.#ticks = 0;
+    // Two may begin at one place, and both count: one with entries, one with a commit index alone.
+    kept.splice(kept.findLastIndex(({ index }) => index >= message.index) + 1, 0, message);
     this.#bytes += bytesOf(message);
-    const countMax = serverLimits.raftInflightMessagesMax;
+    const countMax = serverLimits.earlyAppendsMax;
     while (kept.length > 1 && (this.#bytes > this.#bytesMax || kept.length > countMax)) {
       this.#bytes -= bytesOf(kept.shift()!);
     }
