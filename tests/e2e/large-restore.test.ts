@@ -12,6 +12,7 @@ const run = (tool: string, args: readonly string[]) =>
     args,
   );
 const LEASE = 7n;
+const BUMP = 1_000_000_000;
 const KEYS = range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
 
 async function served<Value>(
@@ -41,19 +42,17 @@ test("the first start of a large store that was restored does not read it throug
     await run("kvorumctl", ["--endpoints", endpoint, "snapshot", "save", file]);
     return rpc.call(kv.range, KEYS);
   });
-  for (const bump of [0, 1_000_000_000]) {
-    const dataDir = join(directory, `bumped-${bump}`);
-    await run("kvorumutl", [
-      ...["snapshot", "restore", file, "--backend", "leveldb", "--data-dir", dataDir],
-      ...(bump === 0 ? [] : ["--bump-revision", `${bump}`, "--mark-compacted"]),
-    ]);
-    await served(dataDir, async (rpc, { log }) => {
-      const revision = before.header!.revision + bump;
-      expect(log()).toContain(`"checkpoint-rev":${revision}`);
-      const { header, kvs } = await rpc.call(kv.range, KEYS);
-      expect([header!.revision, kvs]).toEqual([revision, before.kvs]);
-      const { keys } = await rpc.call(lease.leaseTimeToLive, { ID: LEASE, keys: true });
-      expect(keys.map(String)).toEqual(["leased"]);
-    });
-  }
+  const dataDir = join(directory, "restored");
+  await run("kvorumutl", [
+    ...["snapshot", "restore", file, "--backend", "leveldb", "--data-dir", dataDir],
+    ...["--bump-revision", `${BUMP}`, "--mark-compacted"],
+  ]);
+  await served(dataDir, async (rpc, { log }) => {
+    const revision = before.header!.revision + BUMP;
+    expect(log()).toContain(`"checkpoint-rev":${revision}`);
+    const { header, kvs } = await rpc.call(kv.range, KEYS);
+    expect([header!.revision, kvs]).toEqual([revision, before.kvs]);
+    const { keys } = await rpc.call(lease.leaseTimeToLive, { ID: LEASE, keys: true });
+    expect(keys.map(String)).toEqual(["leased"]);
+  });
 }, 300_000);

@@ -5,6 +5,8 @@ const SLOWEST = [
   "cluster/snapshot-install",
   "e2e/kill",
   "integration/differential",
+  "cluster/small-limits",
+  "cluster/slow-member",
   "cluster/faults",
   "cluster/certificates",
   "package/install",
