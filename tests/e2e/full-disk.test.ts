@@ -1,6 +1,7 @@
-import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { appendFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { KillLoad } from "../support/kill-load.js";
@@ -121,3 +122,19 @@ function fillUp(file: string): void {
     }
   }
 }
+
+describe("a full disk under kvorumctl", () => {
+  const disk = useDisk();
+
+  needsRoot("ends a snapshot, whose file is named and removed", async () => {
+    writeFileSync(join(disk, "ballast"), Buffer.alloc(DISK_BYTES - 8_192, 1));
+    const node = await startKvorum("memory");
+    const tool = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
+    const file = join(disk, "a.snap");
+    const { stderr } = spawnSync(tool, ["--endpoints", node.endpoint, "snapshot", "save", file]);
+    await node.stop();
+    const text = `could not write snapshot: write ${file}.part: no space left on device`;
+    expect(String(stderr)).toContain(text);
+    expect(readdirSync(disk)).toEqual(["ballast"]);
+  });
+});

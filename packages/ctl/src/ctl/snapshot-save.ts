@@ -1,4 +1,4 @@
-import { goDuration, syncPath, writeGathered } from "@kvorum/base";
+import { type File, goDuration, syncPath, writeGathered } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
@@ -92,12 +92,14 @@ async function writePartial(
   }
   try {
     logLine(context.io, "info", "fetching snapshot", { endpoint });
-    await writeGathered(file, blobs());
+    const write: File["write"] = (bytes, position) =>
+      file.write(bytes, position).catch(refuse("write", `write ${partial}`));
+    await writeGathered({ write }, blobs());
     if (sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
       const text = `sha256 checksum not found [bytes: ${sizeBytes}]`;
       throw new CtlError("interrupted", text);
     }
-    await file.sync();
+    await file.sync().catch(refuse("fsync", `sync ${partial}`));
   } finally {
     bar.stop();
     await file.close();
@@ -107,4 +109,12 @@ async function writePartial(
   const report = { endpoint, size, took, "etcd-version": version };
   logLine(context.io, "info", "fetched snapshot", report);
   return version;
+}
+
+/** Makes a failure of the file's system call etcdctl's error. */
+function refuse(action: string, call: string): (cause: unknown) => never {
+  return (cause) => {
+    const text = `could not ${action} snapshot: ${call}: ${systemText(cause)}`;
+    throw new CtlError("interrupted", text, { cause });
+  };
 }
