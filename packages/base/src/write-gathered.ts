@@ -7,6 +7,8 @@ export const GATHERED_WRITE_BYTES = 1024 * 1024;
 /**
  * Writes pieces of any size from the file's beginning on, by few writes: each takes a turn of the event
  * loop. One is under way while the next is gathered, and none any more when this settles.
+ * @param pieces each is copied before the next is asked for
+ * @throws errors of the file and of `pieces`; a part is written then
  */
 export async function writeGathered(
   file: Pick<File, "write">,

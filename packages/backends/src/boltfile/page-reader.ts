@@ -31,7 +31,7 @@ export class PageReader {
     this.pageCount = options.pageCount;
   }
 
-  /** So many pages hold most pages with their overflow: only a page's own header tells its length. */
+  /** In pages: enough for most, with their overflow. Only a page's own header tells its length. */
   get likelyLength(): number {
     return Math.round(2 * this.#meanLength - 1);
   }
@@ -63,7 +63,10 @@ export class PageReader {
     return this.read(id, length);
   }
 
-  /** The bytes of `count` pages from `first` on, or of those that the file has from there. */
+  /**
+   * The bytes of `count` pages from `first` on, or of those that the file has from there.
+   * @throws BackendError "FORMAT" when the file was cut short, "IO"
+   */
   async read(first: number, count: number): Promise<Buffer> {
     const position = first * this.pageSize;
     const bytes = Buffer.allocUnsafeSlow(Math.min(count, this.pageCount - first) * this.pageSize);

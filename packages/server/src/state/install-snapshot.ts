@@ -102,8 +102,8 @@ export async function hasReceived(place: InstallPlace, index: LogIndex): Promise
 
 /**
  * Opens the store that has arrived, or builds one from the received database, beside that in use.
- * @throws StorageError "NOT_FOUND" when neither is there; BackendError "FORMAT" when the database is
- *   damaged
+ * @throws StorageError "NOT_FOUND" when neither is there; BackendError "FORMAT" or MvccError
+ *   "CORRUPT" when the database is damaged
  */
 export async function buildFromReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {
   const { fs, engine, dataDir, warn } = place;

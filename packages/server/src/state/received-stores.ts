@@ -83,8 +83,9 @@ export class ReceivedStores {
   }
 
   /**
-   * The log has passed a snapshot while it arrived, so that nobody will need its db file. An older one
-   * than that which was claimed goes with that.
+   * Removes the db file of a snapshot that the log has passed while it arrived. Files up to the claimed
+   * index are left to its install.
+   * @throws errors of the file system
    */
   async discardDatabase(index: LogIndex): Promise<void> {
     const { fs, engine, dataDir } = this.#place;
