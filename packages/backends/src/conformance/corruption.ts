@@ -82,7 +82,8 @@ function positionOf(size: number, place: number): number {
   return Math.max(0, Math.min(Math.floor(size * place), size - DAMAGED_BYTES));
 }
 
-async function damage(path: string, position: number): Promise<void> {
+/** Inverts some bytes of a file. */
+export async function damage(path: string, position: number): Promise<void> {
   const handle = await open(path, "r+");
   try {
     const bytes = Buffer.alloc(DAMAGED_BYTES);
@@ -144,7 +145,8 @@ async function inspectBucket(
   return told;
 }
 
-function checkError(error: unknown, directory: string): void {
+/** Asserts that an error tells of damage within the directory. */
+export function checkError(error: unknown, directory: string): void {
   assert.ok(
     error instanceof BackendError,
     `damage must be told by a BackendError, not: ${String(error)}`,

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { appendFile, mkdir, readdir } from "node:fs/promises";
+import { statSync } from "node:fs";
+import { appendFile, cp, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastBackend, FastEngine, FastView } from "../fast-paths.js";
@@ -8,9 +9,13 @@ import { endMark } from "../filestream/write-pieces.js";
 import type { Op } from "../port.js";
 import { assertRecords } from "./assertions.js";
 import { type ConformanceContext, collect, collectNow } from "./context.js";
-import { revisionKey } from "./model.js";
+import { checkError, damage } from "./corruption.js";
+import { noise, revisionKey } from "./model.js";
 
 const NAME = "the files that another member gets are the store of one moment";
+const DAMAGE_NAME = "damage to a file does not reach another member";
+/** The largest ones: of small values and of large ones, if the engine keeps them apart. */
+const DAMAGED_FILES = 2;
 
 /** Of engines that name a `fileForm`. */
 export function testFiles(context: ConformanceContext): void {
@@ -37,6 +42,48 @@ export function testFiles(context: ConformanceContext): void {
     const left = (await readdir(directory)).filter((name) => name.includes("copy"));
     assert.deepEqual(left, [], "a copy is left in the store's directory");
   });
+
+  context.test(DAMAGE_NAME, async (engine: FastEngine, directory) => {
+    if (engine.fileForm === undefined) {
+      return context.skip(DAMAGE_NAME, "the engine has no fileForm");
+    }
+    const store = await engine.open({ directory });
+    await store.commit(generation(1).map((op, i) => ({ ...op, value: noise(i * 10, i) })));
+    await store.defragment(() => {});
+    const expected = await collectNow(store, "key").finally(() => store.close());
+    const files = (await readdir(directory))
+      .map((name) => ({ name, stat: statSync(join(directory, name)) }))
+      .filter(({ stat }) => stat.isFile())
+      .sort((left, right) => right.stat.size - left.stat.size);
+    for (const { name, stat } of files.slice(0, DAMAGED_FILES)) {
+      const damaged = `${directory}-${name}`;
+      await cp(directory, damaged, { recursive: true });
+      await damage(join(damaged, name), Math.floor(stat.size / 2));
+      const other = `${damaged}-other`;
+      if (!(await sendUnlessDamaged(engine, { from: damaged, to: other }))) continue;
+      const copy = await engine.open({ directory: other });
+      const found = await collectNow(copy, "key").finally(() => copy.close());
+      assertRecords(found, expected, `a copy that was sent with damage to ${name}`);
+    }
+  });
+}
+
+/** False when the sender told of damage. */
+async function sendUnlessDamaged(
+  engine: FastEngine,
+  { from, to }: { readonly from: string; readonly to: string },
+): Promise<boolean> {
+  let store: FastBackend | undefined;
+  try {
+    store = await engine.open({ directory: from });
+    await saveFiles(await store.view({ files: true }), to);
+    return true;
+  } catch (error) {
+    checkError(error, from);
+    return false;
+  } finally {
+    await store?.close();
+  }
 }
 
 async function saveFiles(view: FastView, directory: string): Promise<void> {

@@ -171,11 +171,10 @@ export class DefinedBackend implements FastBackend {
 
   /** Undefined when the store makes none, or can't: its records travel then. */
   async #copy(): Promise<StoreCopy | undefined> {
-    const copy = this.#store.copy?.bind(this.#store);
-    if (copy === undefined) return undefined;
+    if (this.#store.copy === undefined) return undefined;
     const directory = this.#directory;
     try {
-      return await makeCopy({ copy }, { directory, number: ++this.#copies });
+      return await makeCopy(this.#store, { directory, number: ++this.#copies });
     } catch (error) {
       const reason = messageOf(error);
       this.#warn?.(`${directory}: can't copy its files, so a member gets its records: ${reason}`);

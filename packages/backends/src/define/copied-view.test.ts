@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastBackend, FastView } from "../fast-paths.js";
@@ -12,10 +13,14 @@ let directory: string;
 let warnings: string[];
 let beforeScan: Promise<void>;
 let afterCopy: (into: string) => void;
+let isWhole: ((path: string) => boolean | Promise<boolean>) | undefined;
+let scans: number;
 beforeEach(() => {
   directory = fs.mkdtempSync(join(tmpdir(), "kvorum-copies-"));
   warnings = [];
   afterCopy = () => {};
+  isWhole = undefined;
+  scans = 0;
   beforeScan = Promise.resolve();
 });
 afterEach(() => fs.rmSync(directory, { recursive: true }));
@@ -26,9 +31,12 @@ const records = () => fs.readdirSync(directory).filter((name) => /^[0-9a-f]+$/.t
 const engine = defineEngine({
   name: "linked",
   fileForm: "1",
+  keyBytesMax: 100,
   open: () => ({
+    ...(isWhole && { isWhole }),
     get: () => undefined,
     async *scan(bucket, { start }) {
+      scans++;
       await beforeScan;
       for (const name of bucket === "key" ? records().sort() : []) {
         const key = Buffer.from(name, "hex");
@@ -73,7 +81,12 @@ test("a store is copied only for who asks, and the copy goes with the view or th
   expect(fs.readdirSync(directory)).toEqual(["01", "02"]);
 });
 
-test("files with a damaged record don't end in order", async () => {
+test.each([
+  ["has no check", undefined],
+  ["doubts the last file", (path: string) => !path.endsWith("02")],
+  ["answers nothing", (() => {}) as () => never],
+])("files with a damaged record don't end in order, if the store %s", async (_, check) => {
+  isWhole = check;
   const store = await open();
   fs.writeFileSync(join(directory, "02"), "damage", { flag: "r+" });
   const view = await store.view({ files: true });
@@ -81,7 +94,39 @@ test("files with a damaged record don't end in order", async () => {
   await store.close();
 });
 
-test("a check that outlasts the files leaves the stream not silent", async () => {
+test.each([true, false])("records are scanned only after a doubt: whole is %s", async (answer) => {
+  const asked: string[] = [];
+  isWhole = (path) => asked.push(path) > 0 && answer;
+  const store = await open();
+  expect(await bytesOf(await store.view({ files: true }))).toBeGreaterThan(2 * VALUE.length);
+  expect(scans > 0).toBe(!answer);
+  const names = answer ? ["01", "02"] : ["01"];
+  expect(asked).toEqual(names.map((name) => join(directory, "kvorum-copy-1", name)));
+  await store.close();
+});
+
+test("an error of the store's check ends the stream, and names the file", async () => {
+  isWhole = () => Promise.reject(new Error("can't read"));
+  const store = await open();
+  await expect(bytesOf(await store.view({ files: true }))).rejects.toThrow(/01.*can't read/);
+  await store.close();
+});
+
+test("the copy stays until the check of its file has ended", async () => {
+  let wasThere: boolean | undefined;
+  isWhole = async (path) => {
+    await delay(50);
+    wasThere = fs.existsSync(path);
+    return true;
+  };
+  const store = await open();
+  for await (const _ of (await store.view({ files: true })).files!(new ChunkMemory())) break;
+  await store.close();
+  expect(wasThere).toBe(true);
+});
+
+test.each(["scan", "check"])("a %s that outlasts the files leaves no silence", async (kind) => {
+  if (kind === "check") isWhole = () => beforeScan.then(() => true);
   const store = await open();
   const view = await store.view({ files: true });
   let goOn = () => {};

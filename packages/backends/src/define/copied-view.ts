@@ -17,22 +17,25 @@ const PREFIX = "kvorum-copy-";
 export interface StoreCopy {
   readonly directory: string;
   readonly names: readonly string[];
+  /** The store's own check of one file, if it has one. */
+  readonly isWhole: Store["isWhole"];
 }
 
 /**
- * Has the store copy itself into `directory`, its own; nothing is left when that fails.
+ * Has a store with `copy` copy itself into `directory`, its own; nothing is left when that fails.
  * @param number another one for each copy that is there at a time
  */
 export async function makeCopy(
-  store: Required<Pick<Store, "copy">>,
+  store: Store,
   { directory: parent, number }: { readonly directory: string; readonly number: number },
 ): Promise<StoreCopy> {
   const directory = join(parent, `${PREFIX}${number}`);
   try {
-    await store.copy(directory);
+    await store.copy!(directory);
     const entries = await readdir(directory, { withFileTypes: true });
     const odd = entries.find((entry) => !entry.isFile() || !FILE_NAME.test(entry.name));
-    if (odd === undefined) return { directory, names: entries.map(({ name }) => name) };
+    const names = entries.map(({ name }) => name);
+    if (odd === undefined) return { directory, names, isWhole: store.isWhole?.bind(store) };
     const text = "is no file with a name of letters, digits, dots and dashes";
     throw new BackendError("ENGINE", `${join(directory, odd.name)} ${text}`);
   } catch (error) {
@@ -50,14 +53,16 @@ export async function removeCopies(directory: string, name?: string): Promise<vo
 }
 
 /**
- * A view with a copy of the store's files at the same moment. Nobody here knows their format, so they
- * are checked by a scan of the view while they are sent: the stream doesn't end in order before every
- * record has been found whole, and a receiver drops one that doesn't.
+ * A view with a copy of the store's files at the same moment. They are checked while they are sent: the
+ * stream doesn't end in order before all is found whole, and a receiver drops one that doesn't. The
+ * store checks each file, if it can. Otherwise, and from its first doubt on, a scan of the view decides.
  */
 export class CopiedView implements FastView {
   readonly #view: View;
   readonly #copy: StoreCopy;
   readonly #onClose: (view: CopiedView) => void;
+  /** The store's check of the file that is being sent. */
+  #fileCheck: Promise<unknown> | undefined;
   #closing: Promise<void> | undefined;
 
   /** Both become this object's. */
@@ -72,21 +77,21 @@ export class CopiedView implements FastView {
   }
 
   async *files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
-    let hasFailed = false;
-    const checked = this.#check();
-    checked.catch(() => {
-      hasFailed = true;
-    });
     const chunks = new ChunkMemory();
+    let scan = this.#copy.isWhole === undefined ? beside(this.#scanAll()) : undefined;
     for (const name of this.#copy.names) {
+      // Both read the file at the same time, so that it comes from the disk once.
+      const check = scan === undefined ? beside(this.#isWhole(name)) : undefined;
+      this.#fileCheck = check?.result;
       for await (const chunk of this.#piecesOf(name, chunks)) {
-        if (hasFailed) await checked;
+        if (scan?.hasFailed) await scan.result;
         yield chunk;
         for (const spare of memory.takeSpare()) chunks.give(Buffer.from(spare));
       }
+      if (check !== undefined && !(yield* marksUntil(check.result))) scan = beside(this.#scanAll());
     }
-    // Of a large store the check takes minutes longer than the files.
-    while (!(await isDoneWithin(checked, WAIT_MARK_MS))) yield waitMark();
+    // Of a large store a scan takes minutes longer than the files.
+    if (scan !== undefined) yield* marksUntil(scan.result);
   }
 
   close(): Promise<void> {
@@ -96,6 +101,8 @@ export class CopiedView implements FastView {
 
   async #close(): Promise<void> {
     try {
+      // The store may be closed next.
+      await Promise.allSettled([this.#fileCheck]);
       await this.#view.close();
     } finally {
       await rm(this.#copy.directory, { recursive: true, force: true });
@@ -103,7 +110,16 @@ export class CopiedView implements FastView {
     }
   }
 
-  async #check(): Promise<void> {
+  async #isWhole(name: string): Promise<boolean> {
+    const path = join(this.#copy.directory, name);
+    try {
+      return (await this.#copy.isWhole?.(path)) === true;
+    } catch (error) {
+      throw toBackendError(error, path);
+    }
+  }
+
+  async #scanAll(): Promise<void> {
     for (const bucket of BUCKETS) {
       for await (const batch of this.scan(bucket)) batch.packed?.recycle?.();
     }
@@ -127,8 +143,28 @@ export class CopiedView implements FastView {
   }
 }
 
+/** Work whose result is asked for later, or never. */
+interface Beside<Result> {
+  readonly result: Promise<Result>;
+  hasFailed: boolean;
+}
+
+function beside<Result>(result: Promise<Result>): Beside<Result> {
+  const work = { result, hasFailed: false };
+  result.catch(() => {
+    work.hasFailed = true;
+  });
+  return work;
+}
+
+/** Keeps the stream from falling silent until the work has its result. */
+async function* marksUntil<Result>(work: Promise<Result>): AsyncGenerator<Buffer, Result> {
+  while (!(await isDoneWithin(work, WAIT_MARK_MS))) yield waitMark();
+  return work;
+}
+
 /** Rejects when the work does. */
-function isDoneWithin(work: Promise<void>, durationMs: number): Promise<boolean> {
+function isDoneWithin(work: Promise<unknown>, durationMs: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const timer = nodeClock.after(durationMs, () => resolve(false));
     work.then(() => resolve(true), reject).finally(() => timer.clear());

@@ -62,6 +62,12 @@ export interface Store extends Scannable {
    */
   copy?(directory: string): unknown;
 
+  /**
+   * Whether a file of such a copy is undamaged, by the engine's own checksums; false when in doubt.
+   * It may be called during any other call. If all files are, no scan checks the copy.
+   */
+  isWhole?(path: string): boolean | Promise<boolean>;
+
   /** Releases the files; what it returns is awaited. */
   close?(): unknown;
 }

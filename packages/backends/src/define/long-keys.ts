@@ -140,6 +140,7 @@ export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
       },
     }),
     ...(store.copy && { copy: (directory: string) => store.copy!(directory) }),
+    ...(store.isWhole && { isWhole: (path: string) => store.isWhole!(path) }),
     ...(store.close && { close: () => store.close!() }),
   };
 }
