@@ -1,6 +1,7 @@
 import type { Readable, RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
 import { BackendError, defineEngine, type Scannable } from "@kvorum/backends/define";
 import { closeDatabase, type Database, openDatabase } from "./database.js";
+import { FileCheck } from "./file-check.js";
 import { loadLibrary } from "./library.js";
 import { sizeOf } from "./size.js";
 
@@ -48,6 +49,7 @@ export const engine = defineEngine({
       ...{ compression, parallelismThreads: threads, writeBufferSize: writeBuffer },
       ...FIXED_OPTIONS,
     });
+    const files = new FileCheck(compression);
     return {
       get: (bucket, key) => database[bucket].getSync(key),
       scan: scanOf(database),
@@ -73,6 +75,7 @@ export const engine = defineEngine({
       },
 
       copy: (into) => database.key.createCheckpoint(into),
+      isWhole: (path) => files.isWhole(path),
 
       stat: () => sizeOf(database),
 

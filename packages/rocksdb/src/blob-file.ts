@@ -1,0 +1,67 @@
+import { crc32c } from "@node-rs/crc32";
+import type { FileWindow } from "./file-window.js";
+
+/**
+ * A file of large values. Numbers are little-endian, checksums are masked CRC-32C. Source:
+ * db/blob/blob_log_format.h in RocksDB.
+ *
+ *     file   = header | record ... | footer
+ *     header = magic (4) | version (4) | column family (4) | flags (1) | compression (1) | times (16)
+ *     record = key length (8) | value length (8) | time (8) | checksum of these (4)
+ *              | checksum of the rest (4) | key | value
+ *     footer = magic (4) | count of records (8) | times (16) | checksum of these (4)
+ */
+const HEADER_BYTES = 30;
+const RECORD_HEADER_BYTES = 32;
+const FOOTER_BYTES = 32;
+const MAGIC = 0x00248f37;
+const VERSION = 1;
+
+/** What the header has to say, in RocksDB's numbers: it has no checksum. */
+export interface BlobHeader {
+  readonly family: number;
+  readonly compression: number;
+}
+
+/**
+ * Whether every byte of the file is as RocksDB wrote it. Nothing is unpacked.
+ * @throws errors of the file
+ */
+export async function isWholeBlobFile(file: FileWindow, header: BlobHeader): Promise<boolean> {
+  if (!(await file.read(0, HEADER_BYTES))?.equals(encodeHeader(header))) return false;
+  const footerAt = file.sizeBytes - FOOTER_BYTES;
+  let position = HEADER_BYTES;
+  let count = 0;
+  for (; position < footerAt; count++) {
+    const head = await file.read(position, RECORD_HEADER_BYTES);
+    if (head === undefined || checksumOf(head.subarray(0, 24)) !== head.readUInt32LE(24)) {
+      return false;
+    }
+    const restBytes = Number(head.readBigUInt64LE(0) + head.readBigUInt64LE(8));
+    const expected = head.readUInt32LE(28);
+    const rest = await file.read(position + RECORD_HEADER_BYTES, restBytes);
+    if (rest === undefined || checksumOf(rest) !== expected) return false;
+    position += RECORD_HEADER_BYTES + restBytes;
+  }
+  const footer = await file.read(position, FOOTER_BYTES);
+  return (
+    footer !== undefined &&
+    checksumOf(footer.subarray(0, 28)) === footer.readUInt32LE(28) &&
+    footer.readBigUInt64LE(4) === BigInt(count)
+  );
+}
+
+function encodeHeader({ family, compression }: BlobHeader): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32LE(MAGIC, 0);
+  header.writeUInt32LE(VERSION, 4);
+  header.writeUInt32LE(family, 8);
+  header.writeUInt8(compression, 13);
+  return header;
+}
+
+/** Source: Mask in util/crc32c.h. */
+function checksumOf(bytes: Buffer): number {
+  const crc = crc32c(bytes);
+  return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
+}

@@ -1,0 +1,46 @@
+import { open } from "node:fs/promises";
+import { extname } from "node:path";
+import { BUCKETS } from "@kvorum/backends/define";
+import type { IHasher } from "hash-wasm";
+import xxhash3 from "hash-wasm/dist/xxhash3.umd.min.js";
+import { isWholeBlobFile } from "./blob-file.js";
+import { FileWindow } from "./file-window.js";
+import { isWholeTable } from "./table-file.js";
+import { COMPRESSIONS } from "./table-index.js";
+
+/** RocksDB numbers column families as they are made, after one of its own. */
+const FAMILY_OF_REVISIONS = BUCKETS.indexOf("key") + 1;
+
+/**
+ * Checks a store's files by RocksDB's own checksums, which its library offers no call for. That takes
+ * a small part of the time of a scan, which unpacks every value.
+ */
+export class FileCheck {
+  readonly #compression: number;
+  #hasher: Promise<IHasher> | undefined;
+
+  constructor(compression: keyof typeof COMPRESSIONS) {
+    this.#compression = COMPRESSIONS[compression];
+  }
+
+  /**
+   * False for damage, and for what can't be told from it here: a table whose index is packed with LZ4
+   * or Snappy, and large values of another compression, or of another bucket than that of revisions.
+   * @throws errors of the file, and of zstd
+   */
+  async isWhole(path: string): Promise<boolean> {
+    const kind = extname(path);
+    // The others hold no records, and RocksDB checks them when it opens the store.
+    if (kind !== ".sst" && kind !== ".blob") return true;
+    const file = await open(path, "r");
+    try {
+      const window = new FileWindow(file, (await file.stat()).size);
+      const header = { family: FAMILY_OF_REVISIONS, compression: this.#compression };
+      if (kind === ".blob") return await isWholeBlobFile(window, header);
+      this.#hasher ??= xxhash3.createXXHash3();
+      return await isWholeTable(window, await this.#hasher);
+    } finally {
+      await file.close();
+    }
+  }
+}
