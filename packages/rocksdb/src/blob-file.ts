@@ -1,3 +1,4 @@
+import { BUCKETS } from "@kvorum/backends/define";
 import { crc32c } from "@node-rs/crc32";
 import type { FileWindow } from "./file-window.js";
 
@@ -11,11 +12,14 @@ import type { FileWindow } from "./file-window.js";
  *              | checksum of the rest (4) | key | value
  *     footer = magic (4) | count of records (8) | times (16) | checksum of these (4)
  */
-const HEADER_BYTES = 30;
+export const HEADER_BYTES = 30;
 const RECORD_HEADER_BYTES = 32;
 const FOOTER_BYTES = 32;
 const MAGIC = 0x00248f37;
 const VERSION = 1;
+
+/** RocksDB numbers column families as they are made, after one of its own. */
+export const FAMILY_OF_REVISIONS = BUCKETS.indexOf("key") + 1;
 
 /** What the header has to say, in RocksDB's numbers: it has no checksum. */
 export interface BlobHeader {
@@ -49,6 +53,38 @@ export async function isWholeBlobFile(file: FileWindow, header: BlobHeader): Pro
     checksumOf(footer.subarray(0, 28)) === footer.readUInt32LE(28) &&
     footer.readBigUInt64LE(4) === BigInt(count)
   );
+}
+
+/** The column family of a file that begins with these bytes. */
+export function familyOf(head: Buffer): number | undefined {
+  return head.length < HEADER_BYTES ? undefined : head.readUInt32LE(8);
+}
+
+/** Consecutive records; the keys are copies. */
+export interface BlobRecords {
+  readonly firstKey: Buffer;
+  readonly lastKey: Buffer;
+  /** With all of the last value, which may end beyond the piece. */
+  readonly sizeBytes: number;
+}
+
+/** The records whose keys are in a piece that begins with a record, unchecked; undefined for none. */
+export function recordsIn(piece: Buffer): BlobRecords | undefined {
+  const keyAt = (at: number) => {
+    const start = at + RECORD_HEADER_BYTES;
+    return Buffer.from(piece.subarray(start, start + piece.readUInt32LE(at)));
+  };
+  let last: number | undefined;
+  let position = 0;
+  while (position + RECORD_HEADER_BYTES <= piece.length) {
+    // The footer ends this too: its magic is a length of 2 MB.
+    const keyEnd = position + RECORD_HEADER_BYTES + piece.readUInt32LE(position);
+    if (keyEnd > piece.length) break;
+    last = position;
+    position = keyEnd + piece.readUInt32LE(position + 8);
+  }
+  if (last === undefined) return undefined;
+  return { firstKey: keyAt(0), lastKey: keyAt(last), sizeBytes: position };
 }
 
 function encodeHeader({ family, compression }: BlobHeader): Buffer {

@@ -1,8 +1,9 @@
 import type { Readable, RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
-import { BackendError, defineEngine, type Scannable } from "@kvorum/backends/define";
+import { BackendError, defineEngine } from "@kvorum/backends/define";
 import { closeDatabase, type Database, openDatabase } from "./database.js";
 import { FileCheck } from "./file-check.js";
 import { loadLibrary } from "./library.js";
+import { type Scan, withReadAhead } from "./read-ahead.js";
 import { sizeOf } from "./size.js";
 
 const library = loadLibrary();
@@ -71,7 +72,8 @@ export const engine = defineEngine({
         const transaction = new library.Transaction(database.key.store);
         // With its first read it begins to show the store as it is now.
         transaction.getSync(Buffer.alloc(1));
-        return { scan: scanOf(database, transaction), close: () => transaction.abort() };
+        const scan = withReadAhead(scanOf(database, transaction), directory);
+        return { scan, close: () => transaction.abort() };
       },
 
       copy: (into) => database.key.createCheckpoint(into),
@@ -107,7 +109,7 @@ function copyOf(memory: Buffer, end: number): Buffer {
 }
 
 /** @param transaction shows the store as it was */
-function scanOf(database: Database, transaction?: Transaction): Scannable["scan"] {
+function scanOf(database: Database, transaction?: Transaction): Scan {
   return function* (bucket, { start, end }) {
     const family: Readable = database[bucket];
     const from = start.length === 0 ? {} : { start };

@@ -1,15 +1,11 @@
 import { open } from "node:fs/promises";
 import { extname } from "node:path";
-import { BUCKETS } from "@kvorum/backends/define";
 import type { IHasher } from "hash-wasm";
 import xxhash3 from "hash-wasm/dist/xxhash3.umd.min.js";
-import { isWholeBlobFile } from "./blob-file.js";
+import { FAMILY_OF_REVISIONS, isWholeBlobFile } from "./blob-file.js";
 import { FileWindow } from "./file-window.js";
 import { isWholeTable } from "./table-file.js";
 import { COMPRESSIONS } from "./table-index.js";
-
-/** RocksDB numbers column families as they are made, after one of its own. */
-const FAMILY_OF_REVISIONS = BUCKETS.indexOf("key") + 1;
 
 /**
  * Checks a store's files by RocksDB's own checksums, which its library offers no call for. That takes

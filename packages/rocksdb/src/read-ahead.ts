@@ -1,0 +1,99 @@
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
+import { join } from "node:path";
+import type { Bucket, StoredEntry, StoredRange } from "@kvorum/backends/define";
+import { FAMILY_OF_REVISIONS, familyOf, HEADER_BYTES, recordsIn } from "./blob-file.js";
+
+export type Scan = (bucket: Bucket, range: StoredRange) => Iterable<StoredEntry>;
+
+/** Read at once: some 300 of a cluster's objects. */
+const PIECE_BYTES = 1024 * 1024;
+/** Enough for a file's header and its first key. */
+const HEAD_BYTES = 4_096;
+/** A scan that ends before this many records does not pay for a look at every file. */
+const RECORDS_BEFORE = 1_000;
+
+/**
+ * The same scans of a view; those of the revisions from the first on read their values ahead. A scan
+ * comes in parts, each of which begins right after the last key of the one before.
+ */
+export function withReadAhead(scan: Scan, directory: string): Scan {
+  let latest: { readonly ahead: ReadAhead; key: Uint8Array } | undefined;
+  function* scanRevisions(range: StoredRange): Iterable<StoredEntry> {
+    const { start } = range;
+    if (start.length === 0) latest = { ahead: new ReadAhead(directory), key: start };
+    const own =
+      latest !== undefined && start.subarray(0, -1).equals(latest.key) ? latest : undefined;
+    for (const entry of scan("key", range)) {
+      if (own !== undefined) {
+        own.key = entry[0];
+        own.ahead.pass(own.key);
+      }
+      yield entry;
+    }
+  }
+  return (bucket, range) => (bucket === "key" ? scanRevisions(range) : scan(bucket, range));
+}
+
+/** A file is in the system's cache up to `position`, which is the end of the record with `key`. */
+interface Cursor {
+  readonly path: string;
+  readonly position: number;
+  readonly key: Buffer;
+}
+
+/**
+ * Brings the large values into the system's cache, ahead of a scan of all revisions. RocksDB reads them
+ * one by one, and tells the system not to read ahead. Each file has its values in the order of their
+ * keys, so its next piece is due when the scan passes the last key of the piece before.
+ */
+class ReadAhead {
+  readonly #directory: string;
+  /** By their keys, the lowest last. */
+  #cursors: Cursor[] = [];
+  #memory = Buffer.alloc(0);
+  #records = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** To be called with each key of the scan, in order. Reads one piece at most. */
+  pass(key: Uint8Array): void {
+    if (++this.#records === RECORDS_BEFORE) this.#begin();
+    const due = this.#cursors.at(-1);
+    if (due === undefined || due.key.compare(key) > 0) return;
+    this.#cursors.pop();
+    const { path, position } = due;
+    const records = recordsIn(this.#read(path, { position, count: PIECE_BYTES }));
+    if (records === undefined) return;
+    const next = { path, position: position + records.sizeBytes, key: records.lastKey };
+    const above = this.#cursors.findLastIndex((other) => other.key.compare(next.key) > 0);
+    this.#cursors.splice(above + 1, 0, next);
+  }
+
+  #begin(): void {
+    this.#memory = Buffer.allocUnsafe(PIECE_BYTES);
+    for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(".blob"))) {
+      const path = join(this.#directory, name);
+      const head = this.#read(path, { position: 0, count: HEAD_BYTES });
+      if (familyOf(head) !== FAMILY_OF_REVISIONS) continue;
+      const key = recordsIn(head.subarray(HEADER_BYTES))?.firstKey;
+      if (key !== undefined) this.#cursors.push({ path, position: HEADER_BYTES, key });
+    }
+    this.#cursors.sort((left, right) => right.key.compare(left.key));
+  }
+
+  /** Valid until the next call. */
+  #read(path: string, { position, count }: { position: number; count: number }): Buffer {
+    let file: number | undefined;
+    try {
+      file = openSync(path, "r");
+      return this.#memory.subarray(0, readSync(file, this.#memory, 0, count, position));
+    } catch {
+      // A compaction has removed the file. Any other error is RocksDB's to tell, if it needs the bytes.
+      return Buffer.alloc(0);
+    } finally {
+      if (file !== undefined) closeSync(file);
+    }
+  }
+}
