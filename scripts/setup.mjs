@@ -42,33 +42,37 @@ function isInstalled() {
   return statSync(marker).mtimeMs >= statSync(join(root, "package-lock.json")).mtimeMs;
 }
 
-/** Libraries that only some need, by the engine. */
+/** Libraries that only some need, by the engine; each is for the case that those before it fail. */
 const LIBRARIES = {
-  /** In Node 20 it is compiled, once; later versions of Node have it from the first installation. */
+  /** In Node 20 it is compiled, once; later versions of Node have it from their own `npm ci`. */
   async sqlite() {
-    const { SQLITE_NAME, SQLITE_SPECIFIER } = await import(
-      built("backends/dist/sqlite/library.js")
-    );
-    return {
-      name: SQLITE_NAME,
-      specifier: SQLITE_SPECIFIER,
-      load: `(await import(${JSON.stringify(built("backends/dist/sqlite/library.js"))})).loadSqlite()`,
-      text:
-        `Installing SQLite for Node ${process.versions.node}. Where it has to be compiled, this takes ` +
-        "a C++ compiler, make, python3 and a minute or two, once; Node 22 and later need none of it",
-    };
+    const library = built("backends/dist/sqlite/library.js");
+    const { sqliteLibraries } = await import(library);
+    return sqliteLibraries().map(({ name, specifier, isCompiled }) => ({
+      folder: isCompiled ? "sqlite" : "sqlite-binaries",
+      name,
+      specifier,
+      load: `(await import(${JSON.stringify(library)})).loadSqlite()`,
+      text: isCompiled
+        ? `Installing SQLite for Node ${process.versions.node}. Where it has to be compiled, this takes ` +
+          "a C++ compiler, make, python3 and a minute or two, once; Node 22 and later need none of it"
+        : "Installing SQLite's library, once",
+    }));
   },
   async rocksdb() {
     const library = built("rocksdb/dist/library.js");
     const { ROCKSDB_NAME, ROCKSDB_SPECIFIER, faultOfNode } = await import(library);
     // No library helps this version of Node; the engine says so.
-    if (faultOfNode() !== undefined) return undefined;
-    return {
-      name: ROCKSDB_NAME,
-      specifier: ROCKSDB_SPECIFIER,
-      load: `(await import(${JSON.stringify(library)})).loadLibrary()`,
-      text: "Installing RocksDB's library, once",
-    };
+    if (faultOfNode() !== undefined) return [];
+    return [
+      {
+        folder: "rocksdb",
+        name: ROCKSDB_NAME,
+        specifier: ROCKSDB_SPECIFIER,
+        load: `(await import(${JSON.stringify(library)})).loadLibrary()`,
+        text: "Installing RocksDB's library, once",
+      },
+    ];
   },
 };
 
@@ -88,18 +92,20 @@ export async function setup({ engines, wanted = [] }) {
   run(process.execPath, [join(root, "node_modules", "typescript", "bin", "tsc"), "-b"]);
   run(process.execPath, [join(root, "scripts", "package", "build.mjs")]);
   for (const engine of [...engines, ...wanted]) {
-    const library = await LIBRARIES[engine]?.();
-    if (library !== undefined) install(engine, library, { mayFail: wanted.includes(engine) });
+    const libraries = (await LIBRARIES[engine]?.()) ?? [];
+    for (const library of libraries) {
+      install(library, { mayFail: wanted.includes(engine) || library !== libraries.at(-1) });
+    }
   }
 }
 
-function install(engine, { name, specifier, load, text }, options) {
+function install({ folder, name, specifier, load, text }, options) {
   // In a process of its own, as this one would remember what it has not found.
   const isThere = () =>
     spawnSync(process.execPath, ["--input-type=module", "-e", load]).status === 0;
   if (isThere()) return;
   // `npm ci` empties node_modules, so there is only a link.
-  const place = join(root, ".kvorum", engine);
+  const place = join(root, ".kvorum", folder);
   const link = join(root, "node_modules", name);
   rmSync(link, { force: true, recursive: true });
   mkdirSync(dirname(link), { recursive: true });

@@ -3,20 +3,41 @@ import { messageOf } from "@kvorum/base";
 import type Database from "better-sqlite3";
 import { BackendError } from "../port.js";
 
-/** Brings its binaries along, for Node 22 and later; they end a process of Node 20. */
-const WITH_BINARIES = "better-sqlite3";
+export interface SqliteLibrary {
+  /** What it is loaded by. */
+  readonly name: string;
+  /** What `npm install` is given. */
+  readonly specifier: string;
+  /** Unless its installation finds a binary to download. */
+  readonly isCompiled: boolean;
+}
 
 /**
- * better-sqlite3 12 works in Node 20 too, but is compiled during its installation where it finds no
- * binary to download. So it is no dependency, and has a name of its own to stand beside the other.
- * Both write the same files.
+ * Brings its binaries along, for Node 22 and later; they end a process of Node 20. An installation by
+ * Node 20 leaves it out.
  */
-export const SQLITE_NAME = "better-sqlite3-12";
+const WITH_BINARIES: SqliteLibrary = {
+  name: "better-sqlite3",
+  specifier: "better-sqlite3@13.2.0",
+  isCompiled: false,
+};
 
-/** What `npm install` is given for the version that works everywhere. */
-export const SQLITE_SPECIFIER = `${SQLITE_NAME}@npm:better-sqlite3@12.11.1`;
+/**
+ * better-sqlite3 12 works in Node 20 too, but may need a compiler. So it is no dependency, and has a
+ * name of its own to stand beside the other. Both write the same files.
+ */
+const FOR_ANY_NODE: SqliteLibrary = {
+  name: "better-sqlite3-12",
+  specifier: "better-sqlite3-12@npm:better-sqlite3@12.11.1",
+  isCompiled: true,
+};
 
 const require = createRequire(import.meta.url);
+
+/** Those that may work in this version of Node, the best first. */
+export function sqliteLibraries(node = process.versions.node): SqliteLibrary[] {
+  return Number.parseInt(node, 10) < 22 ? [FOR_ANY_NODE] : [WITH_BINARIES, FOR_ANY_NODE];
+}
 
 /**
  * The class of SQLite's connections, from the library that works here.
@@ -24,9 +45,9 @@ const require = createRequire(import.meta.url);
  */
 export function loadSqlite(): typeof Database {
   const { node } = process.versions;
-  const names = Number.parseInt(node, 10) < 22 ? [SQLITE_NAME] : [WITH_BINARIES, SQLITE_NAME];
+  const libraries = sqliteLibraries(node);
   const reasons: string[] = [];
-  for (const name of names) {
+  for (const { name } of libraries) {
     try {
       const library = require(name) as typeof Database;
       // The native part is loaded with the first connection.
@@ -36,10 +57,12 @@ export function loadSqlite(): typeof Database {
       reasons.push(messageOf(error).split("\n", 1)[0]!);
     }
   }
+  const compiled = `"npm install ${FOR_ANY_NODE.specifier}", which may take a C++ compiler, make and python3`;
+  const remedy = libraries.includes(WITH_BINARIES)
+    ? `"npm install ${WITH_BINARIES.specifier}"; where that has no binary for the system, with ${compiled}`
+    : `${compiled}; or use Node 22 or later, which needs none of this`;
   throw new BackendError(
     "ENGINE",
-    `Node ${node} needs another library for SQLite (${reasons.join("; ")}). Install it with ` +
-      `"npm install ${SQLITE_SPECIFIER}", which may take a C++ compiler, make and python3` +
-      (names.includes(WITH_BINARIES) ? "" : "; or use Node 22 or later, which needs none of this"),
+    `Node ${node} needs another library for SQLite (${reasons.join("; ")}). Install it with ${remedy}`,
   );
 }
