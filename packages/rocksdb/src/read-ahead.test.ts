@@ -102,6 +102,20 @@ test("each file is read once, a piece ahead of the scan, also where their keys m
   expect(seen.bytes).toBeLessThan(sizeBytes);
 });
 
+test("a long stretch of dead values is not read at once", () => {
+  const sizeBytes = writeBlobs("1.blob", () => true);
+  const withGap: Scan = function* (bucket, range) {
+    for (const entry of allKeys(bucket, range)) {
+      const i = Buffer.from(entry[0]).readUInt16BE();
+      if (i < 1_200 || i >= 5_000) yield entry;
+    }
+  };
+  const readUpTo = Array.from(keysOf(withReadAhead(withGap, directory)), () => seen.bytes);
+  const ofParts = readUpTo.map((bytes, i) => bytes - (readUpTo[i - (i % 70) - 1] ?? 0));
+  expect(Math.max(...ofParts)).toBeLessThan(5_000_000);
+  expect(seen.upTo.get("1.blob")).toBe(sizeBytes + 32);
+});
+
 test("nothing is read for a short scan, one from the middle, or another bucket", () => {
   writeBlobs("1.blob", () => true);
   const scan = withReadAhead(allKeys, directory);

@@ -7,6 +7,8 @@ export type Scan = (bucket: Bucket, range: StoredRange) => Iterable<StoredEntry>
 
 /** Read at once: some 300 of a cluster's objects. */
 const PIECE_BYTES = 1024 * 1024;
+/** A part of a scan holds up the member, and may pass any amount of dead values. */
+const PIECES_OF_PART_MAX = 4;
 /** Enough for a file's header and its first key. */
 const HEAD_BYTES = 4_096;
 /** A scan that ends before this many records does not pay for a look at every file. */
@@ -23,10 +25,11 @@ export function withReadAhead(scan: Scan, directory: string): Scan {
     if (start.length === 0) latest = { ahead: new ReadAhead(directory), key: start };
     const own =
       latest !== undefined && start.subarray(0, -1).equals(latest.key) ? latest : undefined;
+    let pieces = 0;
     for (const entry of scan("key", range)) {
       if (own !== undefined) {
         own.key = entry[0];
-        own.ahead.pass(own.key);
+        if (pieces < PIECES_OF_PART_MAX && own.ahead.pass(own.key)) pieces++;
       }
       yield entry;
     }
@@ -57,18 +60,19 @@ class ReadAhead {
     this.#directory = directory;
   }
 
-  /** To be called with each key of the scan, in order. Reads one piece at most. */
-  pass(key: Uint8Array): void {
+  /** To be called with the keys of the scan, in order. True if a piece was due, and has been read. */
+  pass(key: Uint8Array): boolean {
     if (++this.#records === RECORDS_BEFORE) this.#begin();
     const due = this.#cursors.at(-1);
-    if (due === undefined || due.key.compare(key) > 0) return;
+    if (due === undefined || due.key.compare(key) > 0) return false;
     this.#cursors.pop();
     const { path, position } = due;
     const records = recordsIn(this.#read(path, { position, count: PIECE_BYTES }));
-    if (records === undefined) return;
+    if (records === undefined) return true;
     const next = { path, position: position + records.sizeBytes, key: records.lastKey };
     const above = this.#cursors.findLastIndex((other) => other.key.compare(next.key) > 0);
     this.#cursors.splice(above + 1, 0, next);
+    return true;
   }
 
   #begin(): void {
