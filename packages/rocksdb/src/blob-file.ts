@@ -55,7 +55,7 @@ export async function isWholeBlobFile(file: FileWindow, header: BlobHeader): Pro
   );
 }
 
-/** The column family of a file that begins with these bytes. */
+/** The column family of a file that begins with these bytes; undefined if they are too few. */
 export function familyOf(head: Buffer): number | undefined {
   return head.length < HEADER_BYTES ? undefined : head.readUInt32LE(8);
 }

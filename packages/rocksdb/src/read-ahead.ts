@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Bucket, StoredEntry, StoredRange } from "@kvorum/backends/define";
 import { FAMILY_OF_REVISIONS, familyOf, HEADER_BYTES, recordsIn } from "./blob-file.js";
 
+/** The port's `scan`, of an engine that reads synchronously. */
 export type Scan = (bucket: Bucket, range: StoredRange) => Iterable<StoredEntry>;
 
 /** Read at once: some 300 of a cluster's objects. */
@@ -17,6 +18,7 @@ const RECORDS_BEFORE = 1_000;
 /**
  * The same scans of a view; those of the revisions from the first on read their values ahead. A scan
  * comes in parts, each of which begins right after the last key of the one before.
+ * @param directory the store's; an error in listing it is thrown by the scan
  */
 export function withReadAhead(scan: Scan, directory: string): Scan {
   let latest: { readonly ahead: ReadAhead; key: Uint8Array } | undefined;

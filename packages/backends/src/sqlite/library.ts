@@ -3,6 +3,7 @@ import { messageOf } from "@kvorum/base";
 import type Database from "better-sqlite3";
 import { BackendError } from "../port.js";
 
+/** A version of better-sqlite3, and how to get it. */
 export interface SqliteLibrary {
   /** What it is loaded by. */
   readonly name: string;
