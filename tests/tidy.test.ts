@@ -68,8 +68,9 @@ const MAY_TOUCH_THE_WORLD = [
 const MAY_SET_TIMERS = [
   "packages/base/src/node/clock.ts",
   "packages/ui/src/browser/browser-clock.ts",
-  // Has no clock, as an engine of somebody else.
+  // Have no clock, as an engine of somebody else.
   "packages/rocksdb/src/database.ts",
+  "packages/rocksdb/src/held-files.ts",
   // As text, for a process without this workspace's modules.
   "packages/server/src/process/prepare-exit.ts",
 ];

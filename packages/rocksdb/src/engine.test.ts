@@ -1,10 +1,19 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { testEngine } from "@kvorum/backends/conformance";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { HELD_BYTES_MIN } from "./disk-pace.js";
 import { loadLibrary } from "./library.js";
+import { isLinux, openFilesIn, PATIENCE } from "./test-files.js";
 
 const built = fileURLToPath(new URL("../dist/engine.js", import.meta.url));
 
@@ -38,3 +47,22 @@ test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction
     rmSync(directory, { recursive: true });
   }
 });
+
+test.skipIf(missing !== undefined || !isLinux)(
+  "the large files of a store are held from its first write until it is closed",
+  async () => {
+    const directory = realpathSync(mkdtempSync(join(tmpdir(), "kvorum-rocksdb-")));
+    const { engine } = await import(built);
+    const backend = await engine.open({ directory });
+    try {
+      // RocksDB leaves alone a file whose number it has not reached.
+      writeFileSync(join(directory, "999999.blob"), Buffer.alloc(HELD_BYTES_MIN));
+      await backend.commit([{ bucket: "key", key: Buffer.from("k"), value: Buffer.from("v") }]);
+      await vi.waitFor(() => expect(openFilesIn(directory)).toContain("999999.blob"), PATIENCE);
+    } finally {
+      await backend.close();
+      rmSync(directory, { recursive: true });
+    }
+    expect(openFilesIn(directory)).toEqual([]);
+  },
+);

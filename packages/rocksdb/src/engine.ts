@@ -1,6 +1,7 @@
 import type { Readable, RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
 import { BackendError, defineEngine } from "@kvorum/backends/define";
 import { closeDatabase, type Database, openDatabase } from "./database.js";
+import { DiskPace } from "./disk-pace.js";
 import { FileCheck } from "./file-check.js";
 import { loadLibrary } from "./library.js";
 import { type Scan, withReadAhead } from "./read-ahead.js";
@@ -51,11 +52,14 @@ export const engine = defineEngine({
       ...FIXED_OPTIONS,
     });
     const files = new FileCheck(compression);
+    // The store is open in three threads, and one of them writes.
+    let pace: DiskPace | undefined;
     return {
       get: (bucket, key) => database[bucket].getSync(key),
       scan: scanOf(database),
 
       write(ops) {
+        pace ??= new DiskPace(directory);
         database.key.transactionSync(
           (transaction) => {
             for (const { bucket, key, value } of ops) {
@@ -85,7 +89,10 @@ export const engine = defineEngine({
         for (const family of Object.values(database)) await family.compact({ bottommost: true });
       },
 
-      close: () => closeDatabase(library, directory, database),
+      async close() {
+        await pace?.close();
+        closeDatabase(library, directory, database);
+      },
     };
   },
 });

@@ -1,0 +1,107 @@
+import type { BigIntStats } from "node:fs";
+import { type FileHandle, open, readdir, stat } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
+
+/** Between two looks at which of the files were removed. */
+const LOOK_MS = 1_000;
+/** Freed at once. RocksDB's own `DeleteScheduler` frees in steps, too; the library does not offer it. */
+export const FREE_STEP_BYTES = 2 * 1024 * 1024;
+/** The rest after each step, as a multiple of the time that it took. */
+const REST_RATIO = 2;
+
+const OPEN_FILES = "/proc/self/fd";
+
+interface Removed {
+  readonly path: string;
+  readonly handle: FileHandle;
+  readonly stats: BigIntStats;
+}
+
+/**
+ * Keeps large files open, so that the system does not free their space when RocksDB removes them, and
+ * then frees it in steps. The end of a compaction removes gigabytes, and on a file system that tells
+ * the disk of each freed block the member's log would wait behind that. For Linux.
+ *
+ * Only a file without any name is cut, which nobody else in the process has open: neither one that a
+ * copy of the store has, nor one that RocksDB still reads after somebody removed it by mistake.
+ */
+export class HeldFiles {
+  readonly #handles = new Map<string, FileHandle>();
+  readonly #closed = new AbortController();
+  #looking: Promise<void> | undefined;
+
+  /** One call at a time, and none after `close`. @throws the system's errors, ENOENT among them */
+  async hold(path: string): Promise<void> {
+    if (this.#handles.has(path)) return;
+    this.#handles.set(path, await open(path, "r+"));
+    this.#looking ??= this.#lookWhileAny();
+  }
+
+  /** What is left of removed files is freed at once. */
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.#looking;
+    await this.#letGo([...this.#handles.keys()]);
+  }
+
+  async #lookWhileAny(): Promise<void> {
+    const { signal } = this.#closed;
+    while (this.#handles.size > 0 && !signal.aborted) {
+      const removed: Removed[] = [];
+      try {
+        await delay(LOOK_MS, undefined, { signal, ref: false });
+        for (const [path, handle] of this.#handles) {
+          const stats = await handle.stat({ bigint: true });
+          if (stats.nlink === 0n) removed.push({ path, handle, stats });
+        }
+        if (removed.length > 0) await this.#free(removed);
+      } catch {
+        // It is being closed, or the system refuses a call. The space is freed all the same, at once.
+      }
+      await this.#letGo(removed.map(({ path }) => path));
+    }
+    this.#looking = undefined;
+  }
+
+  async #free(removed: readonly Removed[]): Promise<void> {
+    const uses = await countOpenFiles();
+    for (const { handle, stats } of removed) {
+      if (uses.get(identityOf(stats)) === 1) await this.#cut(handle, Number(stats.size));
+    }
+  }
+
+  /** Nothing was written through these handles, so an error of their closing tells of no loss. */
+  async #letGo(paths: readonly string[]): Promise<void> {
+    const closed = paths.map((path) => this.#handles.get(path)?.close());
+    for (const path of paths) this.#handles.delete(path);
+    await Promise.allSettled(closed);
+  }
+
+  async #cut(handle: FileHandle, sizeBytes: number): Promise<void> {
+    const { signal } = this.#closed;
+    for (let left = sizeBytes; left > 0; ) {
+      const startMs = performance.now();
+      left = Math.max(0, left - FREE_STEP_BYTES);
+      await handle.truncate(left);
+      await delay((performance.now() - startMs) * REST_RATIO, undefined, { signal, ref: false });
+    }
+  }
+}
+
+/** How often the process has each file open. */
+async function countOpenFiles(): Promise<Map<string, number>> {
+  const counts = new Map<string, number>();
+  for (const descriptor of await readdir(OPEN_FILES)) {
+    try {
+      const identity = identityOf(await stat(`${OPEN_FILES}/${descriptor}`, { bigint: true }));
+      counts.set(identity, (counts.get(identity) ?? 0) + 1);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    }
+  }
+  return counts;
+}
+
+function identityOf({ dev, ino }: BigIntStats): string {
+  return `${dev} ${ino}`;
+}
