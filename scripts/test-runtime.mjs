@@ -5,8 +5,12 @@ import { fileURLToPath } from "node:url";
 import { RUNTIME_NAME, RUNTIME_VERSION } from "./package/runtime.mjs";
 import { npm, root, run, setup } from "./setup.mjs";
 
-/** RocksDB, and what rests on how Node ends its threads and writes to its sockets. */
-const TESTS = ["packages/rocksdb", "lmdb/exit-gate", "grpc/src/feed", "e2e/cold-store"];
+/** RocksDB, zstd, and what rests on how Node ends its threads and writes to its sockets. */
+const TESTS = [
+  "packages/rocksdb",
+  ...["src/recordstream", "peer/snapshot.test", "membership/snapshot-exchange"],
+  ...["lmdb/exit-gate", "grpc/src/feed", "e2e/cold-store"],
+];
 
 if (process.versions.node === RUNTIME_VERSION) {
   await setup({ engines: ["rocksdb"] });

@@ -1,4 +1,5 @@
 import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
+import type { Coding } from "./recordstream/codings.js";
 
 /**
  * How the engines of this package are faster than the port alone lets them be. Nothing here belongs
@@ -18,8 +19,8 @@ export interface FastEngine extends Engine {
 
 /** A store that nobody needs unless all of it arrives, so a crash may leave it in any state. */
 export interface FillingStore {
-  /** As `Backend.commit`, one at a time, but not durable yet. */
-  commit(ops: readonly Op[]): Promise<void>;
+  /** As `FastBackend.commit`, one at a time, but not durable yet. */
+  commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
   /** Resolves when all is durable; call it once. @throws BackendError "IO" | "NO_SPACE" */
   close(): Promise<void>;
 }
@@ -77,7 +78,7 @@ export interface FastView extends View {
    */
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** The same of `writeBlocks` of the record stream. */
-  blocks?(memory: PagesMemory): AsyncGenerator<Buffer, void, undefined>;
+  blocks?(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void, undefined>;
   /**
    * Files that hold exactly the view when they are opened as a store, as `writePieces` of the file
    * stream makes them. They are checked on the way, so that damage stays where it is. Of engines with a

@@ -1,5 +1,10 @@
 import type { PagesLayout } from "../fast-paths.js";
 import type { BackendErrorCode, Bucket } from "../port.js";
+import type { Coding } from "../recordstream/codings.js";
+
+export type StreamForm =
+  | { readonly kind: "blocks"; readonly coding: Coding }
+  | { readonly kind: "files" };
 
 /** What a store asks of its scanning thread. */
 export type ScanRequest =
@@ -25,7 +30,7 @@ export type ScanRequest =
       readonly rootPage: number | undefined;
     }
   /** Begins to make blocks of a record stream, or pieces of a file stream, likewise. */
-  | { readonly kind: "blocks" | "files"; readonly scan: number; readonly view: number }
+  | (StreamForm & { readonly scan: number; readonly view: number })
   | {
       readonly kind: "more";
       readonly scan: number;

@@ -3,7 +3,7 @@ import type { FastBatch, PagesLayout, PagesMemory, PagesRequest } from "../fast-
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { PackedBatch } from "./packed-batch.js";
-import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
+import type { ScanAnswer, ScanRequest, SentError, StreamForm } from "./scan-messages.js";
 
 export interface ScanThreadOptions {
   /** The built script, which calls `serveScans`. */
@@ -102,14 +102,10 @@ export class ScanThread {
   }
 
   /** Makes blocks of a record stream or pieces of a file stream in the thread, likewise. */
-  async *stream(
-    view: number,
-    kind: "blocks" | "files",
-    memory: PagesMemory,
-  ): AsyncGenerator<Buffer, void> {
+  async *stream(view: number, form: StreamForm, memory: PagesMemory): AsyncGenerator<Buffer, void> {
     if (this.#gone !== undefined) throw this.#gone;
     const scan = this.#nextId++;
-    this.#send({ kind, scan, view });
+    this.#send({ ...form, scan, view });
     yield* this.#run(scan, new RunningScan<Buffer>(view, memory));
   }
 

@@ -181,7 +181,7 @@ function partsOf(
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
   }
-  if (request.kind === "blocks") return writeBlocks(source, memory);
+  if (request.kind === "blocks") return writeBlocks(source, memory, request.coding);
   assert(from.files !== undefined, "files are asked of engines that have a form for them");
   return writePieces(from.files(), memory);
 }

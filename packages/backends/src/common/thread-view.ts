@@ -1,5 +1,6 @@
 import type { FastBatch, FastView, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../port.js";
+import type { Coding } from "../recordstream/codings.js";
 import type { Health } from "./health.js";
 import type { ScanThread } from "./scan-thread.js";
 import type { Verification } from "./verification.js";
@@ -53,15 +54,15 @@ export class ThreadView implements FastView {
     return layout;
   }
 
-  async *blocks(memory: PagesMemory): AsyncGenerator<Buffer, void> {
+  async *blocks(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.stream(this.#number, "blocks", memory);
+    yield* this.#thread.stream(this.#number, { kind: "blocks", coding }, memory);
     await this.#allVerified();
   }
 
   async *#files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.stream(this.#number, "files", memory);
+    yield* this.#thread.stream(this.#number, { kind: "files" }, memory);
   }
 
   async #allVerified(): Promise<void> {

@@ -5,6 +5,7 @@ import { ThreadView } from "../common/thread-view.js";
 import type { Verification } from "../common/verification.js";
 import type { FastView, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
+import type { Coding } from "../recordstream/codings.js";
 import { type Environment, pinNow } from "./environment.js";
 import type { ViewParameters } from "./file-view.js";
 
@@ -76,9 +77,9 @@ export class LmdbView implements Required<Omit<FastView, "files">> {
     return yield* (await this.#view!).pages(request);
   }
 
-  async *blocks(memory: PagesMemory): AsyncGenerator<Buffer, void> {
+  async *blocks(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* (await this.#view!).blocks(memory);
+    yield* (await this.#view!).blocks(memory, coding);
   }
 
   async close(): Promise<void> {

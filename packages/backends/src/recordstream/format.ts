@@ -1,4 +1,5 @@
 import { BackendError } from "../port.js";
+import { codecWith } from "./codings.js";
 
 /**
  * The records of a view as members of Kvorum send them to each other: blocks of about a megabyte,
@@ -9,7 +10,7 @@ import { BackendError } from "../port.js";
  *  4  bytes of the content (4): the payload, decompressed
  *  8  records (4)
  * 12  number of the bucket (1), 0 in the end mark
- * 13  coding of the payload (1): 0 the content itself, 1 Brotli
+ * 13  coding of the payload (1): 0 the content itself, 1 Brotli, 2 zstd
  * 14  0 (2)
  * 16  CRC-32C (4) of the bytes before and the payload, continued from that of the block before
  * 20  payload
@@ -17,8 +18,8 @@ import { BackendError } from "../port.js";
  * content       = length of the key (4) and of the value (4) of each record | key and value of each
  * that of a end = records (8) and bytes (8) of the content of all blocks
  * ```
- * The checksums go on from block to block, so the last one stands for the whole stream. Brotli is in
- * every Node; at its lowest quality it is as fast as Snappy and several times faster than deflate.
+ * The checksums go on from block to block, so the last one stands for the whole stream. Every receiver
+ * reads Brotli; zstd goes only to one that has said that it reads that.
  */
 export interface BlockHeader {
   readonly payloadBytes: number;
@@ -39,7 +40,6 @@ export const LENGTHS_BYTES = 8;
 export const END_BYTES = 16;
 export const END_MARK = 0;
 export const CODING_NONE = 0;
-export const CODING_BROTLI = 1;
 
 /** A block holds a batch, or a single larger record. Source: bbolt's largest value, halved. */
 export const CONTENT_BYTES_MAX = 2 ** 30;
@@ -63,7 +63,8 @@ export function readHeader(bytes: Buffer): BlockHeader {
     coding: bytes[13]!,
   };
   const { payloadBytes, contentBytes, coding } = header;
-  if (Math.max(payloadBytes, contentBytes) > CONTENT_BYTES_MAX || coding > CODING_BROTLI) {
+  const isKnown = coding === CODING_NONE || codecWith(coding) !== undefined;
+  if (Math.max(payloadBytes, contentBytes) > CONTENT_BYTES_MAX || !isKnown) {
     throw damagedStream(`no block begins with (hex)${bytes.toString("hex")}`);
   }
   return header;

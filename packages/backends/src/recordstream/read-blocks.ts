@@ -1,20 +1,19 @@
-import { promisify } from "node:util";
-import { brotliDecompress } from "node:zlib";
 import { messageOf } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
 import { BUCKET_NAMES } from "../common/bucket-id.js";
 import type { Bucket, ScanBatch } from "../port.js";
+import { codecWith } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
   CHECKED_HEADER_BYTES,
-  CODING_BROTLI,
   damagedStream,
   END_BYTES,
   END_MARK,
   LENGTHS_BYTES,
   readHeader,
 } from "./format.js";
+import { freeMemory } from "./free-memory.js";
 
 /** Bytes that arrive. */
 export interface ByteSource {
@@ -27,6 +26,8 @@ export interface ByteSource {
 /** The records of one block, in the order of the sender's view. */
 export interface RecordBlock extends ScanBatch {
   readonly bucket: Bucket;
+  /** May be called when nobody reads the keys and values any more. */
+  free(): void;
 }
 
 /**
@@ -116,25 +117,23 @@ class BlockReader {
 }
 
 const NOTHING = Buffer.alloc(0);
-const decompress = promisify(brotliDecompress);
 
 async function decode(arrived: ArrivedBlock | undefined): Promise<RecordBlock | undefined> {
   if (arrived === undefined) return undefined;
   const { bucket, header, payload } = arrived;
-  return { bucket, ...recordsOf(await contentOf(payload, header), header.records) };
+  const content = await contentOf(payload, header);
+  // A payload may share its memory with other bytes of the source.
+  const free = (): void => (content === payload ? undefined : freeMemory(content));
+  return { bucket, ...recordsOf(content, header.records), free };
 }
 
 async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> {
   const { contentBytes } = header;
-  let content = payload;
-  if (header.coding === CODING_BROTLI) {
-    try {
-      // One piece, and room behind it, without which a further one would be made.
-      const options = { chunkSize: contentBytes + 64, maxOutputLength: contentBytes + 64 };
-      content = await decompress(payload, options);
-    } catch (error) {
-      throw damagedStream(messageOf(error));
-    }
+  let content: Buffer;
+  try {
+    content = (await codecWith(header.coding)?.decompress(payload, contentBytes)) ?? payload;
+  } catch (error) {
+    throw damagedStream(messageOf(error));
   }
   if (content.length === contentBytes) return content;
   throw damagedStream(`a block has ${content.length} bytes, not ${contentBytes}`);

@@ -1,5 +1,6 @@
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import type { FastView } from "../fast-paths.js";
+import type { Coding } from "./codings.js";
 import { writeBlocks } from "./write-blocks.js";
 
 /** The bytes of a stream, whose length nobody knows in advance. To be iterated once. */
@@ -10,7 +11,7 @@ export interface RecordStream {
 }
 
 /** The blocks of a view, made in its scanning thread where it has one. */
-export function recordStream(view: FastView): RecordStream {
+export function recordStream(view: FastView, coding: Coding = "brotli"): RecordStream {
   const memory = new ChunkMemory();
-  return { chunks: view.blocks?.(memory) ?? writeBlocks(view, memory), memory };
+  return { chunks: view.blocks?.(memory, coding) ?? writeBlocks(view, memory, coding), memory };
 }

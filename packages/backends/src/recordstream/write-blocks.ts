@@ -1,4 +1,3 @@
-import { brotliCompressSync, constants } from "node:zlib";
 import { asBuffer } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
@@ -7,17 +6,18 @@ import { BUCKET_IDS } from "../common/bucket-id.js";
 import { packedOf } from "../common/packed-batch.js";
 import type { PackedRecords } from "../fast-paths.js";
 import { BUCKETS, type View } from "../port.js";
+import { type Codec, type Coding, codecOf } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
   CHECKED_HEADER_BYTES,
-  CODING_BROTLI,
   CODING_NONE,
   END_BYTES,
   END_MARK,
   LENGTHS_BYTES,
   writeHeader,
 } from "./format.js";
+import { freeMemory } from "./free-memory.js";
 
 /**
  * The records of all buckets as a stream of blocks, in chunks that `memory` can take back. Memory: a
@@ -27,9 +27,10 @@ import {
 export async function* writeBlocks(
   source: Pick<View, "scan">,
   memory: ChunkMemory,
+  coding: Coding,
 ): AsyncGenerator<Buffer, void, undefined> {
   const output = new ChunkOutput(memory);
-  const writer = new BlockWriter(output);
+  const writer = new BlockWriter(output, codecOf(coding));
   for (const bucket of BUCKETS) {
     for await (const batch of source.scan(bucket)) {
       const records = packedOf(batch);
@@ -47,23 +48,23 @@ export async function* writeBlocks(
 const CONTENT_BYTES = (1 << 20) + (1 << 17);
 /** What saves less than a tenth isn't worth the time of decompressing it. */
 const WORTHWHILE_RATIO = 0.9;
-/** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
-const WINDOW_BITS = 18;
 
 class BlockWriter {
   readonly #output: ChunkOutput;
+  readonly #codec: Codec;
   readonly #memory = Buffer.allocUnsafeSlow(CONTENT_BYTES);
   #checksum = 0;
   #records = 0;
   #bytes = 0;
 
-  constructor(output: ChunkOutput) {
+  constructor(output: ChunkOutput, codec: Codec) {
     this.#output = output;
+    this.#codec = codec;
   }
 
   add(bucketId: number, records: PackedRecords): void {
     const content = this.#contentOf(records);
-    const compressed = compress(content);
+    const compressed = this.#codec.compress(content);
     const isSmaller = compressed.length < content.length * WORTHWHILE_RATIO;
     const payload = isSmaller ? compressed : content;
     this.#write(payload, {
@@ -71,8 +72,9 @@ class BlockWriter {
       contentBytes: content.length,
       records: records.count,
       bucketId,
-      coding: isSmaller ? CODING_BROTLI : CODING_NONE,
+      coding: isSmaller ? this.#codec.id : CODING_NONE,
     });
+    freeMemory(compressed);
     this.#records += records.count;
     this.#bytes += content.length;
   }
@@ -120,14 +122,4 @@ class BlockWriter {
     source.copy(content, to, runStart, runEnd);
     return content;
   }
-}
-
-function compress(content: Buffer): Buffer {
-  const params = {
-    [constants.BROTLI_PARAM_QUALITY]: constants.BROTLI_MIN_QUALITY,
-    [constants.BROTLI_PARAM_LGWIN]: WINDOW_BITS,
-    [constants.BROTLI_PARAM_SIZE_HINT]: content.length,
-  };
-  // The output in one piece: each further one would be a call more.
-  return brotliCompressSync(content, { params, chunkSize: Math.max(64, content.length) });
 }

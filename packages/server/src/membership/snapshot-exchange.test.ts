@@ -1,4 +1,5 @@
 import { createMemoryEngine, type Op } from "@kvorum/backends";
+import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend } from "@kvorum/mvcc";
@@ -64,6 +65,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
     transport: {
+      snapshotCoding: (id) => (id === 4n ? "zstd" : "brotli"),
       snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
       sendSnapshot: (message, content) => void sent.push({ message, content }),
     },
@@ -83,6 +85,19 @@ test("a store is sent as records to who takes them, and else as a db file", asyn
   expect(sent.map(({ content }) => content.form)).toEqual(["records", "database"]);
   expect(sent.map(({ message }) => message.snapshot?.metadata.index)).toEqual([INDEX, INDEX]);
   for (const { content } of sent) content.close();
+});
+
+test("records go in the coding that their receiver reads", async () => {
+  const codingFor = async (to: bigint) => {
+    const { exchange, sent } = await leader({ mebibytes: 1 });
+    exchange.send(snapshotTo(to));
+    await expect.poll(() => sent.length).toBe(1);
+    const codings: number[] = [];
+    for await (const chunk of sent[0]!.content.chunks) codings.push(chunk[13]!);
+    return codings[0];
+  };
+  expect(await codingFor(2n)).toBe(1);
+  expect(await codingFor(4n)).toBe(BEST_CODING === "zstd" ? 2 : 1);
 });
 
 test("a db file that was received survives a power loss", async () => {

@@ -20,7 +20,7 @@ export interface SnapshotExchangeOptions {
   readonly opened: OpenedStore;
   readonly place: InstallPlace;
   readonly received: ReceivedStores;
-  readonly transport: Pick<PeerTransport, "sendSnapshot" | "snapshotForm">;
+  readonly transport: Pick<PeerTransport, "sendSnapshot" | "snapshotForm" | "snapshotCoding">;
   /** Wired after this. */
   readonly consensus: () => Consensus;
 }
@@ -158,10 +158,11 @@ export class SnapshotExchange {
     const { index } = complete;
     this.#receivers.set(message.to, { index, form, untilMs: Number.POSITIVE_INFINITY });
     const { sizeInUseBytes: sizeBytes } = opened.backend.stat();
+    const coding = transport.snapshotCoding(message.to);
     const content =
       form === "database"
         ? await saveDatabase(held.view, spool, bounded)
-        : sendStore(held, { form, spool, clock: member.clock, sizeBytes });
+        : sendStore(held, { form, coding, spool, clock: member.clock, sizeBytes });
     const { backendSnapshot } = member.metrics.histograms;
     const chunks = endWith(content.chunks, async () => {
       backendSnapshot.observe(this.#secondsSince(startMs));

@@ -1,4 +1,5 @@
 import type { RequestListener } from "node:http";
+import type { Coding } from "@kvorum/backends/recordstream";
 import { type Clock, type ClusterId, hexId, type MemberId, type Timer } from "@kvorum/base";
 import { isLocalType, type Message } from "@kvorum/raft";
 import type { Logger } from "../observe/logger.js";
@@ -108,9 +109,11 @@ export class PeerTransport {
       hasPeers: () => this.#peers.size > 0,
       attach: (id, kind, response) => this.#peers.get(id)?.attach(kind, response),
       addRemote: (id, urls) => this.addRemote(id, urls),
-      noteForm: (id, form) => {
+      noteForm: (id, form, coding) => {
         const peer = this.#peers.get(id) ?? this.#remotes.get(id);
-        if (peer !== undefined) peer.snapshotForm = form;
+        if (peer === undefined) return;
+        peer.snapshotForm = form;
+        peer.snapshotCoding = coding;
       },
     });
     this.#checkedMs = clock.nowMs();
@@ -207,6 +210,11 @@ export class PeerTransport {
   /** The quickest form in which `id` takes snapshots of this member, by what it said last. */
   snapshotForm(id: MemberId): SnapshotForm {
     return this.#peers.get(id)?.snapshotForm ?? "database";
+  }
+
+  /** The same of the coding of records. */
+  snapshotCoding(id: MemberId): Coding {
+    return this.#peers.get(id)?.snapshotCoding ?? "brotli";
   }
 
   /**

@@ -1,5 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { ServerResponse } from "node:http";
+import type { Coding } from "@kvorum/backends/recordstream";
 import { type Clock, hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
 import type { Logger } from "../observe/logger.js";
@@ -50,6 +51,7 @@ export class Peer {
   readonly status: PeerStatus;
   /** What its last request said of the snapshots that it takes. */
   snapshotForm: SnapshotForm = "database";
+  snapshotCoding: Coding = "brotli";
   readonly #options: PeerOptions;
   readonly #picker: UrlPicker;
   readonly #abort = new AbortController();

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
+import { BEST_CODING, type Coding, RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
 
 /**
  * How a store travels: as etcd's db file, which every member takes; as records, to members of Kvorum;
@@ -21,14 +21,15 @@ export interface TakenForms {
   readonly fileForm: string | undefined;
 }
 
-/** etcd passes both over. */
+/** etcd passes these over. */
 const RECORDS_HEADER = "X-Kvorum-Snapshot-Form";
+const CODING_HEADER = "X-Kvorum-Snapshot-Coding";
 const FILES_HEADER = "X-Kvorum-Snapshot-Files";
 
 /** What a member's requests to the others say of it. */
 export function formHeaders({ takesRecords, fileForm }: TakenForms): Record<string, string> {
   return {
-    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM } : {}),
+    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM, [CODING_HEADER]: BEST_CODING } : {}),
     ...(fileForm === undefined ? {} : { [FILES_HEADER]: fileForm }),
   };
 }
@@ -38,4 +39,9 @@ export function formFor(headers: IncomingHttpHeaders, { fileForm }: TakenForms):
   if (headers[RECORDS_HEADER.toLowerCase()] !== RECORD_STREAM_FORM) return "database";
   const isSame = fileForm !== undefined && headers[FILES_HEADER.toLowerCase()] === fileForm;
   return isSame ? "files" : "records";
+}
+
+/** The quickest coding of records that the sender of a request reads. */
+export function codingFor(headers: IncomingHttpHeaders): Coding {
+  return headers[CODING_HEADER.toLowerCase()] === "zstd" ? "zstd" : "brotli";
 }

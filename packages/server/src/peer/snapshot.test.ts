@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:net";
+import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { peerLimits } from "./limits.js";
@@ -166,12 +167,14 @@ describe("a snapshot as records", () => {
     await expect.poll(() => one.transport.stat().peers[0]?.hasAllStreams).toBe(true);
     expect(one.transport.snapshotForm(2n)).toBe("database");
     expect(three.transport.snapshotForm(1n)).toBe("database");
+    expect(one.transport.snapshotCoding(3n)).toBe(BEST_CODING);
     // Another release takes its place.
     await three.transport.stop();
     const older = await cluster.start({ id: 3n });
     one.transport.updatePeer(3n, [older.url]);
     older.transport.addPeer(1n, [one.url]);
     await expect.poll(() => one.transport.snapshotForm(3n)).toBe("database");
+    expect(one.transport.snapshotCoding(3n)).toBe("brotli");
   });
 
   it("is dropped when its sender was removed while it arrived", async () => {

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Coding } from "@kvorum/backends/recordstream";
 import type { Clock, MemberId } from "@kvorum/base";
 import type { Logger } from "../../observe/logger.js";
 import type { LocalIdentity } from "../peer-headers.js";
@@ -29,6 +30,6 @@ export interface PeerPages {
   /** Hands a stream to its peer, whose headers have been sent. */
   readonly attach: (id: MemberId, kind: StreamKind, response: ServerResponse) => void;
   /** What a member's request says of the snapshots that it takes. */
-  readonly noteForm: (id: MemberId, form: SnapshotForm) => void;
+  readonly noteForm: (id: MemberId, form: SnapshotForm, coding: Coding) => void;
   readonly addRemote: (id: MemberId, urls: readonly string[]) => void;
 }

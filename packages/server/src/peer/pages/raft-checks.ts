@@ -2,7 +2,7 @@ import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { respondError } from "../../http/respond.js";
 import { findClusterRefusal, headerOf, parseHexId } from "../peer-headers.js";
-import { formFor } from "../snapshot-form.js";
+import { codingFor, formFor } from "../snapshot-form.js";
 import type { Exchange, PeerPages } from "./exchange.js";
 
 /** Refuses a method other than `allowed`; true when it did. */
@@ -34,7 +34,7 @@ export function refuseStranger({ local, logger }: PeerPages, exchange: Exchange)
 /** Remembers in which form a member takes snapshots: another release may have run there before. */
 export function rememberForm(pages: PeerPages, { request: { headers } }: Exchange): void {
   const from = parseHexId(headerOf(headers, "x-server-from"));
-  if (from !== undefined) pages.noteForm(from, formFor(headers, pages.local));
+  if (from !== undefined) pages.noteForm(from, formFor(headers, pages.local), codingFor(headers));
 }
 
 /** Remembers where a sender can be reached that is not known as a member. */

@@ -17,7 +17,7 @@ export async function importRecords(
   try {
     for await (const block of readBlocks(source)) {
       onBlock(block);
-      await importer.add(block.bucket, block);
+      await importer.add(block.bucket, block, block.free);
     }
     await importer.finish();
   } catch (error) {

@@ -10,6 +10,8 @@ export class Importer {
   readonly #onCommitted: (doneBytes: number) => void;
   #ops: Op[] = [];
   #opsBytes = 0;
+  /** Of the batches whose last record is among the operations. */
+  #frees: (() => void)[] = [];
   #doneBytes = 0;
   #committing: Promise<void> = Promise.resolve();
   records = 0;
@@ -19,8 +21,11 @@ export class Importer {
     this.#onCommitted = onCommitted;
   }
 
-  /** Resolves when there is room for more. */
-  async add(bucket: Bucket, { keys, values }: ScanBatch): Promise<void> {
+  /**
+   * Resolves when there is room for more.
+   * @param free called when the engine says that it has copied all of the batch, which it need not
+   */
+  async add(bucket: Bucket, { keys, values }: ScanBatch, free?: () => void): Promise<void> {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const value = values[i]!;
@@ -31,6 +36,7 @@ export class Importer {
         await this.#commit();
       }
     }
+    if (free !== undefined) this.#frees.push(free);
   }
 
   /** Commits the rest; resolves when the last commit has. */
@@ -49,10 +55,15 @@ export class Importer {
   async #commit(): Promise<void> {
     const ops = this.#ops;
     const bytes = this.#opsBytes;
+    const frees = this.#frees;
     this.#ops = [];
     this.#opsBytes = 0;
+    this.#frees = [];
+    const onCopied = (): void => {
+      for (const free of frees) free();
+    };
     await this.#committing;
-    this.#committing = this.#backend.commit(ops).then(() => {
+    this.#committing = this.#backend.commit(ops, onCopied).then(() => {
       this.#doneBytes += bytes;
       this.#onCommitted(this.#doneBytes);
     });

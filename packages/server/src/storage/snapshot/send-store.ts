@@ -1,6 +1,6 @@
 import { type BoltStream, ChunkMemory, readFully } from "@kvorum/backends/boltfile";
 import { endMark, type SentFile, writePieces } from "@kvorum/backends/filestream";
-import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
+import { type ByteSource, type Coding, recordStream } from "@kvorum/backends/recordstream";
 import type { Clock } from "@kvorum/base";
 import type { HeldStore } from "./hold-store.js";
 import { MEMBER_PATIENCE_MS } from "./limits.js";
@@ -16,6 +16,8 @@ export interface ArrivingStore {
 export interface SendStoreOptions {
   /** "files" only of a view that has them. */
   readonly form: ArrivingStore["form"];
+  /** Of records. Default: the one that every member reads. */
+  readonly coding?: Coding;
   readonly spool: SpoolPlace;
   readonly clock: Clock;
   /** Of the store, for the log. */
@@ -29,8 +31,8 @@ export interface SendStoreOptions {
  * The store belongs to the stream, which must be read to its end or given up with `return()`.
  */
 export function sendStore(held: HeldStore, options: SendStoreOptions): BoltStream {
-  const { form, spool, clock, sizeBytes: totalBytes } = options;
-  const source = form === "files" ? fileStream(held) : recordStream(held.view);
+  const { form, coding, spool, clock, sizeBytes: totalBytes } = options;
+  const source = form === "files" ? fileStream(held) : recordStream(held.view, coding);
   const ahead = { spool, clock, patienceMs: MEMBER_PATIENCE_MS, ended: () => held.close() };
   return runAhead({ ...source, totalBytes }, ahead);
 }

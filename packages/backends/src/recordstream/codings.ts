@@ -1,0 +1,82 @@
+import { promisify } from "node:util";
+import * as zlib from "node:zlib";
+
+/** How the blocks of a stream are compressed. */
+export type Coding = "brotli" | "zstd";
+
+export interface Codec {
+  /** What stands in the header of a block. */
+  readonly id: number;
+  compress(content: Buffer): Buffer;
+  /** In Node's thread pool. @throws zlib's errors, also when the content has more than `bytes` */
+  decompress(payload: Buffer, bytes: number): Promise<Buffer>;
+}
+
+/** What Node has from 22.15 on. */
+interface ZlibWithZstd {
+  readonly zstdCompressSync: typeof zlib.brotliCompressSync;
+  readonly zstdDecompress: typeof zlib.brotliDecompress;
+  readonly constants: { readonly ZSTD_c_compressionLevel: number };
+}
+
+/** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
+const BROTLI_WINDOW_BITS = 18;
+/** Source: measured on a cluster's objects; the first level that is as small as Brotli's lowest. */
+const ZSTD_LEVEL = -3;
+
+/** Brotli is in every Node; at its lowest quality it is as fast as Snappy. */
+const BROTLI: Codec = {
+  id: 1,
+  compress(content) {
+    const params = {
+      [zlib.constants.BROTLI_PARAM_QUALITY]: zlib.constants.BROTLI_MIN_QUALITY,
+      [zlib.constants.BROTLI_PARAM_LGWIN]: BROTLI_WINDOW_BITS,
+      [zlib.constants.BROTLI_PARAM_SIZE_HINT]: content.length,
+    };
+    return zlib.brotliCompressSync(content, { params, ...inOnePiece(content.length) });
+  },
+  decompress: decompressing(zlib.brotliDecompress),
+};
+
+/** It takes half of Brotli's time, and a quarter to decompress. */
+function zstdOf(library: Partial<ZlibWithZstd>): Codec | undefined {
+  const { zstdCompressSync, zstdDecompress, constants } = library;
+  if (!zstdCompressSync || !zstdDecompress || !constants) return undefined;
+  const params = { [constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
+  return {
+    id: 2,
+    compress: (content) => zstdCompressSync(content, { params, ...inOnePiece(content.length) }),
+    decompress: decompressing(zstdDecompress),
+  };
+}
+
+const ZSTD = zstdOf(zlib as unknown as Partial<ZlibWithZstd>);
+
+/** The quickest one that this Node has. */
+export const BEST_CODING: Coding = ZSTD === undefined ? "brotli" : "zstd";
+
+/** Brotli in the place of one that this Node lacks. */
+export function codecOf(coding: Coding): Codec {
+  return (coding === "zstd" ? ZSTD : undefined) ?? BROTLI;
+}
+
+/** Undefined for a number that this Node can't read. */
+export function codecWith(id: number): Codec | undefined {
+  return [BROTLI, ZSTD].find((codec) => codec?.id === id);
+}
+
+function decompressing(call: typeof zlib.brotliDecompress): Codec["decompress"] {
+  const decompress = promisify(call);
+  return (payload, bytes) => {
+    const options = inOnePiece(bytes);
+    return decompress(payload, { ...options, maxOutputLength: options.chunkSize });
+  };
+}
+
+/**
+ * Each further piece of the output would be a call more; without room behind it one would be made. And
+ * zstd copies its input unless there is room for the worst case (`ZSTD_COMPRESSBOUND`).
+ */
+function inOnePiece(bytes: number): { readonly chunkSize: number } {
+  return { chunkSize: bytes + (bytes >> 8) + 128 };
+}
