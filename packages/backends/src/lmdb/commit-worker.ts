@@ -9,7 +9,12 @@ import { type ServedStore, serveCommits, warnThrough } from "../common/serve-com
 import { sentError } from "../common/serve-scans.js";
 import { BackendError } from "../port.js";
 import { copyFile } from "./data-file.js";
-import { type Environment, openEnvironment, statOf } from "./environment.js";
+import {
+  type Environment,
+  openEnvironment,
+  openUnsyncedEnvironment,
+  statOf,
+} from "./environment.js";
 import { passGate } from "./exit-gate.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
 import { readRecordsAhead } from "./read-records-ahead.js";
@@ -29,11 +34,13 @@ const STANDARD_ERROR = 2;
  */
 class CommittingStore implements ServedStore<Work, Result> {
   readonly #readAhead: ReadAhead | undefined;
+  readonly #open: (file: string) => Environment;
   #file: string;
   #opened: Environment | undefined;
   #copy: StoreCopy | undefined;
 
-  constructor(file: string, readAhead: ReadAhead | undefined) {
+  constructor({ file, isUnsynced }: CommitThreadData, readAhead: ReadAhead | undefined) {
+    this.#open = isUnsynced ? openUnsyncedEnvironment : openEnvironment;
     this.#file = file;
     this.#readAhead = readAhead;
   }
@@ -101,7 +108,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   }
 
   #environment(): Environment {
-    this.#opened ??= openEnvironment(this.#file);
+    this.#opened ??= this.#open(this.#file);
     return this.#opened;
   }
 
@@ -133,9 +140,10 @@ function endPrintedLine(error: unknown): void {
 
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { file, isKnownForm, gate } = workerData as CommitThreadData;
+const data = workerData as CommitThreadData;
+const { file, isKnownForm, gate } = data;
 const readAhead = isKnownForm ? new ReadAhead({ warn: warnThrough(port) }) : undefined;
-const store = new CommittingStore(file, readAhead);
+const store = new CommittingStore(data, readAhead);
 serveCommits<Work, Result>(port, file, {
   commit: (packed) => passGate(gate, () => store.commit(packed)),
   work: (work) => passGate(gate, () => store.work(work)),

@@ -1,19 +1,24 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
-import type { Backend, Engine, OpenOptions } from "../port.js";
+import { UnsyncedStore } from "../common/unsynced-store.js";
+import type { FastEngine, FillingStore } from "../fast-paths.js";
+import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
-import { currentDataFile } from "./data-file.js";
+import { currentDataFile, dataFile } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
 import { settleFile } from "./settle-file.js";
+import { startCommits } from "./start-commits.js";
 import { verifyRoots } from "./verify.js";
+import { explainWrite } from "./write-error.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
-export const engine: Engine = {
+export const engine: FastEngine = {
   name: "lmdb",
   capabilities: CAPABILITIES,
   open: (options) =>
     openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "LMDB" }),
+  openToFill,
 };
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
@@ -30,4 +35,18 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
   } catch (error) {
     throw toBackendError(error, file);
   }
+}
+
+async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
+  await prepareDirectory(directory).catch((error: unknown) => {
+    throw toBackendError(error, directory);
+  });
+  const file = dataFile(directory, 1);
+  const thread = startCommits({ file, isKnownForm: false, isUnsynced: true });
+  const explain = (error: unknown, bytes: number) =>
+    explainWrite(error, { file, directory, bytes });
+  const created = thread.commit([]).catch(async (error: unknown) => {
+    throw await explain(error, 0);
+  });
+  return UnsyncedStore.create({ file, thread, created, explain });
 }

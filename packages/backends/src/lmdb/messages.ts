@@ -30,6 +30,8 @@ export interface CommitThreadData {
   readonly file: string;
   /** The pages are in the form that Kvorum reads by itself. */
   readonly isKnownForm: boolean;
+  /** Nothing is synced; no other thread has the file open. */
+  readonly isUnsynced?: boolean;
   /** The cells of its `ExitGate`. */
   readonly gate: Int32Array;
 }

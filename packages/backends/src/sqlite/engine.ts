@@ -6,12 +6,12 @@ import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
 import { ScanThread } from "../common/scan-thread.js";
+import { UnsyncedStore } from "../common/unsynced-store.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openReadingConnection } from "./connection.js";
-import { SqliteFillingStore } from "./filling-store.js";
 import type { Committer } from "./messages.js";
 import { settleFile } from "./settle-file.js";
 
@@ -65,11 +65,18 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
   }
 }
 
+/** Without a journal, with which SQLite would write each page twice. */
 async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
   await prepareDirectory(directory).catch((error: unknown) => {
     throw toBackendError(error, directory);
   });
-  return SqliteFillingStore.create(join(directory, FILE));
+  const file = join(directory, FILE);
+  const thread = new CommitThread<"open", undefined>({
+    script: new URL("../../dist/sqlite/fill-worker.js", import.meta.url),
+    workerData: { file },
+    file,
+  });
+  return UnsyncedStore.create({ file, thread, created: thread.ask("open") });
 }
 
 function startScanThread(file: string, warn: OpenOptions["warn"]): ScanThread {

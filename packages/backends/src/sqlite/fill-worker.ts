@@ -5,7 +5,7 @@ import { type Connection, openConnection } from "./connection.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables } from "./tables.js";
 
-/** The thread that writes for a `SqliteFillingStore`, which sees to it that the pages are synced. */
+/** The thread that writes for an `UnsyncedStore`, which sees to it that the pages are synced. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const file: string = workerData.file;

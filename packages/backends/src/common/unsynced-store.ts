@@ -1,0 +1,77 @@
+import { type FileHandle, open } from "node:fs/promises";
+import type { FillingStore } from "../fast-paths.js";
+import type { BackendError, Op } from "../port.js";
+import { toBackendError } from "./backend-errors.js";
+import { checkOps } from "./check-ops.js";
+import type { CommitThread } from "./commit-thread.js";
+import { totalsOf } from "./packed-ops.js";
+
+export interface UnsyncedFile {
+  readonly file: string;
+  /** Commits to the file, and syncs nothing. It belongs to the store. */
+  readonly thread: Pick<CommitThread<never, unknown>, "commit" | "close">;
+  /** Resolves when the thread has created the file. */
+  readonly created: Promise<unknown>;
+  /** What the failure of a commit means, where the library's error does not tell. */
+  readonly explain?: (error: unknown, bytes: number) => Promise<BackendError>;
+}
+
+/**
+ * A new store of one file that takes a snapshot. An engine that syncs each commit waits for the disk half
+ * of the time. Here the pages of a commit are synced while the next one is made, so that the system never
+ * holds more than two commits for the disk.
+ */
+export class UnsyncedStore implements FillingStore {
+  readonly #of: UnsyncedFile;
+  readonly #handle: FileHandle;
+  #syncing = Promise.resolve();
+
+  private constructor(of: UnsyncedFile, handle: FileHandle) {
+    this.#of = of;
+    this.#handle = handle;
+  }
+
+  /** @throws BackendError */
+  static async create(of: UnsyncedFile): Promise<UnsyncedStore> {
+    try {
+      await of.created;
+      return new UnsyncedStore(of, await open(of.file, "r+"));
+    } catch (error) {
+      await of.thread.close();
+      throw toBackendError(error, of.file);
+    }
+  }
+
+  async commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
+    checkOps(ops);
+    const { thread, explain } = this.#of;
+    const { bytes } = totalsOf(ops);
+    const committed = thread.commit(ops);
+    onCopied?.();
+    try {
+      await committed;
+    } catch (error) {
+      throw (await explain?.(error, bytes)) ?? error;
+    }
+    await this.#syncing;
+    this.#syncing = this.#sync();
+    // The next commit, or closing, meets its failure; until then that must not end the process.
+    this.#syncing.catch(() => {});
+  }
+
+  async close(): Promise<void> {
+    await this.#of.thread.close();
+    try {
+      await this.#syncing;
+      await this.#sync();
+    } finally {
+      await this.#handle.close();
+    }
+  }
+
+  #sync(): Promise<void> {
+    return this.#handle.datasync().catch((error: unknown) => {
+      throw toBackendError(error, this.#of.file);
+    });
+  }
+}
