@@ -7,14 +7,14 @@ import { BatchMemory } from "../common/batch-memory.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { countPagesRead } from "../common/testing/count-pages-read.js";
 import { noise, revisionKey } from "../conformance/model.js";
-import { LMDB_RUN_PAGES_MAX, READ_AHEAD_PAGES_MAX } from "../limits.js";
+import { LMDB_RUN_PAGES_MAX, LMDB_VALUES_AHEAD_PAGES, READ_AHEAD_PAGES_MAX } from "../limits.js";
 import type { Op } from "../port.js";
 import { dataFile } from "./data-file.js";
 import { engine } from "./engine.js";
 import { openEnvironment } from "./environment.js";
 import { FileView } from "./file-view.js";
 import { leafRuns } from "./leaf-runs.js";
-import { BIG_DATA, HEADER_BYTES } from "./page-format.js";
+import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
 import { StoreCopy } from "./store-copy.js";
 import { verifyRoots, verifyTables } from "./verify.js";
 
@@ -74,7 +74,32 @@ test.each([small, large])("a scan asks for leaves and values before it reads the
   expect(unasked).toBeLessThan(branchPages + 32);
 });
 
-test("so does the copy of a defragmentation", async () => {
+test("the next values are on their way while the caller works on some", () => {
+  // Each leaf has one value that fills a group.
+  const file = join(parent, "groups");
+  const leaf = Buffer.alloc(pageBytes);
+  const node = HEADER_BYTES + 2;
+  leaf.writeUInt16LE(2, 20);
+  leaf.writeUInt16LE(2, HEADER_BYTES);
+  leaf.writeUInt32LE(LMDB_VALUES_AHEAD_PAGES * pageBytes - HEADER_BYTES, node);
+  leaf.writeUInt16LE(BIG_DATA, node + 4);
+  leaf.writeUInt32LE(1_000, node + NODE_BYTES);
+  writeFileSync(file, Buffer.concat(Array.from({ length: 8 }, () => leaf)));
+  const events: (number | string)[] = [];
+  const readAhead = new ReadAhead({
+    warn: expect.fail,
+    advise: (_, at) => at === 1_000 * pageBytes && events.push("values"),
+  });
+  const descriptor = openSync(file, "r");
+  const leaves = [2, 4, 6].map((number) => ({ number }));
+  for (const [first] of leafRuns({ descriptor, pageBytes, readAhead }, leaves, "values")) {
+    events.push(first!.number);
+  }
+  closeSync(descriptor);
+  expect(events).toEqual(["values", "values", 2, "values", 4, 6]);
+});
+
+test("the copy of a defragmentation asks for them, too", async () => {
   const { leafPages, overflowPages } = verifyRoots(large)!.tables[0]!.tree;
   const source = openEnvironment(large);
   const { advised } = pagesRead((readAhead) => {
@@ -133,5 +158,5 @@ test(`damaged leaves are no error here, and bring a bounded number of hints (see
   closeSync(file.descriptor);
   expect(runs).toBe(leaves.length);
   expect(mostPages).toBeGreaterThan(0);
-  expect(mostPages).toBeLessThanOrEqual(leaves.length + READ_AHEAD_PAGES_MAX);
+  expect(mostPages).toBeLessThanOrEqual(leaves.length + 2 * READ_AHEAD_PAGES_MAX);
 });

@@ -41,14 +41,19 @@ export function* leafRuns<Of extends Leaf>(
   );
   if (wanted === "leaves") return yield* runs;
   const page = Buffer.allocUnsafe(file.pageBytes);
+  let before: { readonly runs: readonly Of[][]; readonly lastPage: number } | undefined;
   for (let from = 0, to = 0; from < runs.length; from = to) {
     const pages: number[] = [];
     while (to < runs.length && pages.length < LMDB_VALUES_AHEAD_PAGES) {
       for (const leaf of runs[to++]!) if (isRead(file, leaf, page)) addLargeValues(page, pages);
     }
+    // These come while the caller works on those before, which have left the disk's queue by then.
+    if (before !== undefined) isRead(file, { number: before.lastPage }, page);
     readAhead.advisePages(file, pages);
-    yield* runs.slice(from, to);
+    yield* before?.runs ?? [];
+    before = { runs: runs.slice(from, to), lastPage: pages.at(-1) ?? 0 };
   }
+  yield* before?.runs ?? [];
 }
 
 function runsOf<Of extends Leaf>(leaves: readonly Of[]): Of[][] {
