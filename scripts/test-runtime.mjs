@@ -8,7 +8,7 @@ import { npm, root, run, setup } from "./setup.mjs";
 /** RocksDB, zstd, and what rests on how Node ends its threads and writes to its sockets. */
 const TESTS = [
   "packages/rocksdb",
-  ...["src/recordstream", "peer/snapshot.test", "membership/snapshot-exchange"],
+  ...["recordstream/codings", "peer/snapshot.test", "membership/snapshot-exchange"],
   ...["lmdb/exit-gate", "grpc/src/feed", "e2e/cold-store"],
 ];
 

@@ -21,7 +21,7 @@ interface ZlibWithZstd {
 
 /** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
 const BROTLI_WINDOW_BITS = 18;
-/** Source: measured on a cluster's objects; the first level that is as small as Brotli's lowest. */
+/** Source: measured on a cluster's objects; as small as Brotli's lowest, and lower ones are no quicker. */
 const ZSTD_LEVEL = -3;
 
 /** Brotli is in every Node; at its lowest quality it is as fast as Snappy. */
@@ -38,7 +38,7 @@ const BROTLI: Codec = {
   decompress: decompressing(zlib.brotliDecompress),
 };
 
-/** It takes half of Brotli's time, and a quarter to decompress. */
+/** It takes three quarters of Brotli's time to compress, and a quarter to decompress. */
 function zstdOf(library: Partial<ZlibWithZstd>): Codec | undefined {
   const { zstdCompressSync, zstdDecompress, constants } = library;
   if (!zstdCompressSync || !zstdDecompress || !constants) return undefined;

@@ -6,7 +6,6 @@ import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import { createMemoryEngine } from "../memory/engine.js";
 import type { Backend, Op, View } from "../port.js";
-import { BEST_CODING, type Coding } from "./codings.js";
 import { readBlocks } from "./read-blocks.js";
 import { recordStream } from "./record-stream.js";
 import { bytesOf, sourceOf } from "./test-stream.js";
@@ -36,14 +35,13 @@ async function filled(engine: string): Promise<Backend> {
   return store;
 }
 
-const streamOf = (view: View, coding?: Coding) => bytesOf(recordStream(view, coding));
+const streamOf = (view: View): Promise<Buffer> => bytesOf(recordStream(view));
 
 /** What comes out, as text; throws what reading throws. */
 async function recordsOf(bytes: Buffer): Promise<string[]> {
   const records: string[] = [];
-  for await (const { bucket, keys, values, free } of readBlocks(sourceOf(bytes))) {
+  for await (const { bucket, keys, values } of readBlocks(sourceOf(bytes))) {
     keys.forEach((key, i) => void records.push(textOf(bucket, key, values[i]!)));
-    free();
   }
   return records;
 }
@@ -56,25 +54,15 @@ const EXPECTED = [...OPS]
   .sort((left, right) => (left.bucket < right.bucket ? -1 : left.bucket > right.bucket ? 1 : 0))
   .map(({ bucket, key, value }) => textOf(bucket, key, value!));
 
-/** With the number in a block's header. A Node without zstd takes Brotli for it. */
-const CODINGS = [
-  { coding: "brotli", id: 1 },
-  { coding: "zstd", id: BEST_CODING === "zstd" ? 2 : 1 },
-] as const;
-
 describe.each(["memory", "lmdb", "leveldb", "sqlite"])("the records of %s", (engine) => {
-  test.each(CODINGS)(
-    "arrive as they are, in fewer bytes, when $coding is asked for",
-    async ({ coding, id }) => {
-      const view = await (await filled(engine)).view();
-      const bytes = await streamOf(view, coding);
-      await view.close();
-      expect(bytes[13]).toBe(id);
-      expect(await recordsOf(bytes)).toEqual(EXPECTED);
-      const stored = OPS.reduce((sum, { key, value }) => sum + key.length + value!.length, 0);
-      expect(bytes.length).toBeLessThan(0.9 * stored);
-    },
-  );
+  test("arrive as they are, in fewer bytes, and the same from each engine", async () => {
+    const view = await (await filled(engine)).view();
+    const bytes = await streamOf(view);
+    await view.close();
+    expect(await recordsOf(bytes)).toEqual(EXPECTED);
+    const stored = OPS.reduce((sum, { key, value }) => sum + key.length + value!.length, 0);
+    expect(bytes.length).toBeLessThan(0.9 * stored);
+  });
 });
 
 test("a stream that was changed, cut or put together anew is refused", async () => {
@@ -90,22 +78,4 @@ test("a stream that was changed, cut or put together anew is refused", async () 
   await expect(recordsOf(Buffer.concat([bytes, bytes]))).rejects.toThrow("more than expected");
   const firstBytes = 20 + bytes.readUInt32LE(0);
   await expect(recordsOf(bytes.subarray(firstBytes))).rejects.toMatchObject({ code: "FORMAT" });
-});
-
-const canFree = "transfer" in ArrayBuffer.prototype;
-if (!canFree) console.log("skipped: zstd and the freeing of blocks: Node 20 has neither");
-
-test.skipIf(!canFree)("a block that is freed gives up its memory, and no other", async () => {
-  const view = await (await filled("memory")).view();
-  const bytes = await streamOf(view, "zstd");
-  await view.close();
-  expect(BEST_CODING).toBe("zstd");
-  const left: number[] = [];
-  for await (const { values, free } of readBlocks(sourceOf(bytes))) {
-    free();
-    left.push(values.at(-1)!.buffer.byteLength);
-  }
-  // The large record can't be compressed, and so lies in the stream's memory; a small block in the pool.
-  const ofOthers = left.filter((each) => each > 2 * Buffer.poolSize || each === 0);
-  expect(new Set(ofOthers)).toEqual(new Set([0, bytes.length]));
 });
