@@ -77,6 +77,7 @@ export class HeldFiles {
     await Promise.allSettled(closed);
   }
 
+  /** As Kvorum's `removeInSteps`, which is no part of the port, and needs a file with a name. */
   async #cut(handle: FileHandle, sizeBytes: number): Promise<void> {
     const { signal } = this.#closed;
     for (let left = sizeBytes; left > 0; ) {

@@ -7,8 +7,14 @@ export type Coding = "brotli" | "zstd";
 export interface Codec {
   /** What stands in the header of a block. */
   readonly id: number;
+  /** The result is the caller's. */
   compress(content: Buffer): Buffer;
-  /** In Node's thread pool. @throws zlib's errors, also when the content has more than `bytes` */
+  /**
+   * In Node's thread pool. The result is the caller's, who checks its length: some Nodes take a payload
+   * that is cut short for a whole one.
+   * @param bytes expected of the content
+   * @throws zlib's errors, also when there are far more
+   */
   decompress(payload: Buffer, bytes: number): Promise<Buffer>;
 }
 
