@@ -20,6 +20,11 @@ export function checkpointPath(engineDirectory: string): string {
 
 export const CHECKPOINT_PREFIX = "checkpoint-";
 
+/** The data directory within a data directory, in which a restore builds `member` until it is whole. */
+export function restoringPath(dataDir: string): string {
+  return join(dataDir, "restoring");
+}
+
 /**
  *     <data-dir>/member/engine.json    {"engine":"lmdb","version":1}
  *                       lock           held while a process uses the directory

@@ -11,6 +11,7 @@ import {
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { readReceivedMarks } from "./received-marks.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
+import { refuseUnfinishedRestore } from "./unfinished-restore.js";
 import { hasWal } from "./wal/read-wal.js";
 
 /** A data directory in the hands of this process. */
@@ -51,14 +52,15 @@ const ENGINE_DIRECTORY = /^db(-[0-9a-f]+)?$/;
  * Takes the data directory for this process: makes the directories that are missing (0700), makes
  * sure that the data belong to `engine`, and holds the lock until `release`. The log is not created,
  * as its presence says that the member has started once.
- * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "CORRUPT" | "NO_SPACE" | "IO"; no data were
- *   changed by the first three. What `lock` throws when another process holds the directory.
+ * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "NO_SPACE" | "IO"; no
+ *   data were changed by the first four. What `lock` throws when another process holds the directory.
  */
 export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir> {
   const { fs, dataDir, walDir, engine, lock = lockDirectory } = options;
   const paths = dataDirPaths(dataDir, walDir);
   try {
     await refuseForeignData(fs, paths, engine);
+    await refuseUnfinishedRestore(fs, paths);
     await fs.makeDirectory(paths.memberDirectory);
   } catch (cause) {
     throw fromSystemError(cause, "prepare the data directory", dataDir);

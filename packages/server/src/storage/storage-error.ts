@@ -2,7 +2,7 @@ export type StorageErrorCode =
   | "IO" // the medium failed; what was acknowledged before is still good
   | "NO_SPACE" // the medium is full; free some space and start again, nothing acknowledged is lost
   | "CORRUPT" // what is stored breaks its format; the message names file, offset and what to do
-  | "EXISTS" // a log already stands where one should be created
+  | "EXISTS" // a log, or half of a restore, stands where something new should be created
   | "NOT_FOUND" // no log, no segment for the snapshot, or no usable snapshot file
   | "SNAPSHOT_MISMATCH" // the log knows the snapshot's index under another term
   | "INVALID" // an argument that can't be; nothing was changed

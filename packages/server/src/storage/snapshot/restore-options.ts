@@ -7,6 +7,7 @@ import { parseInitialCluster, verifyBootstrap } from "../../config/initial-clust
 import { parseListenUrls } from "../../config/listen-url.js";
 import { findUrlMismatch } from "../../discovery/url-mismatch.js";
 import { StorageError } from "../storage-error.js";
+import { unfinishedRestore } from "../unfinished-restore.js";
 import type { SnapshotProgress } from "./save-snapshot.js";
 
 /** The flags of `etcdutl snapshot restore`, and the engine to restore into. */
@@ -94,7 +95,9 @@ async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions): Promi
   const isFree =
     found === undefined || (found.isDirectory && (await fs.list(dataDir)).length === 0);
   if (!isFree) {
-    const message = `data-dir ${goQuote(dataDir)} not empty or could not be read`;
+    const reason = found.isDirectory ? await unfinishedRestore(fs, dataDir) : undefined;
+    const refusal = `data-dir ${goQuote(dataDir)} not empty or could not be read`;
+    const message = reason === undefined ? refusal : `${refusal}: ${reason}`;
     throw new StorageError("EXISTS", message, { path: dataDir });
   }
   if (walDir !== undefined && (await fs.stat(walDir)) !== undefined) {

@@ -3,6 +3,7 @@ import { createMemoryEngine } from "@kvorum/backends";
 import { createPrng, hexId, MemoryFileSystem } from "@kvorum/base";
 import { decodeConfChange } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
+import { openDataDir } from "../data-dir.js";
 import { decodeMembership } from "../snap-files/membership-json.js";
 import { readSnap } from "../snap-files/snap-store.js";
 import { readValidSnapshots, readWal } from "../wal/read-wal.js";
@@ -249,4 +250,43 @@ describe("a restore that fails half-way", () => {
       await restoreSnapshot({ ...options, walDir: "/log" });
     },
   );
+});
+
+describe("a restore that was cut off", () => {
+  const REMEDY = "if none runs, remove /data/restoring and restore again";
+  const start = () => openDataDir({ fs, dataDir: "/data", engine: "memory", lock: options.lock });
+
+  beforeEach(async () => {
+    let left: MemoryFileSystem | undefined;
+    const onProgress = () => {
+      left ??= fs.crash("drop");
+      throw new Error("killed");
+    };
+    await expect(restoreSnapshot({ ...options, onProgress })).rejects.toThrow();
+    fs = left!;
+    options = { ...options, fs };
+  });
+
+  test("keeps a member from starting with nothing", async () => {
+    const before = await tree(fs, "");
+    await expect(start()).rejects.toMatchObject({
+      code: "EXISTS",
+      message: expect.stringContaining(REMEDY),
+    });
+    expect(await tree(fs, "")).toEqual(before);
+    await fs.remove("/data/restoring", { recursive: true });
+    expect((await start()).hasWal).toBe(false);
+  });
+
+  test("is named by the next restore", async () => {
+    await expect(restoreSnapshot(options)).rejects.toThrow(
+      new RegExp(`^data-dir "/data" not empty or could not be read: .*${REMEDY}$`),
+    );
+  });
+
+  test("stops no member that has its data beside it", async () => {
+    await fs.makeDirectory("/data/member");
+    await fs.writeFile("/data/member/engine.json", Buffer.from('{"engine":"memory","version":1}'));
+    expect((await start()).memberDirectory).toBe("/data/member");
+  });
 });

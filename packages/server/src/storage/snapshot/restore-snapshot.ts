@@ -1,11 +1,10 @@
-import { join } from "node:path";
 import type { Op } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { bigintToBytes, type File, hexId, type LogIndex, syncNames, utf8 } from "@kvorum/base";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../cluster/cluster-member.js";
 import { openDataDir } from "../data-dir.js";
-import { type DataDirPaths, dataDirPaths } from "../data-dir-paths.js";
+import { type DataDirPaths, dataDirPaths, restoringPath } from "../data-dir-paths.js";
 import { SnapStore } from "../snap-files/snap-store.js";
 import { fromSystemError } from "../storage-error.js";
 import { Wal } from "../wal/wal.js";
@@ -30,7 +29,8 @@ const TERM = 1;
  * of them. The counterpart of `etcdutl snapshot restore`, into any engine.
  *
  * All is built in `<data-dir>/restoring`, from where `member` is moved to its place at the end:
- * what was restored by half is never taken for a member's data. On failure it is removed again.
+ * what was restored by half is never taken for a member's data. On failure it is removed again;
+ * where a kill has left it, no member starts.
  * @throws StorageError "INVALID" | "EXISTS" | "NO_SPACE" | "IO"; BackendError "FORMAT" when the
  *   snapshot is damaged or its hash is missing or wrong, with etcd's text; those of the engine
  */
@@ -59,7 +59,7 @@ async function restoreVerified(
   cluster: NewCluster,
 ): Promise<ImportReport> {
   const { fs, dataDir, walDir, engine, lock } = options;
-  const building = join(dataDir, "restoring");
+  const building = restoringPath(dataDir);
   try {
     const place = {
       fs,

@@ -1,0 +1,29 @@
+import type { FileSystem } from "@kvorum/base";
+import { type DataDirPaths, dataDirPaths, restoringPath } from "./data-dir-paths.js";
+import { StorageError } from "./storage-error.js";
+
+/** Cause and remedy, when a restore has begun in the directory and not ended; else undefined. */
+export async function unfinishedRestore(
+  fs: FileSystem,
+  dataDir: string,
+): Promise<string | undefined> {
+  const building = restoringPath(dataDir);
+  if ((await fs.stat(dataDirPaths(building).memberDirectory)) === undefined) return undefined;
+  return (
+    "a restore of a snapshot is under way there, or was cut off. Let it end; or, if none runs, " +
+    `remove ${building} and restore again`
+  );
+}
+
+/**
+ * Keeps a member from beginning with an empty store where a restored one is expected. One that has
+ * data of its own beside the half goes on with these.
+ * @throws StorageError "EXISTS"
+ */
+export async function refuseUnfinishedRestore(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  if ((await fs.stat(paths.engineFile)) !== undefined) return;
+  const reason = await unfinishedRestore(fs, paths.path);
+  if (reason === undefined) return;
+  const message = `${paths.path} holds no member yet: ${reason}. Nothing was changed.`;
+  throw new StorageError("EXISTS", message, { path: restoringPath(paths.path) });
+}
