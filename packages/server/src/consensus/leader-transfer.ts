@@ -1,5 +1,5 @@
 import { apiError } from "@kvorum/api";
-import { type Clock, type MemberId, rethrowInvariant } from "@kvorum/base";
+import { type Clock, hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
 import type { Logger } from "../observe/logger.js";
 import type { Consensus } from "./consensus.js";
@@ -7,6 +7,9 @@ import type { Peers } from "./peers.js";
 
 /** How often the outcome is looked at. */
 const CHECK_MS = 10;
+
+/** Between two tries to give way: members that are all damaged must not keep their cluster electing. */
+const GIVE_WAY_INTERVAL_MS = 60_000;
 
 export interface LeaderTransferOptions {
   readonly consensus: Consensus;
@@ -21,6 +24,7 @@ export interface LeaderTransferOptions {
 /** Hands leadership from this member to another. */
 export class LeaderTransfer {
   readonly #options: LeaderTransferOptions;
+  #givesWayFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LeaderTransferOptions) {
     this.#options = options;
@@ -49,7 +53,7 @@ export class LeaderTransfer {
 
   /** Before this member stops: to the voter that has been connected longest, if it leads at all. */
   async handOver(): Promise<void> {
-    const { consensus, cluster, peers, logger } = this.#options;
+    const { consensus, cluster, peers } = this.#options;
     if (!consensus.node.isLeader) return;
     let target: MemberId | undefined;
     let longestSinceMs = Number.POSITIVE_INFINITY;
@@ -59,10 +63,34 @@ export class LeaderTransfer {
       target = id;
       longestSinceMs = sinceMs;
     }
-    if (target === undefined) return;
+    if (target !== undefined) await this.#tryMoveTo(target);
+  }
+
+  /**
+   * When damage keeps this leader from sending its store: to a voter that has all committed entries,
+   * which then sends its own. This member goes on, since the quorum may need it until then.
+   */
+  async giveWay(damage: Error): Promise<void> {
+    const { consensus, cluster, peers, clock, logger } = this.#options;
+    const { node } = consensus;
+    if (!node.isLeader || clock.nowMs() < this.#givesWayFromMs) return;
+    this.#givesWayFromMs = clock.nowMs() + GIVE_WAY_INTERVAL_MS;
+    const { progress } = node.status();
+    const target = cluster.voters().find(({ id }) => {
+      const isUpToDate = (progress.get(id)?.match ?? 0) >= node.committedIndex;
+      return isUpToDate && peers.connectedSinceMs(id) !== undefined;
+    })?.id;
+    logger.error("the store of this leader is damaged, and can't be sent to other members", {
+      error: damage.message,
+      "transferee-member-id": target === undefined ? "none" : hexId(target),
+    });
+    if (target !== undefined) await this.#tryMoveTo(target);
+  }
+
+  async #tryMoveTo(target: MemberId): Promise<void> {
     await this.moveTo(target).catch((error: unknown) => {
       rethrowInvariant(error);
-      logger.warn("leadership transfer failed", { error: String(error) });
+      this.#options.logger.warn("leadership transfer failed", { error: String(error) });
     });
   }
 }

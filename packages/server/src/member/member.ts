@@ -262,6 +262,7 @@ export class Member {
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: options.onRemoved,
+      onDamage: (error) => void this.#transfer.giveWay(error).catch(options.onFault),
     });
   }
 

@@ -14,7 +14,7 @@ import type { InstallPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
-import { SnapshotExchange } from "./snapshot-exchange.js";
+import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.js";
 
 export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | "clock"> {
   readonly member: MemberOptions;
@@ -27,6 +27,7 @@ export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | 
   readonly consensus: () => Consensus;
   /** The others say that this member was removed for good. */
   readonly onRemoved: () => void;
+  readonly onDamage: SnapshotExchangeOptions["onDamage"];
 }
 
 /** The other members over etcd's peer protocol: raft's messages, snapshots and questions. */

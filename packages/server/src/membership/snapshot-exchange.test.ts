@@ -1,4 +1,5 @@
-import { createMemoryEngine, type Op } from "@kvorum/backends";
+import { buffer } from "node:stream/consumers";
+import { BackendError, createMemoryEngine, type Op } from "@kvorum/backends";
 import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -50,6 +51,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   };
   const sent: Sent[] = [];
   const discarded: (number | string)[] = [];
+  const damages: Error[] = [];
   const unseen = { observe() {} };
   const exchange = new SnapshotExchange({
     member: {
@@ -70,8 +72,9 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       sendSnapshot: (message, content) => void sent.push({ message, content }),
     },
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
+    onDamage: (error) => void damages.push(error),
   });
-  return { clock, fs, progress, exchange, sent, discarded };
+  return { clock, fs, progress, exchange, sent, discarded, backend, damages };
 }
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
@@ -190,4 +193,31 @@ test("what raft has no use for is discarded", async () => {
     exchange.stepped({ ...snapshotTo(2n), snapshot: { metadata, data: Buffer.alloc(0) } });
   }
   expect(discarded).toEqual([INDEX - 1, `db file ${INDEX - 1}`, INDEX + 1]);
+});
+
+test.each([
+  ["records", 2n, "key"],
+  ["a db file", 3n, "key"],
+  ["the members", 2n, "members"],
+] as const)("damage that is met in %s is told, and no other error", async (_, to, bucket) => {
+  for (const code of ["CORRUPT", "IO"] as const) {
+    const { exchange, sent, backend, damages } = await leader();
+    const error = new BackendError(code, "some file");
+    const takeView = backend.view.bind(backend);
+    let isMet = false;
+    backend.view = async () => {
+      const view = await takeView();
+      async function* scan(...asked: Parameters<typeof view.scan>) {
+        if (asked[0] !== bucket) return yield* view.scan(...asked);
+        isMet = true;
+        throw error;
+      }
+      return { scan, close: () => view.close() };
+    };
+    exchange.send(snapshotTo(to));
+    await expect.poll(() => isMet).toBe(true);
+    await expect.poll(() => sent.length === 1 || !exchange.needsLog).toBe(true);
+    for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toBe(error);
+    expect(damages).toEqual(code === "CORRUPT" ? [error] : []);
+  }
 });

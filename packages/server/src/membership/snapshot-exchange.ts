@@ -1,3 +1,4 @@
+import { BackendError } from "@kvorum/backends";
 import { hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
@@ -23,6 +24,8 @@ export interface SnapshotExchangeOptions {
   readonly transport: Pick<PeerTransport, "sendSnapshot" | "snapshotForm" | "snapshotCoding">;
   /** Wired after this. */
   readonly consensus: () => Consensus;
+  /** A snapshot has failed on damage in this member's store, as each later one will. */
+  readonly onDamage: (error: BackendError) => void;
 }
 
 /**
@@ -81,6 +84,7 @@ export class SnapshotExchange {
         error: String(error),
       });
       this.report(message.to, false);
+      this.#tellOfDamage(error);
     });
   }
 
@@ -164,8 +168,9 @@ export class SnapshotExchange {
         ? await saveDatabase(held.view, spool, bounded)
         : sendStore(held, { form, coding, spool, clock: member.clock, sizeBytes });
     const { backendSnapshot } = member.metrics.histograms;
-    const chunks = endWith(content.chunks, async () => {
+    const chunks = endWith(content.chunks, async (failure) => {
       backendSnapshot.observe(this.#secondsSince(startMs));
+      this.#tellOfDamage(failure);
     });
     transport.sendSnapshot(complete.message, {
       form,
@@ -205,6 +210,10 @@ export class SnapshotExchange {
       this.#receivers.delete(id);
       if (match !== undefined) this.#logHeldUntilMs = nowMs + LOG_HOLD_MS;
     }
+  }
+
+  #tellOfDamage(error: unknown): void {
+    if (error instanceof BackendError && error.code === "CORRUPT") this.#options.onDamage(error);
   }
 
   #secondsSince(startMs: number): number {

@@ -1,19 +1,22 @@
 /**
  * The same chunks; `end` runs once, when they are used up, fail or are given up, even before the
  * first one. A generator function would not do: its cleanup doesn't run when it never began.
+ * @param end gets the error with which they failed, if they did
  */
 export function endWith(
   chunks: AsyncGenerator<Buffer, void, undefined>,
-  end: () => Promise<void>,
+  end: End,
 ): AsyncGenerator<Buffer, void, undefined> {
   return new EndedChunks(chunks, end);
 }
 
+type End = (failure?: unknown) => Promise<void>;
+
 class EndedChunks implements AsyncGenerator<Buffer, void, undefined> {
   readonly #chunks: AsyncGenerator<Buffer, void, undefined>;
-  #end: (() => Promise<void>) | undefined;
+  #end: End | undefined;
 
-  constructor(chunks: AsyncGenerator<Buffer, void, undefined>, end: () => Promise<void>) {
+  constructor(chunks: AsyncGenerator<Buffer, void, undefined>, end: End) {
     this.#chunks = chunks;
     this.#end = end;
   }
@@ -40,15 +43,19 @@ class EndedChunks implements AsyncGenerator<Buffer, void, undefined> {
 
   async #watch(step: Promise<IteratorResult<Buffer, void>>): Promise<IteratorResult<Buffer, void>> {
     let isOver = true;
+    let failure: unknown;
     try {
       const result = await step;
       isOver = result.done === true;
       return result;
+    } catch (error) {
+      failure = error;
+      throw error;
     } finally {
       if (isOver) {
         const end = this.#end;
         this.#end = undefined;
-        await end?.();
+        await end?.(failure);
       }
     }
   }

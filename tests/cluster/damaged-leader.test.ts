@@ -1,0 +1,58 @@
+import { open, readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
+import { kv, put, range } from "../support/rpc.js";
+
+/** A leader whose files are damaged while it runs, and a follower that needs a snapshot. */
+
+const PUTS = 60;
+const MARK = "the value that is damaged";
+
+/** Changes a byte of each copy of the mark in the engine's files. @returns how many there were */
+async function damageMark(dataDir: string): Promise<number> {
+  const directory = join(dataDir, "member", "db");
+  let count = 0;
+  for (const name of await readdir(directory)) {
+    const bytes = await readFile(join(directory, name));
+    for (let at = bytes.indexOf(MARK); at >= 0; at = bytes.indexOf(MARK, at + 1), count++) {
+      const file = await open(join(directory, name), "r+");
+      await file.write("T", at);
+      await file.close();
+    }
+  }
+  return count;
+}
+
+test.each(["lmdb", "sqlite"])(
+  "a leader on %s that can't send its store lets another member do so",
+  async (engine) => {
+    const cluster = await TestCluster.start({
+      programs: Array(3).fill(kvorumOn(engine)),
+      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+    });
+    try {
+      const follower = await cluster.follower();
+      await follower.stop();
+      const leader = await cluster.leader();
+      const key = Buffer.from("k");
+      await leader.rpc.call(kv.put, put({ key, value: Buffer.from(MARK) }));
+      for (let i = 0; i < PUTS; i++) await leader.rpc.call(kv.put, put({ key: Buffer.from("n") }));
+      await cluster.equalHash();
+      await expect.poll(() => leader.log, { timeout: 30_000 }).toContain("saved snapshot to disk");
+      expect(await damageMark(leader.spec.dataDir)).toBeGreaterThan(0);
+      follower.launch();
+      const value = await eventually("follower with the store", 30_000, async () => {
+        const { kvs } = await follower.rpc.call(kv.range, range({ key }));
+        return kvs[0]?.value;
+      });
+      expect(Buffer.from(value).toString()).toBe(MARK);
+      expect(leader.log).toContain("the store of this leader is damaged");
+      expect(await cluster.leader()).not.toBe(leader);
+      expect(cluster.running()).toHaveLength(3);
+    } finally {
+      await cluster.stop();
+    }
+  },
+  120_000,
+);
