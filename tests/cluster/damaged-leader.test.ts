@@ -47,7 +47,7 @@ test.each(["lmdb", "sqlite"])(
         return kvs[0]?.value;
       });
       expect(Buffer.from(value).toString()).toBe(MARK);
-      expect(leader.log).toContain("the store of this leader is damaged");
+      expect(leader.log).toContain("this leader can't read its store");
       expect(await cluster.leader()).not.toBe(leader);
       expect(cluster.running()).toHaveLength(3);
     } finally {

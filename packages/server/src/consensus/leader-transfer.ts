@@ -80,7 +80,7 @@ export class LeaderTransfer {
       const isUpToDate = (progress.get(id)?.match ?? 0) >= node.committedIndex;
       return isUpToDate && peers.connectedSinceMs(id) !== undefined;
     })?.id;
-    logger.error("the store of this leader is damaged, and can't be sent to other members", {
+    logger.error("this leader can't read its store to send it", {
       error: damage.message,
       "transferee-member-id": target === undefined ? "none" : hexId(target),
     });

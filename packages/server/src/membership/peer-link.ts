@@ -164,8 +164,9 @@ export class PeerLink implements Peers {
     return answer?.kind === "not-found" ? "not-found" : undefined;
   }
 
-  stop(): Promise<void> {
-    return this.#transport.stop();
+  async stop(): Promise<void> {
+    await this.#transport.stop();
+    this.#snapshots.stop();
   }
 
   /** Asks a member at each of its URLs; undefined when none answers. */

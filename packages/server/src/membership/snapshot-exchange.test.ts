@@ -43,9 +43,10 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const fs = new MemoryFileSystem();
   await fs.makeDirectory("/snap");
   const progress = new Map<bigint, Pick<Progress, "match">>();
+  const reports: boolean[] = [];
   const node = {
     status: () => ({ progress }),
-    reportSnapshot() {},
+    reportSnapshot: (_: bigint, arrived: boolean) => void reports.push(arrived),
     pendingSnapshotIndex: INDEX,
     committedIndex: INDEX,
   };
@@ -67,6 +68,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
     transport: {
+      connectedSinceMs: () => undefined,
       snapshotCoding: (id) => (id === 4n ? "zstd" : "brotli"),
       snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
       sendSnapshot: (message, content) => void sent.push({ message, content }),
@@ -74,7 +76,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
     onDamage: (error) => void damages.push(error),
   });
-  return { clock, fs, progress, exchange, sent, discarded, backend, damages };
+  return { clock, fs, progress, exchange, sent, discarded, backend, damages, reports };
 }
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
@@ -200,7 +202,7 @@ test.each([
   ["a db file", 3n, "key"],
   ["the members", 2n, "members"],
 ] as const)("damage that is met in %s is told, and no other error", async (_, to, bucket) => {
-  for (const code of ["CORRUPT", "IO"] as const) {
+  for (const code of ["CORRUPT", "IO", "CLOSED"] as const) {
     const { exchange, sent, backend, damages } = await leader();
     const error = new BackendError(code, "some file");
     const takeView = backend.view.bind(backend);
@@ -218,6 +220,21 @@ test.each([
     await expect.poll(() => isMet).toBe(true);
     await expect.poll(() => sent.length === 1 || !exchange.needsLog).toBe(true);
     for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toBe(error);
-    expect(damages).toEqual(code === "CORRUPT" ? [error] : []);
+    expect(damages).toEqual(code === "CLOSED" ? [] : [error]);
   }
+});
+
+test("raft hears of a second failure after a pause, in which the log is not held", async () => {
+  const { exchange, sent, clock, reports } = await leader();
+  for (let i = 0; i < 2; i++) {
+    exchange.send(snapshotTo(2n));
+    await expect.poll(() => sent.length).toBe(1);
+    clock.advance(MINUTE_MS);
+    sent.pop()!.content.close();
+    exchange.report(2n, false);
+  }
+  expect(reports).toEqual([false]);
+  expect(exchange.needsLog).toBe(false);
+  clock.advance(MINUTE_MS);
+  expect(reports).toEqual([false, false]);
 });

@@ -1,5 +1,5 @@
 import { BackendError } from "@kvorum/backends";
-import { hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
+import { goDuration, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
 import type { Consensus } from "../consensus/consensus.js";
@@ -15,16 +15,20 @@ import { MEMBER_PATIENCE_MS } from "../storage/snapshot/limits.js";
 import { RecordBound } from "../storage/snapshot/record-bound.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
 import { type ArrivingStore, sendStore } from "../storage/snapshot/send-store.js";
+import { SnapshotRetries } from "./snapshot-retries.js";
 
 export interface SnapshotExchangeOptions {
   readonly member: MemberOptions;
   readonly opened: OpenedStore;
   readonly place: InstallPlace;
   readonly received: ReceivedStores;
-  readonly transport: Pick<PeerTransport, "sendSnapshot" | "snapshotForm" | "snapshotCoding">;
+  readonly transport: Pick<
+    PeerTransport,
+    "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "connectedSinceMs"
+  >;
   /** Wired after this. */
   readonly consensus: () => Consensus;
-  /** A snapshot has failed on damage in this member's store, as each later one will. */
+  /** A snapshot has failed on this member's store, which is damaged or can't be read. */
   readonly onDamage: (error: BackendError) => void;
 }
 
@@ -53,6 +57,7 @@ interface Receiver {
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions;
   readonly #bound: RecordBound;
+  readonly #retries: SnapshotRetries;
   #sent = 0;
   #received = 0;
   #inFlight = 0;
@@ -65,6 +70,11 @@ export class SnapshotExchange {
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options;
     this.#bound = new RecordBound(options.member.logger);
+    this.#retries = new SnapshotRetries({
+      clock: options.member.clock,
+      isConnected: (id) => options.transport.connectedSinceMs(id) !== undefined,
+      onDue: (id) => this.#tellRaft(id, false),
+    });
   }
 
   /** A receiver goes on from the log behind what it was sent. */
@@ -77,6 +87,7 @@ export class SnapshotExchange {
   /** Completes a MsgSnap with the store as it is now and streams both. */
   send(message: Message): void {
     this.#inFlight++;
+    this.#retries.began(message.to);
     this.#send(message).catch((error: unknown) => {
       rethrowInvariant(error);
       this.#options.member.logger.warn("failed to send database snapshot", {
@@ -90,15 +101,27 @@ export class SnapshotExchange {
 
   /** What came of a snapshot that was sent. */
   report(to: MemberId, arrived: boolean): void {
-    const { consensus, member } = this.#options;
+    const { member } = this.#options;
     this.#inFlight--;
     const receiver = this.#receivers.get(to);
     if (!arrived && receiver?.form === "files") this.#failedWithFiles.add(to);
     else this.#failedWithFiles.delete(to);
-    if (!arrived) this.#receivers.delete(to);
-    else if (receiver) receiver.untilMs = member.clock.nowMs() + INSTALL_MS_MAX;
-    consensus().node.reportSnapshot(to, arrived);
-    consensus().wake();
+    if (arrived) {
+      if (receiver) receiver.untilMs = member.clock.nowMs() + INSTALL_MS_MAX;
+      this.#retries.arrived(to);
+      this.#tellRaft(to, true);
+      return;
+    }
+    this.#receivers.delete(to);
+    const pauseMs = Math.round(this.#retries.failed(to));
+    if (pauseMs === 0) return;
+    const fields = { "remote-peer-id": hexId(to), "retry-after": goDuration(pauseMs) };
+    member.logger.info("pausing before the next snapshot", fields);
+  }
+
+  /** Once the transport has stopped. */
+  stop(): void {
+    this.#retries.stop();
   }
 
   /** A leader's db file; resolves when it is durable. */
@@ -212,8 +235,17 @@ export class SnapshotExchange {
     }
   }
 
+  /** Until then it sends the member heartbeats alone. */
+  #tellRaft(to: MemberId, arrived: boolean): void {
+    const consensus = this.#options.consensus();
+    consensus.node.reportSnapshot(to, arrived);
+    consensus.wake();
+  }
+
+  /** A disk tells of a bad sector by an error of reading. */
   #tellOfDamage(error: unknown): void {
-    if (error instanceof BackendError && error.code === "CORRUPT") this.#options.onDamage(error);
+    if (!(error instanceof BackendError)) return;
+    if (error.code === "CORRUPT" || error.code === "IO") this.#options.onDamage(error);
   }
 
   #secondsSince(startMs: number): number {

@@ -102,8 +102,12 @@ async function attempt(
       const body = await readBody(response, peerLimits.answerBytesMax);
       const answer = { status: response.statusCode ?? 0, headers: response.headers, body };
       const refusal = refusalOf(answer, `${url}${path}`);
-      if (refusal !== undefined) logRefusal(refusal, { answer, logger, local, peerId });
-      return refusal;
+      if (refusal === undefined) return undefined;
+      logRefusal(refusal, { answer, logger, local, peerId });
+      // The receiver says why it could not save it; etcd leaves that out.
+      if (refusal.status !== 500) return refusal;
+      const reason = body.toString("utf8").trimEnd();
+      return new PeerError("REFUSED", `${refusal.message}: ${reason}`, { status: refusal.status });
     } finally {
       request.destroy();
     }

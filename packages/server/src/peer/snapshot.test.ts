@@ -117,6 +117,14 @@ describe("a snapshot", () => {
     expect(two.host.stepped).toEqual([]);
   });
 
+  it("that can't be saved has the receiver's reason in the sender's log", async () => {
+    two.host.onDb = () => Promise.reject(new Error("disk full"));
+    one.transport.sendSnapshot(message, dbOf(0).db);
+    await expect.poll(() => one.host.snapshots).toHaveLength(1);
+    const line = one.log.find(({ message }) => message === "failed to send database snapshot");
+    expect(String(line?.fields?.error)).toMatch(/status 500 .*: failed to save .*\(disk full\)$/);
+  });
+
   it("whose db can't be read to its end is not taken", async () => {
     const { db, read } = dbOf(TOTAL_BYTES, 10 * CHUNK_BYTES);
     const failures: unknown[] = [];

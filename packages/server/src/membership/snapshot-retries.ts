@@ -1,0 +1,87 @@
+import type { Clock, MemberId, Timer } from "@kvorum/base";
+
+export interface SnapshotRetriesOptions {
+  readonly clock: Clock;
+  /** A failed snapshot takes its receiver out of touch, until that one dials anew. */
+  readonly isConnected: (id: MemberId) => boolean;
+  /** The member may be sent its next snapshot. */
+  readonly onDue: (id: MemberId) => void;
+}
+
+/** Source: some tries of a store of 20 GB. Failures that lie further apart are no series. */
+const PAUSE_MS_MAX = 300_000;
+
+/** How often a pause looks whether its member has started again. */
+const LOOK_MS = 1_000;
+
+/** The snapshots for one member since the last that arrived. */
+interface Series {
+  failures: number;
+  /** When the last try began, or the pause behind it ended. */
+  sinceMs: number;
+  pause: Timer | undefined;
+}
+
+/**
+ * Pauses between snapshots that keep failing. Raft would send the next one at once, so a follower with
+ * a full disk would have its leader read and pack the store all the time.
+ *
+ * The first failure is tried again at once. Each further one waits once more as long as it took, so the
+ * tries take an ever smaller share of the time. A member that has started again does not wait.
+ */
+export class SnapshotRetries {
+  readonly #options: SnapshotRetriesOptions;
+  readonly #series = new Map<MemberId, Series>();
+
+  constructor(options: SnapshotRetriesOptions) {
+    this.#options = options;
+  }
+
+  /** Also during a pause, if this member has been elected anew. */
+  began(id: MemberId): void {
+    const nowMs = this.#options.clock.nowMs();
+    const before = this.#series.get(id);
+    before?.pause?.clear();
+    const goesOn = before !== undefined && nowMs - before.sinceMs <= PAUSE_MS_MAX;
+    this.#series.set(id, {
+      failures: goesOn ? before.failures : 0,
+      sinceMs: nowMs,
+      pause: undefined,
+    });
+  }
+
+  arrived(id: MemberId): void {
+    this.#series.get(id)?.pause?.clear();
+    this.#series.delete(id);
+  }
+
+  /** @returns the milliseconds after which `onDue` is called at the latest */
+  failed(id: MemberId): number {
+    const { clock, isConnected, onDue } = this.#options;
+    const series = this.#series.get(id);
+    if (series === undefined) {
+      onDue(id);
+      return 0;
+    }
+    const pauseMs = Math.min(PAUSE_MS_MAX, series.failures++ * (clock.nowMs() - series.sinceMs));
+    const dueMs = clock.nowMs() + pauseMs;
+    const wasConnected = isConnected(id);
+    const look = (): void => {
+      const leftMs = dueMs - clock.nowMs();
+      if (leftMs > 0 && (wasConnected || !isConnected(id))) {
+        series.pause = clock.after(Math.min(leftMs, LOOK_MS), look);
+        return;
+      }
+      series.sinceMs = clock.nowMs();
+      onDue(id);
+    };
+    series.pause?.clear();
+    look();
+    return pauseMs;
+  }
+
+  stop(): void {
+    for (const { pause } of this.#series.values()) pause?.clear();
+    this.#series.clear();
+  }
+}
