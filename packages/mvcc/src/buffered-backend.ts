@@ -41,7 +41,7 @@ export interface BufferedBackendOptions {
    */
   readonly beforeCommit?: (put: CommitPut) => void;
   readonly afterCommit?: (info: { readonly durationMs: number; readonly ops: number }) => void;
-  /** The engine failed; called once. Nothing can be written any more. */
+  /** A commit failed, or `fail` was called; called once. Nothing can be written any more. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -258,6 +258,16 @@ export class BufferedBackend implements RecordStore {
     return this.engineView();
   }
 
+  fail(error: unknown): void {
+    if (this.#fault !== undefined) return;
+    this.#fault = { error };
+    const failure = this.#faultError();
+    for (const { waiters } of this.#sealed) for (const waiter of waiters) waiter.reject(failure);
+    for (const waiter of this.#waiters) waiter.reject(failure);
+    this.#waiters = [];
+    this.#options.onFault(error);
+  }
+
   stat(): { readonly sizeBytes: number; readonly sizeInUseBytes: number } {
     return this.#backend.stat();
   }
@@ -352,7 +362,7 @@ export class BufferedBackend implements RecordStore {
           this.#settled(sealed);
           this.#options.afterCommit?.({ durationMs, ops });
         },
-        (error: unknown) => this.#failed(error),
+        (error: unknown) => this.fail(error),
       );
     });
   }
@@ -369,16 +379,7 @@ export class BufferedBackend implements RecordStore {
     else if (this.#active.ops !== 0) this.#written();
   }
 
-  #failed(error: unknown): void {
-    this.#fault = { error };
-    const failure = this.#faultError();
-    for (const { waiters } of this.#sealed) for (const waiter of waiters) waiter.reject(failure);
-    for (const waiter of this.#waiters) waiter.reject(failure);
-    this.#waiters = [];
-    this.#options.onFault(error);
-  }
-
   #faultError(): MvccError {
-    return new MvccError("CLOSED", "the engine failed at a commit", { cause: this.#fault?.error });
+    return new MvccError("CLOSED", "the store has failed", { cause: this.#fault?.error });
   }
 }

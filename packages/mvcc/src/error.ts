@@ -1,6 +1,7 @@
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
-  | "CLOSED"; // used after close, or after a commit failed
+  | "UNREADABLE" // a record could not be read; the store has failed, and its owner was told why
+  | "CLOSED"; // used after close, or after the store has failed
 
 /** What fails inside the store itself; refusals that a client sees are `ApiError`s. */
 export class MvccError extends Error {

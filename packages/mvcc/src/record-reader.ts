@@ -1,4 +1,5 @@
 import type { RawKeyValue } from "@kvorum/api";
+import { messageOf } from "@kvorum/base";
 import { MvccError } from "./error.js";
 import { LatestRecords } from "./latest-records.js";
 import { limits } from "./limits.js";
@@ -39,7 +40,7 @@ export class RecordReader {
   /**
    * The stored bytes, never changed by anyone.
    * @param isScan see `ValueCache`
-   * @throws MvccError "CORRUPT" when it is missing
+   * @throws MvccError "UNREADABLE" when it is missing or the engine fails, which fails the store
    */
   read(main: number, sub: number, isScan = false): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
@@ -67,11 +68,16 @@ export class RecordReader {
   }
 
   #stored(main: number, sub: number): RawKeyValue {
-    const stored = this.#records.engineRecord(main, sub);
-    if (stored === undefined) {
-      throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+    try {
+      const stored = this.#records.engineRecord(main, sub);
+      if (stored === undefined) {
+        throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+      }
+      this.engineBytes += stored.length;
+      return stored;
+    } catch (cause) {
+      this.#records.fail(cause);
+      throw new MvccError("UNREADABLE", messageOf(cause), { cause });
     }
-    this.engineBytes += stored.length;
-    return stored;
   }
 }

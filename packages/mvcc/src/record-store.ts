@@ -40,6 +40,11 @@ export interface RecordStore extends BufferedStore {
    * @throws MvccError "CLOSED" when the engine has failed
    */
   roomForDeletions(): Promise<void>;
+  /**
+   * Begins no further commit, since what is buffered may be half of a change, and tells the owner. Only
+   * the first call counts.
+   */
+  fail(error: unknown): void;
   /** Gives back the memory that waits for the next records. */
   releaseSpareMemory(): void;
   /** `listener` may look at each generation that the engine has committed. At most one listener. */

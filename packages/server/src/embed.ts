@@ -12,8 +12,8 @@ export interface EmbedOptions extends ProgramOptions {
   /** Takes each log line, a JSON object with a newline. Default: nothing is logged. */
   readonly onLogLine?: (line: string) => void;
   /**
-   * The log or the engine failed, or this member was removed from its cluster: it serves no more.
-   * Default: the error is thrown where nobody can catch it, which ends the process.
+   * The log or the engine failed, or this member was removed from its cluster: it can't go on, so
+   * stop it. Default: the error is thrown where nobody can catch it, which ends the process.
    */
   readonly onFault?: (error: unknown) => void;
 }

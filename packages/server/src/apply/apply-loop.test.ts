@@ -42,6 +42,7 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     onEmptyEntry: ({ term, opensTerm }) =>
       void events.push(`${opensTerm ? "term" : "empty in"} ${term}`),
     onEntry: () => {},
+    onFault: (error) => void events.push(`fault: ${String(error)}`),
     underPressure: () => pressure,
     onApplied: (index) => void events.push(`applied ${index}`),
     onOutcome: (proposal, response, tookMs) => {
@@ -96,7 +97,8 @@ test("what the engine holds already is skipped without a trace", () => {
 test("a gap is a broken invariant", () => {
   const loop = open(0, quiet);
   loop.push(entries(1, 1));
-  expect(() => loop.push([entry(3)])).toThrow("entries are applied without gap: 3 follows 1");
+  loop.push([entry(3)]);
+  expect(events.at(-1)).toMatch(/^fault: InvariantError.* without gap: 3 follows 1/);
 });
 
 test("an entry's position is told before its effects", () => {
@@ -140,13 +142,16 @@ describe("what applying throws", () => {
     apply = () => {
       throw new TypeError("broken");
     };
-    expect(() => open().push(entries(1, 1))).toThrow("broken");
-    expect(events).toEqual([]);
+    const loop = open();
+    loop.push(entries(1, 2));
+    loop.push(entries(3, 3));
+    expect(events).toEqual(["fault: TypeError: broken"]);
   });
 
   test("so does an entry that can't be read", () => {
     const data = Buffer.from([0xff, 0xff]);
-    expect(() => open().push([{ type: EntryType.Normal, term: 1, index: 1, data }])).toThrow();
+    open().push([{ type: EntryType.Normal, term: 1, index: 1, data }]);
+    expect(events).toEqual([expect.stringMatching(/^fault: /)]);
   });
 });
 

@@ -35,6 +35,8 @@ export interface ApplyLoopOptions {
     response: AppliedResponse | undefined,
     tookMs: number,
   ) => void;
+  /** An entry was applied by half: none follows, and nothing of it may be committed. */
+  readonly onFault: (error: unknown) => void;
 }
 
 /** Replaces the store's content; resolves to the position that the new content stands for. */
@@ -109,7 +111,13 @@ export class ApplyLoop {
         this.#continueLater(budget <= 0);
         break;
       }
-      budget -= this.#applySome(next, budget);
+      try {
+        budget -= this.#applySome(next, budget);
+      } catch (error) {
+        this.#stopped = true;
+        this.#options.onFault(error);
+        return;
+      }
     }
     onApplied(this.#appliedIndex);
   };

@@ -346,6 +346,7 @@ export class Member {
       },
       onOutcome: (proposal, response, tookMs) =>
         this.#applyFigures.outcome(proposal, response, tookMs),
+      onFault: (error) => opened.buffered.fail(error),
     });
   }
 

@@ -1,10 +1,10 @@
 // Step 2 of the write path: what every call passes before its handler.
-import { ApiError, apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
+import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { CallFigures } from "./call-figures.js";
 import type { OpenStreams } from "./open-streams.js";
-import { fail, failUndecodable } from "./reply.js";
+import { failRead, failUndecodable } from "./reply.js";
 
 /** Facts about this member that decide whether a call may be served. */
 export interface Standing {
@@ -102,7 +102,6 @@ function isSerializable(message: Buffer): boolean {
 
 /** Ends a call with what its handler threw. */
 export function failWith(call: UnaryCall | StreamCall, error: unknown): void {
-  if (error instanceof ApiError) fail(call, error);
-  else if (error instanceof WireError) failUndecodable(call, error);
-  else throw error;
+  if (error instanceof WireError) failUndecodable(call, error);
+  else failRead(call, error);
 }

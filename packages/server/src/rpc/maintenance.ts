@@ -1,10 +1,11 @@
 import { ApiError, apiError, decodeMessage, etcdserverpb, ProposalField } from "@kvorum/api";
+import { BackendError } from "@kvorum/backends";
 import { assert, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import type { Proposer } from "../consensus/proposer.js";
 import type { Downgrades } from "../membership/downgrades.js";
+import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { failWith } from "./guard.js";
 import { fail, type Replier } from "./reply.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
 import { unary } from "./unary.js";
@@ -37,6 +38,7 @@ export interface MaintenanceServiceOptions {
   readonly moveLeader: (target: MemberId) => Promise<void>;
   readonly downgrades: Downgrades;
   readonly snapshots: SnapshotSource;
+  readonly logger: Logger;
 }
 
 /** etcdserverpb.Maintenance */
@@ -91,7 +93,7 @@ export class MaintenanceService {
   #defragment(call: UnaryCall): void {
     this.#options.defragment().then(
       () => call.respond(DefragmentResponse.encode({ header: undefined }).finish()),
-      (error: unknown) => failLate(call, error),
+      (error: unknown) => this.#failLate(call, error),
     );
   }
 
@@ -101,7 +103,7 @@ export class MaintenanceService {
         const body = HashResponse.encode({ header: undefined, hash }).finish();
         call.respond(this.#options.replier.withHeader(body, revision));
       },
-      (error: unknown) => failLate(call, error),
+      (error: unknown) => this.#failLate(call, error),
     );
   }
 
@@ -117,7 +119,7 @@ export class MaintenanceService {
         }).finish();
         call.respond(this.#options.replier.withHeader(body, found.currentRevision));
       },
-      (error: unknown) => failLate(call, error),
+      (error: unknown) => this.#failLate(call, error),
     );
   }
 
@@ -126,7 +128,7 @@ export class MaintenanceService {
     const { targetID } = decodeMessage(MoveLeaderRequest, message);
     this.#options.moveLeader(targetID).then(
       () => call.respond(new Uint8Array(0)),
-      (error: unknown) => failLate(call, error),
+      (error: unknown) => this.#failLate(call, error),
     );
   }
 
@@ -136,7 +138,7 @@ export class MaintenanceService {
         const body = DowngradeResponse.encode({ header: undefined, version }).finish();
         call.respond(this.#options.replier.withHeader(body));
       },
-      (error: unknown) => failLate(call, error),
+      (error: unknown) => this.#failLate(call, error),
     );
   }
 
@@ -158,17 +160,21 @@ export class MaintenanceService {
   #snapshot(call: StreamCall): void {
     call.onMessage = () => {
       call.onMessage = undefined;
-      sendSnapshot(call, this.#options.snapshots).catch((error: unknown) => failLate(call, error));
+      sendSnapshot(call, this.#options.snapshots).catch((error: unknown) =>
+        this.#failLate(call, error),
+      );
     };
   }
-}
 
-/** Ends a call with what went wrong in the background: an engine's error is the client's to know. */
-function failLate(call: UnaryCall | StreamCall, error: unknown): void {
-  rethrowInvariant(error);
-  const isKnown = error instanceof ApiError;
-  failWith(
-    call,
-    isKnown ? error : new ApiError(Status.UNKNOWN, messageOf(error), { cause: error }),
-  );
+  /** Ends a call with what went wrong in the background: an engine's error is the client's to know. */
+  #failLate(call: UnaryCall | StreamCall, error: unknown): void {
+    rethrowInvariant(error);
+    if (error instanceof BackendError) {
+      this.#options.logger.warn("the engine failed in a call of maintenance", {
+        error: error.message,
+      });
+    }
+    const isKnown = error instanceof ApiError;
+    fail(call, isKnown ? error : new ApiError(Status.UNKNOWN, messageOf(error), { cause: error }));
+  }
 }

@@ -16,7 +16,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import type { LatestRecord } from "@kvorum/mvcc";
+import { type LatestRecord, MvccError } from "@kvorum/mvcc";
 import { type LongReply, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
@@ -213,10 +213,13 @@ export function fail(
   call.fail(error.code as StatusCode, error.message);
 }
 
-/** As `fail`; what is no refusal is thrown on. */
-export function failRead(call: UnaryCall, error: unknown): void {
-  if (!(error instanceof ApiError)) throw error;
-  fail(call, error);
+/** As `fail`; what is no refusal is thrown on, but for a fault that the store has told already. */
+export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
+  if (error instanceof ApiError) fail(call, error);
+  // With this status a client turns to another member.
+  else if (error instanceof MvccError && error.code === "UNREADABLE")
+    fail(call, apiError("stopped"));
+  else throw error;
 }
 
 /** The status of a request message that is no valid protobuf, in grpc-go's words for either kind. */

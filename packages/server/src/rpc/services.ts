@@ -98,6 +98,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       moveLeader: options.moveLeader,
       downgrades: options.downgrades,
       snapshots: options.snapshots,
+      logger: member.logger,
     }),
     new AuthService({
       auth,

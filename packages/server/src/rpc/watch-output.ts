@@ -2,7 +2,7 @@ import { ApiError, apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { type FrameSpace, Status, type StreamCall } from "@kvorum/grpc";
 import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
-import { fail } from "./reply.js";
+import { failRead } from "./reply.js";
 
 /**
  * Answers to a client's requests that may wait behind a long response. Source: about as many as fit
@@ -92,9 +92,8 @@ export class CallWatchOutput implements WatchOutput {
       if (next.done) this.#sendWaiting();
       else this.#send(next.value);
     } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
       // After this status a client watches again from where it stands, and learns of a compaction then.
-      fail(this.#call, apiError("timeout"));
+      failRead(this.#call, error instanceof ApiError ? apiError("timeout") : error);
       this.end();
     }
   }

@@ -1,5 +1,5 @@
 import type { HeaderEncoder } from "@kvorum/api";
-import type { Backend, FastBackend } from "@kvorum/backends";
+import { type Backend, BackendError, type FastBackend } from "@kvorum/backends";
 import { type LogIndex, type Term, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
@@ -108,8 +108,11 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     },
     clock: options.clock,
     header: (revision) => header.encode(revision, term()),
-    onError: (error) =>
-      options.logger.warn("failed to read history for watchers", { error: String(error) }),
+    onError(error) {
+      options.logger.warn("failed to read history for watchers", { error: String(error) });
+      // No later try gets past damage: the watchers would hear nothing, on a member that seems well.
+      if (error instanceof BackendError && error.code === "CORRUPT") opened.buffered.fail(error);
+    },
   });
   const opened: OpenedStore = { ...content, leaseTime, watchHub, alarms, auth };
   hub = watchHub;
