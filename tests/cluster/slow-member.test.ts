@@ -2,9 +2,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
 import type { ClusterMember } from "../support/cluster-member.js";
-import { kv, put, range } from "../support/rpc.js";
+import { kv, lease, put, range } from "../support/rpc.js";
 
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
@@ -93,3 +93,25 @@ test.each(["goes on", "is killed"])(
   },
   300_000,
 );
+
+test("a leader that applies nothing lets another lead, so that leases expire", async () => {
+  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  try {
+    const [stalled, other] = [await cluster.leader(), await cluster.follower()];
+    const stall = join(stalled.spec.dataDir, "member", "stall");
+    writeFileSync(stall, "");
+    // More than its write buffer takes.
+    const large = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
+    for (let i = 0; i < 75; i++) await settled(() => other.rpc.call(kv.put, large));
+    const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
+    const key = Buffer.from("lock");
+    await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
+    const holders = async () => (await other.rpc.call(kv.range, range({ key }))).kvs.length;
+    await expect.poll(holders, PATIENT).toBe(0);
+    expect(stalled.log).toContain("this leader applies no entries");
+    rmSync(stall);
+    await cluster.equalHash();
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);

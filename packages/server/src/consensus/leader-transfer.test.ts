@@ -4,7 +4,6 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { LeaderTransfer, type LeaderTransferOptions } from "./leader-transfer.js";
 
 const COMMITTED = 50;
-const damage = new Error("damaged");
 
 /** Member 1 leads; of the others each has a log up to `match`, and is connected unless it is `away`. */
 function leading(others: readonly { readonly match: number; readonly away?: boolean }[]) {
@@ -29,19 +28,19 @@ function leading(others: readonly { readonly match: number; readonly away?: bool
   return { transfer, targets, clock };
 }
 
-test("a damaged leader gives way to a voter that is connected and has all entries", async () => {
+test("a leader gives way to a voter that is connected and has all entries", async () => {
   const { transfer, targets } = leading([
     { match: 3 },
     { match: COMMITTED, away: true },
     { match: COMMITTED },
   ]);
-  await transfer.giveWay(damage);
+  await transfer.giveWay("unfit", {});
   expect(targets).toEqual([4n]);
 });
 
 test("it stays where there is none", async () => {
   const { transfer, targets } = leading([{ match: 3 }]);
-  await transfer.giveWay(damage);
+  await transfer.giveWay("unfit", {});
   expect(targets).toEqual([]);
 });
 
@@ -49,7 +48,7 @@ test("one that leads again gives way once a minute at most", async () => {
   const { transfer, targets, clock } = leading([{ match: COMMITTED }]);
   for (const waitMs of [0, 59_000, 1_000]) {
     clock.advance(waitMs);
-    await transfer.giveWay(damage);
+    await transfer.giveWay("unfit", {});
   }
   expect(targets).toEqual([2n, 2n]);
 });

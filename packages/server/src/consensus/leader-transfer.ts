@@ -1,14 +1,14 @@
 import { apiError } from "@kvorum/api";
 import { type Clock, hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
-import type { Logger } from "../observe/logger.js";
+import type { LogFields, Logger } from "../observe/logger.js";
 import type { Consensus } from "./consensus.js";
 import type { Peers } from "./peers.js";
 
 /** How often the outcome is looked at. */
 const CHECK_MS = 10;
 
-/** Between two tries to give way: members that are all damaged must not keep their cluster electing. */
+/** Between two tries to give way, or members that are all unfit would keep their cluster electing. */
 const GIVE_WAY_INTERVAL_MS = 60_000;
 
 export interface LeaderTransferOptions {
@@ -67,10 +67,11 @@ export class LeaderTransfer {
   }
 
   /**
-   * When damage keeps this leader from sending its store: to a voter that has all committed entries,
-   * which then sends its own. This member goes on, since the quorum may need it until then.
+   * When this leader can't do what only a leader does: to a voter that has all committed entries. This
+   * member goes on, since the quorum may need it.
+   * @param reason with `fields`, an error for the log
    */
-  async giveWay(damage: Error): Promise<void> {
+  async giveWay(reason: string, fields: LogFields): Promise<void> {
     const { consensus, cluster, peers, clock, logger } = this.#options;
     const { node } = consensus;
     if (!node.isLeader || clock.nowMs() < this.#givesWayFromMs) return;
@@ -80,8 +81,8 @@ export class LeaderTransfer {
       const isUpToDate = (progress.get(id)?.match ?? 0) >= node.committedIndex;
       return isUpToDate && peers.connectedSinceMs(id) !== undefined;
     })?.id;
-    logger.error("this leader can't read its store to send it", {
-      error: damage.message,
+    logger.error(reason, {
+      ...fields,
       "transferee-member-id": target === undefined ? "none" : hexId(target),
     });
     if (target !== undefined) await this.#tryMoveTo(target);

@@ -3,7 +3,9 @@ import type { MainRevision, MemberId } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
 import { AutoCompactor } from "../compaction/auto-compactor.js";
 import type { Consensus } from "../consensus/consensus.js";
+import type { LeaderTransfer } from "../consensus/leader-transfer.js";
 import { proposeOnce } from "../consensus/propose-once.js";
+import { StallWatch } from "../consensus/stall-watch.js";
 import { CorruptionMonitor } from "../corruption/corruption-monitor.js";
 import { askPeerHashes } from "../corruption/peer-hashes.js";
 import { LeaseCheckpointer } from "../lease/lease-checkpointer.js";
@@ -17,9 +19,10 @@ export interface LeaderDutiesOptions {
   readonly opened: OpenedStore;
   readonly cluster: Cluster;
   readonly consensus: Consensus;
+  readonly transfer: LeaderTransfer;
 }
 
-/** What runs from time to time on whichever member leads, and changes things through the log. */
+/** What runs from time to time on whichever member leads. */
 export interface LeaderDuties {
   readonly expirer: LeaseExpirer;
   stop(): void;
@@ -51,15 +54,28 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
       timeoutMs: consensus.requestTimeoutMs,
     }),
   });
+  const stalls = wireStallWatch(options);
   return {
     expirer,
     stop() {
+      stalls.stop();
       expirer.stop();
       checkpointer?.stop();
       compactor?.stop();
       corruption.stop();
     },
   };
+}
+
+function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): StallWatch {
+  const { node, requestTimeoutMs: stallMs } = consensus;
+  const onStall = (): void => {
+    const fields = { "applied-index": node.appliedIndex, "commit-index": node.committedIndex };
+    transfer
+      .giveWay("this leader applies no entries; its disk may hang", fields)
+      .catch(member.onFault);
+  };
+  return new StallWatch({ node, clock: member.clock, stallMs, onStall });
 }
 
 function wireAutoCompactor(options: LeaderDutiesOptions): AutoCompactor | undefined {

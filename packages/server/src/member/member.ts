@@ -138,12 +138,15 @@ export class Member {
       storageVersion: () => this.maintenance.storageVersion(),
       setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
     });
+    const { consensus } = this;
+    this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
     this.#duties = wireLeaderDuties({
       id: this.id,
       member: options,
       opened,
       cluster,
-      consensus: this.consensus,
+      consensus,
+      transfer: this.#transfer,
     });
     this.#snapshots = wireSnapshots({
       parts,
@@ -152,8 +155,6 @@ export class Member {
       peers: this.#peers,
       received: this.#received,
     });
-    const { consensus } = this;
-    this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
     this.#openStreams = new OpenStreams({
       clock,
       electionTimeoutMs: options.electionTimeoutMs,
@@ -262,7 +263,10 @@ export class Member {
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: options.onRemoved,
-      onDamage: (error) => void this.#transfer.giveWay(error).catch(options.onFault),
+      onDamage: ({ message: error }) => {
+        const reason = "this leader can't read its store to send it";
+        this.#transfer.giveWay(reason, { error }).catch(options.onFault);
+      },
     });
   }
 
