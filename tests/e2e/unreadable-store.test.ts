@@ -82,3 +82,13 @@ test.each([
   await client.kv.put("other", "");
   expect(faults).toEqual([]);
 });
+
+test("a physical compaction that fails says why", async () => {
+  await expect(client.kv.compact(KEYS, { physical: true })).rejects.toThrow("some file is damaged");
+});
+
+test("an engine that has failed by itself is a fault, too", async () => {
+  writeFileSync(join(dataDir, "member", "failed"), "");
+  await client.maintenance.status();
+  expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
+});

@@ -4,20 +4,28 @@ import { BackendError, loadEngine } from "@kvorum/backends";
 
 const lmdb = await loadEngine("lmdb");
 
-/** LMDB, whose revisions can't be read as long as the file `damaged` stands beside its directory. */
+/**
+ * LMDB, whose revisions can't be read as long as the file `damaged` stands beside its directory. With
+ * `failed` there it has found that by itself, and does not even tell its size.
+ */
 export const engine = {
   name: "failing",
   capabilities: lmdb.capabilities,
   async open(options) {
     const backend = await lmdb.open(options);
-    const check = (bucket) => {
-      if (bucket !== "key" || !existsSync(join(dirname(options.directory), "damaged"))) return;
+    const check = (bucket, mark = "damaged") => {
+      if (bucket !== "key" || !existsSync(join(dirname(options.directory), mark))) return;
       throw new BackendError("CORRUPT", "some file is damaged");
     };
     const get = backend.get.bind(backend);
     backend.get = (bucket, key) => {
       check(bucket);
       return get(bucket, key);
+    };
+    const stat = backend.stat.bind(backend);
+    backend.stat = () => {
+      check("key", "failed");
+      return stat();
     };
     const takeView = backend.view.bind(backend);
     backend.view = async () => {

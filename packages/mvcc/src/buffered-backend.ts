@@ -1,4 +1,4 @@
-import type { Backend, Bucket, FastBackend, View } from "@kvorum/backends";
+import type { Backend, BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { CommitFeeder } from "./commit-feeder.js";
@@ -92,6 +92,7 @@ export class BufferedBackend implements RecordStore {
   #onCommitted: ((generation: WriteGeneration) => void) | undefined;
   #onSettled: ((generation: WriteGeneration) => void) | undefined;
   #fault: { readonly error: unknown } | undefined;
+  #stat: BackendStat = { sizeBytes: 0, sizeInUseBytes: 0 };
   #isClosed = false;
 
   constructor(options: BufferedBackendOptions) {
@@ -193,7 +194,11 @@ export class BufferedBackend implements RecordStore {
 
   readAhead(revisions: readonly Revision[]): void {
     if (revisions.length === 0) return;
-    this.#backend.readAhead?.(revisions.map(({ main, sub }) => encodeRevisionKey(main, sub)));
+    try {
+      this.#backend.readAhead?.(revisions.map(({ main, sub }) => encodeRevisionKey(main, sub)));
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   engineView(): Promise<View> {
@@ -268,8 +273,15 @@ export class BufferedBackend implements RecordStore {
     this.#options.onFault(error);
   }
 
-  stat(): { readonly sizeBytes: number; readonly sizeInUseBytes: number } {
-    return this.#backend.stat();
+  /** Of an engine that has failed by itself, as in a check of its files, the last one before. */
+  stat(): BackendStat {
+    try {
+      this.#stat = this.#backend.stat();
+    } catch (error) {
+      if (this.#isClosed) throw error;
+      this.fail(error);
+    }
+    return this.#stat;
   }
 
   /**

@@ -1,6 +1,6 @@
 // Step 3 of the write path: validate the request, then quota (4) and propose (5); and the reads.
 import {
-  type ApiError,
+  ApiError,
   apiError,
   decodeDeleteRangeRequest,
   decodeMessage,
@@ -17,8 +17,9 @@ import {
   plainTxnPutBytes,
   type RawResponse,
 } from "@kvorum/api";
+import { BackendError } from "@kvorum/backends";
 import { assert } from "@kvorum/base";
-import type { Method, UnaryCall } from "@kvorum/grpc";
+import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
 import type { AppliedResponse } from "../apply/applied-response.js";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
@@ -200,7 +201,13 @@ class CompactionOwner implements ProposalOwner {
     }
     response.done.then(
       () => this.#respond(),
-      () => fail(this.#call, apiError("stopped")),
+      (error: unknown) => {
+        const hasFailed = error instanceof BackendError && error.code !== "CLOSED";
+        fail(
+          this.#call,
+          hasFailed ? new ApiError(Status.UNKNOWN, error.message) : apiError("stopped"),
+        );
+      },
     );
   }
 
