@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -49,7 +50,7 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
       });
     });
   const node: RunningNode = await startNode({
-    config,
+    config: hasDataDir ? withFixedPlaces(config) : config,
     logger,
     onFault,
     commandLine: ["kvorum (embedded)", ...commandLine],
@@ -57,6 +58,13 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     ...(disk === undefined ? {} : { disk }),
   });
   return { endpoints: node.addresses, stop: () => node.stop() };
+}
+
+/** The program may change its working directory while the member runs. */
+function withFixedPlaces(config: Config): Config {
+  const { dataDir, walDir } = config.member;
+  const places = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
+  return { ...config, member: { ...config.member, ...places } };
 }
 
 /** For a member without a directory. @throws Error when something of it needs one */

@@ -26,6 +26,7 @@ import { type WiredServices, wireServices } from "../rpc/services.js";
 import { installPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ReceivedStores } from "../state/received-stores.js";
+import { RemovalWatch } from "../storage/removal-watch.js";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
@@ -75,6 +76,7 @@ export class Member {
   readonly #passwords: Passwords;
   /** Says in the log why the member does not serve yet. */
   #reminder: Timer | undefined;
+  #removalWatch: RemovalWatch | undefined;
   #stopping: Promise<void> | undefined;
 
   /**
@@ -202,8 +204,11 @@ export class Member {
   }
 
   async #begin(): Promise<void> {
-    const { options } = this.#parts;
-    this.#peers.addRemotes(this.#parts.disk.remotes);
+    const { options, disk, opened } = this.#parts;
+    const { walDirectory } = disk.dataDir;
+    const engineDirectory = () => opened.engineDirectory;
+    this.#removalWatch = new RemovalWatch({ ...options, walDirectory, engineDirectory });
+    this.#peers.addRemotes(disk.remotes);
     this.#peers.membersChanged(this.cluster.members());
     this.consensus.start();
     this.consensus.campaignIfAlone();
@@ -228,6 +233,7 @@ export class Member {
     const { publisher, versions, changes, downgrades } = this.#membership;
     this.#log.closing();
     this.#reminder?.clear();
+    this.#removalWatch?.stop();
     publisher.stop();
     versions.stop();
     downgrades.stop();
