@@ -148,7 +148,22 @@ describe("what applying throws", () => {
     expect(events).toEqual(["fault: TypeError: broken"]);
   });
 
-  test("so does an entry that can't be read", () => {
+  test("and lets nobody wait for an install behind it", async () => {
+    const install = async () => ({ index: 9, term: 1 });
+    const loop = open();
+    apply = () => {
+      throw new TypeError("broken");
+    };
+    pressure = true;
+    loop.push(entries(1, 1));
+    const queued = loop.install(install);
+    pressure = false;
+    clock.advance(1);
+    await expect(queued).rejects.toThrow("broken");
+    await expect(loop.install(install)).rejects.toThrow("broken");
+  });
+
+  test("ends everything as well for an entry that can't be read", () => {
     const data = Buffer.from([0xff, 0xff]);
     open().push([{ type: EntryType.Normal, term: 1, index: 1, data }]);
     expect(events).toEqual([expect.stringMatching(/^fault: /)]);

@@ -56,6 +56,7 @@ interface QueuedInstall {
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #queue: (readonly Entry[] | QueuedInstall)[] = [];
+  #fault: { readonly error: unknown } | undefined;
   #head = 0;
   #waiting = false;
   #stopped = false;
@@ -86,6 +87,7 @@ export class ApplyLoop {
 
   /** Takes a snapshot of the leader, behind the entries that came before it. */
   install(install: Install): Promise<void> {
+    if (this.#fault !== undefined) return Promise.reject(this.#fault.error);
     return new Promise((resolve, reject) => {
       this.#queue.push({ install, resolve, reject });
       if (!this.#waiting) this.#run();
@@ -114,13 +116,20 @@ export class ApplyLoop {
       try {
         budget -= this.#applySome(next, budget);
       } catch (error) {
-        this.#stopped = true;
-        this.#options.onFault(error);
+        this.#fail(error);
         return;
       }
     }
     onApplied(this.#appliedIndex);
   };
+
+  /** Whoever waits for an install would keep the member from stopping. */
+  #fail(error: unknown): void {
+    this.#stopped = true;
+    this.#fault = { error };
+    for (const next of this.#queue.splice(0)) if ("install" in next) next.reject(error);
+    this.#options.onFault(error);
+  }
 
   /** Applies up to `most` entries of the first batch; returns how many. */
   #applySome(batch: readonly Entry[], most: number): number {

@@ -202,9 +202,13 @@ test.each([
   ["a db file", 3n, "key"],
   ["the members", 2n, "members"],
 ] as const)("damage that is met in %s is told, and no other error", async (_, to, bucket) => {
-  for (const code of ["CORRUPT", "IO", "CLOSED"] as const) {
+  for (const [code, text, isTold] of [
+    ["CORRUPT", "wrong checksum", true],
+    ["IO", "EIO: i/o error, read", true],
+    ["IO", "EMFILE: too many open files", false],
+  ] as const) {
     const { exchange, sent, backend, damages } = await leader();
-    const error = new BackendError(code, "some file");
+    const error = new BackendError(code, text);
     const takeView = backend.view.bind(backend);
     let isMet = false;
     backend.view = async () => {
@@ -220,7 +224,7 @@ test.each([
     await expect.poll(() => isMet).toBe(true);
     await expect.poll(() => sent.length === 1 || !exchange.needsLog).toBe(true);
     for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toBe(error);
-    expect(damages).toEqual(code === "CLOSED" ? [] : [error]);
+    expect(damages).toEqual(isTold ? [error] : []);
   }
 });
 

@@ -1,4 +1,3 @@
-import { BackendError } from "@kvorum/backends";
 import { goDuration, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
@@ -7,6 +6,7 @@ import type { MemberOptions } from "../member-options.js";
 import type { PeerTransport } from "../peer/peer-transport.js";
 import type { SnapshotForm } from "../peer/snapshot-form.js";
 import { type InstallPlace, saveReceivedDatabase } from "../state/install-snapshot.js";
+import { isDamage } from "../state/is-damage.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { endWith } from "../storage/snapshot/end-with.js";
@@ -28,8 +28,8 @@ export interface SnapshotExchangeOptions {
   >;
   /** Wired after this. */
   readonly consensus: () => Consensus;
-  /** A snapshot has failed on this member's store, which is damaged or can't be read. */
-  readonly onDamage: (error: BackendError) => void;
+  /** A snapshot has failed on damage in this member's store, as each later one will. */
+  readonly onDamage: (error: Error) => void;
 }
 
 /**
@@ -95,7 +95,7 @@ export class SnapshotExchange {
         error: String(error),
       });
       this.report(message.to, false);
-      this.#tellOfDamage(error);
+      if (isDamage(error)) this.#options.onDamage(error);
     });
   }
 
@@ -193,7 +193,7 @@ export class SnapshotExchange {
     const { backendSnapshot } = member.metrics.histograms;
     const chunks = endWith(content.chunks, async (failure) => {
       backendSnapshot.observe(this.#secondsSince(startMs));
-      this.#tellOfDamage(failure);
+      if (isDamage(failure)) this.#options.onDamage(failure);
     });
     transport.sendSnapshot(complete.message, {
       form,
@@ -240,12 +240,6 @@ export class SnapshotExchange {
     const consensus = this.#options.consensus();
     consensus.node.reportSnapshot(to, arrived);
     consensus.wake();
-  }
-
-  /** A disk tells of a bad sector by an error of reading. */
-  #tellOfDamage(error: unknown): void {
-    if (!(error instanceof BackendError)) return;
-    if (error.code === "CORRUPT" || error.code === "IO") this.#options.onDamage(error);
   }
 
   #secondsSince(startMs: number): number {

@@ -1,5 +1,5 @@
 import type { HeaderEncoder } from "@kvorum/api";
-import { type Backend, BackendError, type FastBackend } from "@kvorum/backends";
+import type { Backend, FastBackend } from "@kvorum/backends";
 import { type LogIndex, type Term, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
@@ -20,6 +20,7 @@ import { storeTimings } from "../observe/store-timings.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { minLeaseTtlSecondsOf } from "../timing.js";
 import { Alarms } from "./alarms.js";
+import { isDamage } from "./is-damage.js";
 
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 
@@ -111,7 +112,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     onError(error) {
       options.logger.warn("failed to read history for watchers", { error: String(error) });
       // No later try gets past damage: the watchers would hear nothing, on a member that seems well.
-      if (error instanceof BackendError && error.code === "CORRUPT") opened.buffered.fail(error);
+      if (isDamage(error)) opened.buffered.fail(error);
     },
   });
   const opened: OpenedStore = { ...content, leaseTime, watchHub, alarms, auth };
