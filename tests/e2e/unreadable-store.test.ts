@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Client, op } from "@kvorum/client";
+import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.js";
 import { scratchDirectory } from "../support/processes.js";
@@ -51,12 +51,13 @@ test.each([
   ["a range", () => client.kv.get("k", { prefix: true })],
   ["a watch of a key", () => client.watch("k1", { startRevision: 2 }).changes().next()],
   ["a watch of all", () => client.watch("k", { prefix: true, startRevision: 2 }).changes().next()],
-])("%s is a fault, which is told once", async (_, read) => {
+])("%s is a fault, which is told once and stops the member", async (_, read) => {
   // A watch waits until its client is closed.
   const reading = read().catch(() => "failed");
   await expect.poll(() => faults).toEqual([expect.stringContaining("some file is damaged")]);
   await client.close();
   expect(await reading).not.toHaveProperty("kvs");
+  await expect.poll(() => log).toContain("closed etcd server");
   await server.stop();
   expect(faults).toHaveLength(1);
 });
@@ -91,4 +92,16 @@ test("an engine that has failed by itself is a fault, too", async () => {
   writeFileSync(join(dataDir, "member", "failed"), "");
   await client.maintenance.status();
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
+});
+
+test("a fault before the member serves fails its start, and frees the directory", async () => {
+  const txn = { compare: [compare.value("k1", "=", "old")], success: [op.put("k1", "new")] };
+  await expect(client.kv.txn(txn, { timeoutMs: 1_000 })).rejects.toThrow();
+  await stop();
+  rmSync(mark());
+  writeFileSync(join(dataDir, "member", "failed"), "");
+  await expect(start()).rejects.toThrow("some file is damaged");
+  rmSync(join(dataDir, "member", "failed"));
+  await start();
+  expect(String((await client.kv.get("k1")).kvs[0]?.value)).toBe("new");
 });

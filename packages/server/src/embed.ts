@@ -13,8 +13,9 @@ export interface EmbedOptions extends ProgramOptions {
   /** Takes each log line, a JSON object with a newline. Default: nothing is logged. */
   readonly onLogLine?: (line: string) => void;
   /**
-   * The log or the engine failed, or this member was removed from its cluster: it can't go on, so
-   * stop it. Default: the error is thrown where nobody can catch it, which ends the process.
+   * The log or the engine failed, or this member was removed from its cluster: it serves no more, and
+   * begins to stop; `stop` waits for that. Called once.
+   * Default: the error is thrown where nobody can catch it, which ends the process.
    */
   readonly onFault?: (error: unknown) => void;
 }
@@ -42,14 +43,22 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     clock: nodeClock,
     sink: { write: (line) => onLogLine?.(line), close: () => {} },
   });
-  const onFault =
-    options.onFault ??
-    ((error: unknown) => {
-      nodeClock.soon(() => {
-        throw error;
-      });
-    });
-  const node: RunningNode = await startNode({
+  const { onFault: tell = throwUncaught } = options;
+  let hasFailed = false;
+  const onFault = (error: unknown): void => {
+    if (hasFailed) return;
+    hasFailed = true;
+    // No process ends here, and its timers and clients would run into the fault again and again.
+    stop().catch((cause: unknown) => logger.warn("failed to stop", { error: String(cause) }));
+    tell(error);
+  };
+  /** A start that fails has stopped by itself, and tells its caller. */
+  const stop = (): Promise<void> =>
+    started.then(
+      (node) => node.stop(),
+      () => {},
+    );
+  const started: Promise<RunningNode> = startNode({
     config: hasDataDir ? withFixedPlaces(config) : config,
     logger,
     onFault,
@@ -57,7 +66,14 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     onRemoved: () => onFault(new Error("this member was removed from its cluster")),
     ...(disk === undefined ? {} : { disk }),
   });
+  const node = await started;
   return { endpoints: node.addresses, stop: () => node.stop() };
+}
+
+function throwUncaught(error: unknown): void {
+  nodeClock.soon(() => {
+    throw error;
+  });
 }
 
 /** The program may change its working directory while the member runs. */

@@ -81,18 +81,22 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     figures: () => (member === undefined ? {} : figuresOf(member)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });
-  const { onFault, onRemoved } = options;
+  const { onRemoved } = options;
+  const { onFault, faulted } = faultsOf(options);
   try {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
     const handOver = servePeers(peerPorts, options);
-    member = await Member.start(memberOptionsOf(config, parts), (opened, peerHandler) => {
+    const started = Member.start(memberOptionsOf(config, parts), (opened, peerHandler) => {
       member = opened;
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
     });
+    member = await Promise.race([started, faulted]);
   } catch (error) {
+    // Of two errors the first says what is wrong.
+    await member?.stop().catch(() => {});
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
   }
@@ -104,6 +108,21 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   serveClients(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
   return running({ member, v2, ui }, listening, close);
+}
+
+/** A member that has failed never begins to serve, so its start must not wait for that. */
+function faultsOf(options: NodeOptions) {
+  let reject!: (error: unknown) => void;
+  const faulted = new Promise<never>((_, rejectWith) => {
+    reject = rejectWith;
+  });
+  // Once it serves, `onFault` alone tells.
+  faulted.catch(() => {});
+  const onFault = (error: unknown): void => {
+    options.onFault(error);
+    reject(error);
+  };
+  return { onFault, faulted };
 }
 
 /** @returns takes the handler of the member once that is there */
