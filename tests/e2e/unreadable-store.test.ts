@@ -94,6 +94,12 @@ test("an engine that has failed by itself is a fault, too", async () => {
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
 });
 
+test("so is a record of the member's own that can't be read", async () => {
+  writeFileSync(join(dataDir, "member", "unreadable"), "");
+  await expect(client.maintenance.status({ timeoutMs: 1_000 })).rejects.toThrow();
+  expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
+});
+
 test("a fault before the member serves fails its start, and frees the directory", async () => {
   const txn = { compare: [compare.value("k1", "=", "old")], success: [op.put("k1", "new")] };
   await expect(client.kv.txn(txn, { timeoutMs: 1_000 })).rejects.toThrow();

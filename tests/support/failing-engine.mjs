@@ -6,7 +6,8 @@ const lmdb = await loadEngine("lmdb");
 
 /**
  * LMDB, whose revisions can't be read as long as the file `damaged` stands beside its directory. With
- * `failed` there it has found that by itself, and does not even tell its size.
+ * `failed` there it has found that by itself, and does not even tell its size. With `unreadable` no
+ * bucket has a single record to give.
  */
 export const engine = {
   name: "failing",
@@ -20,6 +21,7 @@ export const engine = {
     const get = backend.get.bind(backend);
     backend.get = (bucket, key) => {
       check(bucket);
+      check("key", "unreadable");
       return get(bucket, key);
     };
     const stat = backend.stat.bind(backend);

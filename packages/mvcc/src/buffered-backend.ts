@@ -1,9 +1,10 @@
 import type { Backend, BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
-import { BatchCursor } from "./batch-cursor.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { emptyView } from "./empty-view.js";
+import { entriesOf } from "./entries-of.js";
 import { MvccError } from "./error.js";
+import { failedRead } from "./failed-read.js";
 import { limits } from "./limits.js";
 import { type RecordPlace, SlabPool } from "./record-arena.js";
 import { RecordSizes } from "./record-sizes.js";
@@ -137,7 +138,11 @@ export class BufferedBackend implements RecordStore {
       const change = generation.changed(bucket, key);
       if (change !== undefined) return change.value;
     }
-    return this.#engineGet(bucket, key);
+    try {
+      return this.#engineGet(bucket, key);
+    } catch (cause) {
+      throw this.#isClosed ? cause : failedRead(this, cause);
+    }
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
@@ -219,21 +224,7 @@ export class BufferedBackend implements RecordStore {
 
   async entries(bucket: Bucket): Promise<readonly (readonly [Uint8Array, Uint8Array])[]> {
     if (this.#isNew) return this.#active.puts(bucket);
-    const view = await this.view();
-    try {
-      const found: [Uint8Array, Uint8Array][] = [];
-      for await (const batch of view.scan(bucket)) {
-        const cursor = new BatchCursor(batch);
-        for (let i = 0; i < cursor.count; i++) {
-          cursor.moveTo(i);
-          // Copies, because the caller may keep a few for long and would hold the whole batch.
-          found.push([cursor.copyKey(), cursor.copyRecord()]);
-        }
-      }
-      return found;
-    } finally {
-      await view.close();
-    }
+    return await entriesOf(await this.view(), bucket);
   }
 
   releaseSpareMemory(): void {

@@ -1,6 +1,6 @@
 import type { RawKeyValue } from "@kvorum/api";
-import { messageOf } from "@kvorum/base";
 import { MvccError } from "./error.js";
+import { failedRead } from "./failed-read.js";
 import { LatestRecords } from "./latest-records.js";
 import { limits } from "./limits.js";
 import type { RecordStore } from "./record-store.js";
@@ -76,8 +76,7 @@ export class RecordReader {
       this.engineBytes += stored.length;
       return stored;
     } catch (cause) {
-      this.#records.fail(cause);
-      throw new MvccError("UNREADABLE", messageOf(cause), { cause });
+      throw failedRead(this.#records, cause);
     }
   }
 }
