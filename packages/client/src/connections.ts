@@ -1,19 +1,32 @@
-import { ChannelCredentials, Client as GrpcClient } from "@grpc/grpc-js";
-import { decodePem, messageOf } from "@kvorum/base";
-import { TIMER_MS_MAX } from "@kvorum/base/node";
+import { ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
+import { type Clock, decodePem, messageOf } from "@kvorum/base";
+import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions, TlsOptions } from "./client-options.js";
+import { isDialing } from "./dialing.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
+
+/** A call has one answer, and may have a deadline for it. */
+export type Use = "call" | "stream";
 
 interface Connection {
   readonly endpoint: Endpoint;
   channel: GrpcClient | undefined;
+  /** It has once been slow to connect, so nobody waits for its next connection either. */
+  wasSlow: boolean;
+  /** Since it left a request unanswered; undefined once it has answered again. */
+  silence: { pauseMs: number; untilMs: number } | undefined;
 }
 
-/** One lazily opened gRPC channel an endpoint, handed out in turn. */
+/**
+ * One lazily opened gRPC channel an endpoint, handed out in turn. A member that is frozen or cut off
+ * refuses nothing, it is only silent. As long as there are others, an endpoint is left out while it is
+ * slow to connect, and after it has left a request unanswered: then single calls try it, with pauses.
+ */
 export class Connections {
   readonly #options: ClientOptions;
+  readonly #clock: Clock;
   readonly #connections: Connection[];
   #next = 0;
   #isClosed = false;
@@ -24,8 +37,14 @@ export class Connections {
       throw new ClientError("OPTIONS", "etcdclient: no available endpoints");
     }
     this.#options = options;
+    this.#clock = options.clock ?? nodeClock;
     this.#connections = options.endpoints.map((text) => {
-      return { endpoint: parseEndpoint(text), channel: undefined };
+      return {
+        endpoint: parseEndpoint(text),
+        channel: undefined,
+        wasSlow: false,
+        silence: undefined,
+      };
     });
   }
 
@@ -33,12 +52,38 @@ export class Connections {
     return this.#connections.length;
   }
 
-  /** The channel of `endpoint`, or of the next endpoint in turn. @throws ClientError */
-  pick(endpoint: string | undefined): GrpcClient {
+  /**
+   * The channel of `endpoint`, or of the next endpoint in turn.
+   * @param use a stream is no try of a silent endpoint, since it has no deadline to end that
+   * @throws ClientError
+   */
+  pick(endpoint: string | undefined, use: Use = "call"): GrpcClient {
     if (this.#isClosed) throw closedError();
-    const connection = endpoint === undefined ? this.#inTurn() : this.#named(endpoint);
+    const connection = endpoint === undefined ? this.#inTurn(use) : this.#named(endpoint);
     connection.channel ??= this.#open(connection.endpoint);
     return connection.channel;
+  }
+
+  /** Its endpoint has not connected in time. */
+  wasSlow(channel: GrpcClient): void {
+    for (const one of this.#connections) if (one.channel === channel) one.wasSlow = true;
+  }
+
+  /** Its endpoint has not answered in time. */
+  wasSilent(channel: GrpcClient): void {
+    const connection = this.#connections.find((one) => one.channel === channel);
+    if (connection === undefined) return;
+    const { silentPauseMs: pauseMs } = limits;
+    connection.silence ??= { pauseMs, untilMs: this.#clock.nowMs() + pauseMs };
+  }
+
+  hasAnswered(channel: GrpcClient): void {
+    for (const one of this.#connections) if (one.channel === channel) one.silence = undefined;
+  }
+
+  /** An endpoint is unavailable, so those that were only silent may be the better ones. */
+  forgetSilences(): void {
+    for (const one of this.#connections) one.silence = undefined;
   }
 
   close(): void {
@@ -46,7 +91,36 @@ export class Connections {
     for (const connection of this.#connections) connection.channel?.close();
   }
 
-  #inTurn(): Connection {
+  /** With only bad choices a stream waits for a new connection, and a call takes one that stands. */
+  #inTurn(use: Use): Connection {
+    const isCall = use === "call";
+    const isSlow = ({ channel, wasSlow }: Connection) => wasSlow && isDialing(channel!);
+    return (
+      this.#nextThat((one) => (one.silence ? isCall && this.#takeTry(one) : !isSlow(one))) ??
+      this.#nextThat((one) => (isCall ? !isDialing(one.channel!) : !one.silence)) ??
+      this.#advance()
+    );
+  }
+
+  #nextThat(fits: (connection: Connection) => boolean): Connection | undefined {
+    for (let left = this.#connections.length; left > 0; left--) {
+      const connection = this.#advance();
+      if (fits(connection)) return connection;
+    }
+    return undefined;
+  }
+
+  /** Whether a silent endpoint gets this call; the pause behind it is twice as long then. */
+  #takeTry({ channel, silence }: Connection): boolean {
+    const nowMs = this.#clock.nowMs();
+    if (silence === undefined || nowMs < silence.untilMs) return false;
+    if (channel?.getChannel().getConnectivityState(true) !== connectivityState.READY) return false;
+    silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
+    silence.untilMs = nowMs + silence.pauseMs;
+    return true;
+  }
+
+  #advance(): Connection {
     const connection = this.#connections[this.#next]!;
     this.#next = (this.#next + 1) % this.#connections.length;
     return connection;

@@ -49,6 +49,9 @@ test("requests go to the endpoints in turn", async () => {
     ),
   );
   const { kv } = client({ endpoints });
+  // One that is slow to connect is left out until then.
+  while (counts.includes(0)) await kv.get("a");
+  counts.fill(0);
   for (let i = 0; i < 6; i++) await kv.get("a");
   expect(counts).toEqual([3, 3]);
 });

@@ -63,6 +63,14 @@ export class LastingStream<Request, Response> {
     this.#stream?.write(request);
   }
 
+  /** Gives a stream up that answers nothing, for one at another endpoint, if there is any. */
+  leaveSilent(): void {
+    if (this.#stream === undefined || !this.#transport.hasSeveralEndpoints) return;
+    this.#transport.wasSilent(this.#stream);
+    this.end();
+    void this.open();
+  }
+
   /** Ends the stream, or the wait for the next one. */
   end(): void {
     this.#reopenTimer?.clear();

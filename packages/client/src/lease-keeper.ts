@@ -23,13 +23,16 @@ interface Kept {
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
   expiresMs: number;
+  /** How long a renewal may stay unanswered before another endpoint is asked. */
+  patienceMs: number;
   /** Before the first answer: when to stop trying. */
   readonly dialDeadlineMs: number;
 }
 
 /**
  * Renews leases over one stream: each at once, and then whenever a third of its TTL has gone by. A
- * broken stream is opened again at the next endpoint for as long as the leases may still live.
+ * stream that breaks, or that says nothing for another third, is opened again at the next endpoint for
+ * as long as the leases may still live.
  */
 export class LeaseKeeper {
   readonly #transport: Transport;
@@ -38,6 +41,8 @@ export class LeaseKeeper {
     etcdserverpb.LeaseKeepAliveRequest,
     etcdserverpb.LeaseKeepAliveResponse
   >;
+  /** Answers and openings of streams so far. */
+  #signs = 0;
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -66,9 +71,10 @@ export class LeaseKeeper {
     }
     // How long the lease lives is known with the first answer.
     const expiresMs = Number.POSITIVE_INFINITY;
+    const patienceMs = limits.firstRenewalMs;
     const dialDeadlineMs = this.#transport.clock.nowMs() + this.#transport.dialTimeoutMs;
     const listeners = new Set([listener]);
-    const kept: Kept = { id, listeners, timer: undefined, expiresMs, dialDeadlineMs };
+    const kept: Kept = { id, listeners, timer: undefined, expiresMs, patienceMs, dialDeadlineMs };
     this.#kept.set(id, kept);
     if (this.#stream.isOpen) this.#renew(kept);
     else void this.#stream.open();
@@ -84,25 +90,37 @@ export class LeaseKeeper {
   }
 
   #opened(): void {
+    this.#signs++;
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) this.#renew(kept);
   }
 
   #renew(kept: Kept): void {
+    if (this.#awaitAnswer(kept)) this.#stream.write({ ID: kept.id });
+  }
+
+  /**
+   * Who is not answered in time has lost the lease, even if the connection seems to stand.
+   * @returns false when that time is over
+   */
+  #awaitAnswer(kept: Kept): boolean {
+    const { clock } = this.#transport;
     kept.timer?.clear();
-    kept.timer = undefined;
-    const leftMs = kept.expiresMs - this.#transport.clock.nowMs();
+    const leftMs = kept.expiresMs - clock.nowMs();
     if (leftMs <= 0) {
       this.#end(kept, undefined);
-      return;
+      return false;
     }
-    this.#stream.write({ ID: kept.id });
-    // Who is not answered in time has lost the lease, even if the connection seems to stand.
-    if (leftMs === Number.POSITIVE_INFINITY) return;
-    kept.timer = this.#transport.clock.after(leftMs, () => this.#renew(kept));
+    const signs = this.#signs;
+    kept.timer = clock.after(Math.min(leftMs, kept.patienceMs), () => {
+      // A stream that answers for other leases is only slow, and the next one would get them all again.
+      if (this.#awaitAnswer(kept) && signs === this.#signs) this.#stream.leaveSilent();
+    });
+    return true;
   }
 
   #receive(response: LeaseKeepAliveResponse): void {
+    this.#signs++;
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
     if (response.TTL <= 0) {
@@ -112,8 +130,8 @@ export class LeaseKeeper {
     const ttlMs = response.TTL * 1_000;
     kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
     kept.timer?.clear();
-    const waitMs = ttlMs / limits.keepalivesPerTtl;
-    kept.timer = this.#transport.clock.after(waitMs, () => this.#renew(kept));
+    kept.patienceMs = ttlMs / limits.keepalivesPerTtl;
+    kept.timer = this.#transport.clock.after(kept.patienceMs, () => this.#renew(kept));
     for (const listener of [...kept.listeners]) listener.onResponse(response);
   }
 

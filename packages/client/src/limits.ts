@@ -8,6 +8,11 @@ export const limits = {
   retryWaitMsMax: 250,
   /** How long a request without a deadline waits for a connection. */
   dialTimeoutMs: 2_000,
+  /** How long an endpoint may take to connect before the next one is dialed beside it; RFC 8305. */
+  nextDialMs: 250,
+  /** An endpoint that was silent is left out for this long; doubled with each try that fails. */
+  silentPauseMs: 1_000,
+  silentPauseMsMax: 30_000,
   /** clientv3's defaultClientMaxSendSize */
   sendBytesMax: 2 * 1024 ** 2,
   /**
@@ -26,6 +31,8 @@ export const limits = {
   watchQueueMax: 1_024,
   /** A keepalive is sent when a third of the TTL has gone by; clientv3's `TTL / 3`. */
   keepalivesPerTtl: 3,
+  /** The wait for the first answer, which tells the TTL, before another endpoint is asked. */
+  firstRenewalMs: 1_000,
   /** TTL of the lease of a lock or a candidate; clientv3's defaultSessionTTL. */
   sessionTtlSeconds: 60,
 } as const;

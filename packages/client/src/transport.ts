@@ -2,8 +2,10 @@ import {
   type ClientDuplexStream,
   type ClientReadableStream,
   type CallOptions as GrpcCallOptions,
+  type Client as GrpcClient,
   Metadata,
   type ServiceError,
+  status,
 } from "@grpc/grpc-js";
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -16,7 +18,8 @@ import {
   deadlineError,
 } from "./client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "./client-options.js";
-import { Connections } from "./connections.js";
+import { Connections, type Use } from "./connections.js";
+import { isDialing, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import type { Method } from "./method.js";
 
@@ -52,6 +55,7 @@ export class Transport {
   readonly #requestTimeoutMs: number | undefined;
   /** Calls that end when the transport is closed: a closed channel lets them go on. */
   readonly #underWay = new Set<Cancellable>();
+  readonly #channelOf = new WeakMap<object, GrpcClient>();
   #isClosed = false;
 
   /** @throws ClientError "OPTIONS" */
@@ -65,6 +69,10 @@ export class Transport {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  get hasSeveralEndpoints(): boolean {
+    return this.#connections.count > 1;
   }
 
   /** One request, one response. @throws ClientError */
@@ -122,19 +130,19 @@ export class Transport {
   ): Promise<ClientReadableStream<Response>> {
     const call = this.#begin(options);
     const metadata = await this.#metadata(call);
+    const channel = await this.#channel(call, "stream");
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
     // Until its deadline a call waits for a connection; without one it fails with the first refusal.
     metadata.setOptions({ waitForReady: call.deadlineMs !== undefined });
-    const stream = this.#connections
-      .pick(call.endpoint)
-      .makeServerStreamRequest(
-        method.path,
-        method.serialize,
-        method.deserialize,
-        request,
-        metadata,
-        grpcOptions(call),
-      );
+    const stream = channel.makeServerStreamRequest(
+      method.path,
+      method.serialize,
+      method.deserialize,
+      request,
+      metadata,
+      grpcOptions(call),
+    );
+    stream.once("status", ({ code }) => this.#note(channel, code));
     this.#watchOver(stream, options.signal);
     return stream;
   }
@@ -146,9 +154,18 @@ export class Transport {
   ): Promise<ClientDuplexStream<Request, Response>> {
     const call = this.#begin(options);
     const metadata = await this.#metadata(call);
-    return this.#connections
-      .pick(call.endpoint)
-      .makeBidiStreamRequest(method.path, method.serialize, method.deserialize, metadata);
+    const channel = await this.#channel(call, "stream");
+    const { path, serialize, deserialize } = method;
+    const stream = channel.makeBidiStreamRequest(path, serialize, deserialize, metadata);
+    this.#channelOf.set(stream, channel);
+    stream.once("status", ({ code }) => this.#note(channel, code));
+    return stream;
+  }
+
+  /** Such a stream has left a request unanswered: the next ones go to other endpoints. */
+  wasSilent(stream: object): void {
+    const channel = this.#channelOf.get(stream);
+    if (channel !== undefined) this.#connections.wasSilent(channel);
   }
 
   /** The next request or stream of the client's user gets a new token. */
@@ -197,30 +214,60 @@ export class Transport {
     return metadata;
   }
 
-  #attempt<Request, Response>(
+  /**
+   * The channel for an attempt. Of several endpoints it is one that has connected or refused, so that a
+   * call does not wait for one that is silent. Nothing is sent meanwhile.
+   * @throws ClientError
+   */
+  async #channel(call: Call, use: Use): Promise<GrpcClient> {
+    const hasChoice = call.endpoint === undefined && this.hasSeveralEndpoints;
+    const { deadlineMs = Number.POSITIVE_INFINITY } = call;
+    for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
+      // After so long any connection that stands is better than one that may come.
+      const isPatient = waitedMs < limits.dialTimeoutMs;
+      const channel = this.#connections.pick(call.endpoint, isPatient ? use : "call");
+      if (!hasChoice || !isDialing(channel)) return channel;
+      await whileDialing(channel, Math.min(limits.nextDialMs, deadlineMs - this.clock.nowMs()));
+      if (this.#isClosed) throw closedError();
+      if (!isDialing(channel)) return channel;
+      this.#connections.wasSlow(channel);
+      if (call.signal?.aborted) throw canceledError(call.signal.reason);
+      // grpc-js ends the call then, in its own words.
+      if (this.clock.nowMs() >= deadlineMs) return channel;
+    }
+  }
+
+  async #attempt<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     { metadata, call }: { readonly metadata: Metadata; readonly call: Call },
   ): Promise<Response> {
-    // The caller may have given up while a token was fetched or another attempt was waited for.
-    if (call.signal?.aborted) return Promise.reject(canceledError(call.signal.reason));
-    return new Promise((resolve, reject) => {
-      const emitter = this.#connections
-        .pick(call.endpoint)
-        .makeUnaryRequest(
-          method.path,
-          method.serialize,
-          method.deserialize,
-          request,
-          metadata,
-          grpcOptions(call),
-          (error: ServiceError | null, response?: Response) => {
-            if (error) reject(error);
-            else resolve(response!);
-          },
-        );
+    const channel = await this.#channel(call, "call");
+    // The caller may have given up while a token, a connection or another attempt was waited for.
+    if (call.signal?.aborted) throw canceledError(call.signal.reason);
+    return await new Promise((resolve, reject) => {
+      const emitter = channel.makeUnaryRequest(
+        method.path,
+        method.serialize,
+        method.deserialize,
+        request,
+        metadata,
+        grpcOptions(call),
+        (error: ServiceError | null, response?: Response) => {
+          this.#note(channel, error?.code ?? status.OK);
+          if (error) reject(error);
+          else resolve(response!);
+        },
+      );
       this.#watchOver(emitter, call.signal);
     });
+  }
+
+  /** What the end of a call says about its endpoint. */
+  #note(channel: GrpcClient, code: status): void {
+    if (code === status.OK) this.#connections.hasAnswered(channel);
+    else if (code === status.DEADLINE_EXCEEDED) this.#connections.wasSilent(channel);
+    else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
   }
 
   /** Ends a call when the transport is closed or `signal` fires, unless it has ended before. */

@@ -1,0 +1,26 @@
+import { connectivityState, type Client as GrpcClient } from "@grpc/grpc-js";
+import { nodeClock } from "@kvorum/base/node";
+
+const { IDLE, CONNECTING } = connectivityState;
+
+/** Whether a call on the channel would wait for a connection, which this begins to make. */
+export function isDialing(channel: GrpcClient): boolean {
+  const state = channel.getChannel().getConnectivityState(true);
+  return state === IDLE || state === CONNECTING;
+}
+
+/**
+ * Resolves when the connection stands or was refused, or else after `waitMs`. grpc-js
+ * itself would wait as long as the system does, and for a frozen process for ever.
+ */
+export async function whileDialing(channel: GrpcClient, waitMs: number): Promise<void> {
+  // grpc-js goes by this clock, whichever the client has.
+  const untilMs = nodeClock.wallMs() + waitMs;
+  const inner = channel.getChannel();
+  for (let isLate = false; !isLate && isDialing(channel); ) {
+    isLate = await new Promise<boolean>((resolve) => {
+      const state = inner.getConnectivityState(false);
+      inner.watchConnectivityState(state, untilMs, (error) => resolve(error !== undefined));
+    });
+  }
+}

@@ -1,0 +1,142 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, expect, test } from "vitest";
+import { Client } from "./client.js";
+import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
+
+const { LeaseKeepAliveResponse, PutResponse } = etcdserverpb;
+const closers: (() => void)[] = [];
+
+afterEach(() => {
+  for (const close of closers.splice(0)) close();
+});
+
+/** As a frozen process: the system accepts connections for it. */
+async function frozenEndpoint(): Promise<string> {
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => sockets.push(socket.on("error", () => {})));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  closers.push(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** A member that counts what it is asked, and answers nothing while it `isSilent`. */
+async function member({ isSilent = false } = {}) {
+  const state = { isSilent, asked: 0, streams: 0, endpoint: "" };
+  const { endpoint, stop } = await startFakeServer({
+    put(_call, done) {
+      state.asked++;
+      if (!state.isSilent) done(null, PutResponse.create({ header: headerAt(6) }));
+    },
+    leaseKeepAlive(stream) {
+      state.streams++;
+      stream.on("error", () => undefined);
+      stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
+        state.asked++;
+        const response = LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: 9 });
+        if (!state.isSilent && ID !== UNANSWERED) stream.write(response);
+      });
+    },
+  });
+  closers.push(stop);
+  return Object.assign(state, { endpoint });
+}
+
+const UNANSWERED = 7n;
+
+function clientOf(endpoints: string[]) {
+  // Deadlines are kept by grpc-js, in real time.
+  const clock = Object.assign(new SimulatedClock(), { wallMs: () => nodeClock.wallMs() });
+  const client = new Client({ endpoints, clock });
+  closers.push(() => client.close());
+  return { client, clock };
+}
+
+test("no call and no stream waits for an endpoint that does not connect", async () => {
+  const endpoints = [await frozenEndpoint(), (await member()).endpoint];
+  const { client, clock } = clientOf(endpoints);
+  for (let i = 0; i < 6; i++) {
+    expect((await client.kv.put("a", "b")).header.revision).toBe(6);
+    clock.advance(60_000);
+  }
+  expect((await clientOf(endpoints).client.lease.keepAliveOnce(5n)).TTL).toBe(9);
+});
+
+test.each([
+  ["does not connect", frozenEndpoint],
+  ["refuses", deadEndpoint],
+])("an endpoint that was silent is still better than one that %s", async (_, worse) => {
+  const only = await member();
+  const client = new Client({ endpoints: [only.endpoint, await worse()] });
+  closers.push(() => client.close());
+  const afterSilence = async <Answer>(ask: () => Promise<Answer>): Promise<Answer> => {
+    Object.assign(only, { isSilent: true, asked: 0 });
+    while (only.asked === 0) await client.kv.put("a", "b", { timeoutMs: 1_000 }).catch(() => {});
+    only.isSilent = false;
+    return await ask();
+  };
+  expect((await afterSilence(() => client.lease.keepAliveOnce(5n))).TTL).toBe(9);
+  expect((await afterSilence(() => client.kv.put("a", "b"))).header.revision).toBe(6);
+});
+
+test("where none connects, a call ends by its deadline, its signal or the client's close", async () => {
+  const client = new Client({ endpoints: [await frozenEndpoint(), await frozenEndpoint()] });
+  const closed = client.kv.put("a", "b").catch((error: unknown) => error);
+  await expect(client.kv.put("a", "b", { timeoutMs: 400 })).rejects.toMatchObject({
+    code: "DEADLINE_EXCEEDED",
+  });
+  await expect(client.kv.put("a", "b", { signal: AbortSignal.timeout(50) })).rejects.toMatchObject({
+    code: "CANCELLED",
+  });
+  await client.close();
+  expect(await closed).toMatchObject({ code: "CLOSED" });
+});
+
+test("an endpoint that lets a call time out is tried ever more rarely, until it answers", async () => {
+  const [silent, other] = [await member(), await member()];
+  const { client, clock } = clientOf([silent.endpoint, other.endpoint]);
+  while (silent.asked === 0 || other.asked === 0) await client.kv.put("a", "b");
+  /** How many of six calls it gets. */
+  const askedAfter = async (waitMs: number): Promise<number> => {
+    clock.advance(waitMs);
+    silent.asked = 0;
+    for (let i = 0; i < 6; i++) await client.kv.put("a", "b", { timeoutMs: 1_000 }).catch(() => {});
+    return silent.asked;
+  };
+  silent.isSilent = true;
+  const asked: number[] = [];
+  for (const waitMs of [0, 999, 1, 1_999, 1]) asked.push(await askedAfter(waitMs));
+  expect(asked).toEqual([1, 0, 1, 0, 1]);
+  silent.isSilent = false;
+  expect(await askedAfter(4_000)).toBe(3);
+});
+
+test("a lease is renewed at another endpoint when its own falls silent", async () => {
+  const members = [await member(), await member()];
+  const { client, clock } = clientOf(members.map(({ endpoint }) => endpoint));
+  const renewals = client.lease.keepAlive(5n)[Symbol.asyncIterator]();
+  await renewals.next();
+  const own = members.find(({ streams }) => streams === 1)!;
+  own.isSilent = true;
+  clock.advance(3_000);
+  await expect.poll(() => own.asked).toBe(2);
+  clock.advance(3_000);
+  expect((await renewals.next()).value).toMatchObject({ TTL: 9 });
+});
+
+test("a stream that answers for another lease is kept", async () => {
+  const members = [await member(), await member()];
+  const { client, clock } = clientOf(members.map(({ endpoint }) => endpoint));
+  client.lease.keepAlive(UNANSWERED);
+  const renewals = client.lease.keepAlive(5n)[Symbol.asyncIterator]();
+  await renewals.next();
+  clock.advance(1_000);
+  await client.lease.keepAliveOnce(5n);
+  expect(members.map(({ streams }) => streams).sort()).toEqual([0, 1]);
+});
