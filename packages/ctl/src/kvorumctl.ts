@@ -1,4 +1,4 @@
-import { runProcess } from "./cli/run-process.js";
+import { exitWhenWritten, runProcess } from "./cli/run-process.js";
 import { kvorumctl } from "./ctl/kvorumctl-tool.js";
 
 // Node's deprecations are notices to developers; grpc-js causes one at every TLS endpoint that is an IP.
@@ -6,4 +6,4 @@ process.noDeprecation = true;
 void runProcess(
   kvorumctl,
   '; other bytes can stand in a transaction (txn), as "\\xfc", or come as a value from standard input',
-);
+).then(exitWhenWritten);

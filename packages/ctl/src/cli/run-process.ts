@@ -1,4 +1,4 @@
-import { findReplacedText } from "@kvorum/base/node";
+import { findReplacedText, nodeClock } from "@kvorum/base/node";
 import { ExitCode } from "./ctl-error.js";
 import { processIo } from "./process-io.js";
 import { runTool, type Tool } from "./program.js";
@@ -22,3 +22,15 @@ export async function runProcess<Context>(tool: Tool<Context>, otherBytes = ""):
   // Standard input may still be open; nothing more is read from it.
   process.stdin.unref?.();
 }
+
+/**
+ * Ends the process as soon as its output is written, unless it ends by itself. grpc-js can't give up
+ * a connection that a host never answers, and the system tries for two minutes.
+ */
+export function exitWhenWritten(): void {
+  nodeClock.every(EXIT_LOOK_MS, () => {
+    if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
+  });
+}
+
+const EXIT_LOOK_MS = 200;

@@ -1,0 +1,34 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { startKvorum } from "../support/processes.js";
+
+const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
+const LISTENER = `const server = require("node:net").createServer();
+server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => console.log(String(server.address().port)));`;
+
+/** As a host that is cut off: the queue of a stopped listener is full, so the system answers nobody. */
+async function silentHost(): Promise<string> {
+  const listener = spawn(process.execPath, ["-e", LISTENER]);
+  const port = Number(String((await once(listener.stdout, "data"))[0]));
+  listener.kill("SIGSTOP");
+  const sockets = Array.from({ length: 4 }, () => connect(port, "127.0.0.1").on("error", () => {}));
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    listener.kill("SIGKILL");
+  });
+  await once(sockets[0]!, "connect");
+  return `127.0.0.1:${port}`;
+}
+
+test("kvorumctl answers from another endpoint, and ends, beside a host that is cut off", async () => {
+  const node = await startKvorum("memory");
+  onTestFinished(async () => void (await node.stop("SIGKILL")));
+  const endpoints = `${await silentHost()},${node.endpoint}`;
+  const args = [KVORUMCTL, "--endpoints", endpoints, "put", "k", "v"];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 40_000 });
+  expect(stdout).toBe("OK\n");
+});
