@@ -1,4 +1,4 @@
-import { writeSync } from "node:fs";
+import { accessSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
@@ -40,7 +40,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   #copy: StoreCopy | undefined;
 
   constructor({ file, isUnsynced }: CommitThreadData, readAhead: ReadAhead | undefined) {
-    this.#open = isUnsynced ? openUnsyncedEnvironment : openEnvironment;
+    this.#open = isUnsynced ? openUnsyncedEnvironment : openAgain;
     this.#file = file;
     this.#readAhead = readAhead;
   }
@@ -122,6 +122,15 @@ class CommittingStore implements ServedStore<Work, Result> {
     const text = "a write failed or was cut short: the disk was full or the medium is failing";
     return new BackendError("IO", `${this.#file}: ${text}`, { cause: error });
   }
+}
+
+/**
+ * The file that the reading thread has open. Where it was removed, lmdb-js would make a new one, and
+ * the next start would take the latest commits for the whole store.
+ */
+function openAgain(file: string): Environment {
+  accessSync(file);
+  return openEnvironment(file);
 }
 
 /**

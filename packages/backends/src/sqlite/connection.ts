@@ -11,13 +11,17 @@ const INCREMENTAL = 2;
 let library: typeof Database | undefined;
 
 /**
- * A connection to an existing store. WAL and FULL: a commit is in the journal and synced when it
+ * A connection to a store. WAL and FULL: a commit is in the journal and synced when it
  * returns. `cell_size_check` makes SQLite look at the bounds of each page that it reads.
  * @param isDurable false for a store that is being filled: no journal on the disk, and no syncs
+ * @param mayCreate false for all but a store's first: its file may have been removed since
  */
-export function openConnection(file: string, { isDurable = true } = {}): Connection {
+export function openConnection(
+  file: string,
+  { isDurable = true, mayCreate = true } = {},
+): Connection {
   library ??= loadSqlite();
-  const connection = new library(file, { timeout: 10_000 });
+  const connection = new library(file, { timeout: 10_000, fileMustExist: !mayCreate });
   try {
     // Free pages can then be given back step by step. Set again, it would be a commit each time.
     if (connection.pragma("auto_vacuum", { simple: true }) !== INCREMENTAL) {

@@ -40,7 +40,7 @@ export class FileView implements ServedView {
 
   constructor({ file, descriptor, asker, readAhead }: FileViewOptions) {
     this.#file = file;
-    this.#connection = openConnection(file);
+    this.#connection = openConnection(file, { mayCreate: false });
     let frames: WalFrames | undefined;
     try {
       frames = new WalFrames(`${file}-wal`);

@@ -14,6 +14,6 @@ const readAhead = new ReadAhead({ warn: warnThrough(parentPort) });
 let asker: Connection | undefined;
 serveScans(parentPort, file, (parameters) => {
   const { descriptor } = parameters as ViewParameters;
-  asker ??= openConnection(file);
+  asker ??= openConnection(file, { mayCreate: false });
   return new FileView({ file, descriptor, asker, readAhead });
 });
