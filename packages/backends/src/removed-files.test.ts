@@ -28,3 +28,15 @@ test.each(["lmdb", "sqlite"])(
     expect(readdirSync(directory).filter((file) => /\.(mdb|sqlite)$/.test(file))).toEqual([]);
   },
 );
+
+test("lmdb names the file when its directory is gone", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-removed-"));
+  const backend = await (await loadEngine("lmdb")).open({ directory });
+  onTestFinished(() => backend.close());
+  rmSync(directory, { recursive: true });
+  const put = { bucket: "meta", key: Buffer.from("k"), value: Buffer.alloc(1) } as const;
+  await expect(backend.commit([put])).rejects.toMatchObject({
+    code: "IO",
+    message: expect.stringMatching(/data\.000001\.mdb: .*no such file/),
+  });
+});

@@ -11,7 +11,9 @@ export async function explainWrite(
   at: { readonly file: string; readonly directory: string; readonly bytes: number },
 ): Promise<BackendError> {
   const reason = toBackendError(error, at.file);
-  if (reason.code !== "IO" || !(await isFull(at.directory, at.bytes + SPARE_BYTES))) return reason;
+  if (reason.code !== "IO") return reason;
+  // Where the directory can't even be looked at, the write's own error says why.
+  if (!(await isFull(at.directory, at.bytes + SPARE_BYTES).catch(() => false))) return reason;
   return new BackendError("NO_SPACE", `${at.file}: no space is left; free some and start again`, {
     cause: reason,
   });
