@@ -11,7 +11,7 @@ import type { HealthOptions } from "../http/health.js";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
 import { connectionLimitOfProcess } from "../listen/connection-limit.js";
 import type { PeerListener } from "../listen/peer-listener.js";
-import { Member } from "../member/member.js";
+import type { Member } from "../member/member.js";
 import type { MemberOptions } from "../member-options.js";
 import type { Logger } from "../observe/logger.js";
 import { createMetrics, type Metrics } from "../observe/metrics.js";
@@ -23,6 +23,7 @@ import { factsOf, figuresOf } from "./member-figures.js";
 import { healthOf } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
 import { StartLog } from "./start-log.js";
+import { startMember } from "./start-member.js";
 import { type MemberUi, uiOfMember } from "./ui-of-member.js";
 import { openV2 } from "./v2-of-member.js";
 
@@ -81,22 +82,18 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     figures: () => (member === undefined ? {} : figuresOf(member)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });
-  const { onRemoved } = options;
-  const { onFault, faulted } = faultsOf(options);
+  const { onFault, onRemoved } = options;
   try {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
     const handOver = servePeers(peerPorts, options);
-    const started = Member.start(memberOptionsOf(config, parts), (opened, peerHandler) => {
+    member = await startMember(memberOptionsOf(config, parts), (opened, peerHandler) => {
       member = opened;
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
     });
-    member = await Promise.race([started, faulted]);
   } catch (error) {
-    // Of two errors the first says what is wrong.
-    await member?.stop().catch(() => {});
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
   }
@@ -108,21 +105,6 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   serveClients(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
   return running({ member, v2, ui }, listening, close);
-}
-
-/** A member that has failed never begins to serve, so its start must not wait for that. */
-function faultsOf(options: NodeOptions) {
-  let reject!: (error: unknown) => void;
-  const faulted = new Promise<never>((_, rejectWith) => {
-    reject = rejectWith;
-  });
-  // Once it serves, `onFault` alone tells.
-  faulted.catch(() => {});
-  const onFault = (error: unknown): void => {
-    options.onFault(error);
-    reject(error);
-  };
-  return { onFault, faulted };
 }
 
 /** @returns takes the handler of the member once that is there */

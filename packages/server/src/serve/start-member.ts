@@ -1,0 +1,39 @@
+import type { RequestListener } from "node:http";
+import { Member } from "../member/member.js";
+import type { MemberOptions } from "../member-options.js";
+
+/**
+ * As `Member.start`, but a member that meets a fault before it serves is stopped, and its start fails
+ * with that error: it would never begin to serve.
+ */
+export function startMember(
+  options: MemberOptions,
+  onOpened: (member: Member, peerHandler: RequestListener) => void,
+): Promise<Member> {
+  return new Promise((resolve, reject) => {
+    let opened: Member | undefined;
+    let fault: { readonly error: unknown } | undefined;
+    let isServing = false;
+    // In a turn of its own, as a fault is told amid other work. Of two errors the first says what is wrong.
+    const giveUp = (member: Member, error: unknown): void =>
+      options.clock.soon(() => {
+        const fail = () => reject(error);
+        member.stop().then(fail, fail);
+      });
+    const onFault = (error: unknown): void => {
+      options.onFault(error);
+      if (isServing || fault !== undefined) return;
+      fault = { error };
+      if (opened !== undefined) giveUp(opened, error);
+    };
+    Member.start({ ...options, onFault }, (member, peerHandler) => {
+      opened = member;
+      // The start stops the member then.
+      if (fault !== undefined) throw fault.error;
+      onOpened(member, peerHandler);
+    }).then((member) => {
+      isServing = fault === undefined;
+      if (isServing) resolve(member);
+    }, reject);
+  });
+}
