@@ -5,7 +5,8 @@ import { startEmbedded } from "../../packages/server/src/embed.js";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
 
 test("a member whose data directory is removed ends, and acknowledges no more", async () => {
-  const node = await startKvorum("lmdb");
+  // An engine that has files may notice it first, and say so in its own words.
+  const node = await startKvorum("memory");
   try {
     rmSync(node.dataDir, { recursive: true });
     await expect.poll(() => node.process.exitCode, { timeout: 30_000 }).toBe(1);
