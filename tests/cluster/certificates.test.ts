@@ -22,7 +22,10 @@ import { testUnless } from "../support/skip.js";
 /** Clusters of real processes whose certificates change, expire, or are their own. */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
+/** Where the faults have a real etcd, these tests of Kvorum's certificates have the default engine. */
+const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite")
+  .split(",")
+  .map((engine) => (engine === "etcd" ? "lmdb" : engine));
 const PROGRESS_WITHIN_MS = 30_000;
 const LOAD_PAUSE_MS = 100;
 /** How long a certificate is valid at first, and at most; `beforeExpiry` says why. */
