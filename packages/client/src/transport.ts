@@ -122,7 +122,10 @@ export class Transport {
     }
   }
 
-  /** One request, a stream of responses; no failover. The stream's errors are ServiceErrors. */
+  /**
+   * One request, a stream of responses; no failover. The stream's errors are ServiceErrors.
+   * @throws ClientError
+   */
   async serverStream<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -147,7 +150,7 @@ export class Transport {
     return stream;
   }
 
-  /** A stream both ways at the next endpoint. Its errors are ServiceErrors. */
+  /** A stream both ways at the next endpoint. Its errors are ServiceErrors. @throws ClientError */
   async bidiStream<Request, Response>(
     method: Method<Request, Response>,
     options: RelayedOptions = {},
@@ -162,7 +165,7 @@ export class Transport {
     return stream;
   }
 
-  /** Such a stream has left a request unanswered: the next ones go to other endpoints. */
+  /** A stream of `bidiStream` has left a request unanswered: the next ones go to other endpoints. */
   wasSilent(stream: object): void {
     const channel = this.#channelOf.get(stream);
     if (channel !== undefined) this.#connections.wasSilent(channel);

@@ -5,6 +5,7 @@ import type { MemberOptions } from "../member-options.js";
 /**
  * As `Member.start`, but a member that meets a fault before it serves is stopped, and its start fails
  * with that error: it would never begin to serve.
+ * @throws that error, or those of `Member.start`; the directory is free by then
  */
 export function startMember(
   options: MemberOptions,
