@@ -52,8 +52,7 @@ export class KeptConnections {
 
 /**
  * Opens HTTP/1.1 requests to peers, each on a connection of its own unless it brings kept ones.
- * Streams need their own; most other requests are so rare that the far end may just be closing a
- * kept connection.
+ * Streams need their own; whatever is asked again and again brings kept ones.
  */
 export class Dialer {
   readonly #options: DialerOptions;

@@ -18,7 +18,8 @@ export interface HttpAnswer {
 }
 
 /**
- * One request and its whole answer, whatever its status.
+ * One request and its whole answer, whatever its status. The far end may just be closing a kept
+ * connection: a GET that fails so is made again.
  * @throws PeerError "UNREACHABLE" | "TIMED_OUT" | "TOO_LARGE" | "STOPPED"
  */
 export async function callPeer(
@@ -37,14 +38,19 @@ export async function callPeer(
     request.end(call.body);
     const response = await answer;
     const body = await readBody(response, call.answerBytesMax);
+    // Over TLS an answer may come before Node has seen the request leave, and given its connection back.
+    if (call.kept === undefined) request.destroy();
     return { status: response.statusCode ?? 0, headers: response.headers, body };
   } catch (error) {
+    request.destroy();
     // Once the answer has begun, its own error says no more than that it was cut off.
-    throw late ?? toPeerError(error, call);
+    const failure = late ?? toPeerError(error, call);
+    const wasClosed = request.reusedSocket && failure.code === "UNREACHABLE";
+    if (!wasClosed || call.method !== "GET") throw failure;
   } finally {
     timer.clear();
-    request.destroy();
   }
+  return callPeer({ dialer, clock }, { ...call, kept: undefined });
 }
 
 /** Resolves with the head of the answer. The request's later errors are of no interest. */

@@ -113,6 +113,8 @@ describe("members with certificates", () => {
     expect(dial.options()).toBe(before);
     place("server-next", 2000);
     expect(dial.options().cert).not.toEqual(before.cert);
+    expect(before.secureContext).toBeDefined();
+    expect(dial.options().secureContext).not.toBe(before.secureContext);
     rmSync(certFile);
     expect(() => dial.options()).toThrow("no such file");
     place("server", 3000);

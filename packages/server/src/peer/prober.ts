@@ -1,6 +1,6 @@
 import { type Clock, goDuration, hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
-import type { Dialer } from "./dialer.js";
+import { type Dialer, KeptConnections } from "./dialer.js";
 import { callPeer } from "./http-call.js";
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
@@ -25,6 +25,8 @@ const NEWEST_WEIGHT = 0.125;
 export class Prober {
   readonly #options: ProberOptions;
   readonly #probe: Timer;
+  /** So the time that is measured is a round trip's, and no handshake's. */
+  readonly #kept = new KeptConnections();
   #report: Timer;
   #pinned = 0;
   #isProbing = false;
@@ -44,6 +46,7 @@ export class Prober {
   stop(): void {
     this.#probe.clear();
     this.#report.clear();
+    this.#kept.close();
   }
 
   async #ask(): Promise<void> {
@@ -61,6 +64,7 @@ export class Prober {
           method: "GET",
           headers: {},
           signal,
+          kept: this.#kept,
           body: undefined,
           timeoutMs: peerLimits.probeTimeoutMs,
           answerBytesMax: peerLimits.answerBytesMax,

@@ -1,6 +1,7 @@
 import {
   type ConnectionOptions,
   checkServerIdentity,
+  createSecureContext,
   type DetailedPeerCertificate,
 } from "node:tls";
 import type { TlsConfig } from "../config/config.js";
@@ -61,6 +62,8 @@ export function createDialTls(config: TlsConfig): DialTls {
           throw error;
         }
       }
+      // Node would parse key and certificates for each connection, which costs more than the handshake.
+      current.secureContext ??= createSecureContext(current);
       return current;
     },
   };
