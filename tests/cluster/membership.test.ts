@@ -5,7 +5,7 @@ import { promoted } from "../support/cluster-faults.js";
 import { sleep } from "../support/cluster-load.js";
 import type { ClusterMember } from "../support/cluster-member.js";
 import { grpcFrame, rawCall } from "../support/raw-grpc.js";
-import { kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
+import { keptAlive, kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
 
 /** Changes of membership and what a cluster says when it can't, text for text. */
 
@@ -146,7 +146,7 @@ describe("a cluster of three", () => {
     await cluster.at(0).rpc.call(kv.put, request);
     for (let i = 0; i < 4; i++) {
       await sleep(1_200);
-      expect(await keptAlive(follower, ID)).toBe(3);
+      expect(await keptAlive(follower.rpc, ID)).toBe(3);
     }
     for (const { rpc } of cluster.members) {
       const left = await rpc.call(lease.leaseTimeToLive, { ID, keys: true });
@@ -154,7 +154,7 @@ describe("a cluster of three", () => {
       expect(left.TTL).toBeGreaterThan(0);
       expect(left.keys.map(String)).toEqual(["leased"]);
       expect((await rpc.call(kv.range, range({ key: key("leased") }))).kvs).toHaveLength(1);
-      expect(await keptAlive(cluster.at(0), UNKNOWN_MEMBER)).toBe(0);
+      expect(await keptAlive(cluster.at(0).rpc, UNKNOWN_MEMBER)).toBe(0);
     }
     await eventually("end of a lease that nobody keeps", 20_000, async () => {
       const { kvs } = await follower.rpc.call(kv.range, range({ key: key("leased") }));
@@ -207,21 +207,6 @@ describe("a cluster of three", () => {
     await cluster.equalHash();
   }, 120_000);
 });
-
-/** @returns the TTL that the answer has */
-function keptAlive(member: ClusterMember, ID: bigint): Promise<number> {
-  const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
-  const path = "/etcdserverpb.Lease/LeaseKeepAlive";
-  const stream = member.rpc.stream(path, LeaseKeepAliveRequest, LeaseKeepAliveResponse);
-  return new Promise((resolve, reject) => {
-    stream.on("error", reject);
-    stream.on("data", ({ TTL }: etcdserverpb.LeaseKeepAliveResponse) => {
-      stream.end();
-      resolve(TTL);
-    });
-    stream.write({ ID });
-  });
-}
 
 async function expectLearnerRefusals({ rpc }: ClusterMember): Promise<void> {
   const refused = [9, "etcdserver: rpc not supported for learner"];
@@ -329,7 +314,7 @@ describe("without a quorum", () => {
       refusal(rpc.call(kv.range, range({ key: key("a") }))),
       refusal(rpc.call(memberList, { linearizable: true })),
       refusal(rpc.call(memberPromote, { ID: UNKNOWN_MEMBER })),
-      refusal(keptAlive(last, UNKNOWN_MEMBER)),
+      refusal(keptAlive(last.rpc, UNKNOWN_MEMBER)),
       refusal(rpc.call(lease.leaseTimeToLive, { ID: UNKNOWN_MEMBER, keys: false })),
     ]);
     const timeout = [14, "etcdserver: request timed out"];

@@ -9,7 +9,7 @@ import { dividesEtcd36, endsEtcd } from "../support/ends-etcd.js";
 import { isBefore37, whyNotMixed } from "../support/etcd-release.js";
 import { findEtcd } from "../support/processes.js";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
-import { kv, lease, maintenance, put, range } from "../support/rpc.js";
+import { keptAlive, kv, lease, maintenance, put, range } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 
 /**
@@ -193,7 +193,7 @@ async function changeMembersAtOnce(cluster: TestCluster): Promise<void> {
   }
 }
 
-/** A short lease ends on every member, whoever leads. */
+/** A short lease is renewed at every member, and then ends, whoever leads. */
 async function expectLeasesToEnd(cluster: TestCluster): Promise<void> {
   const key = Buffer.from("short-lived");
   const { rpc } = await cluster.follower();
@@ -201,6 +201,7 @@ async function expectLeasesToEnd(cluster: TestCluster): Promise<void> {
   await rpc.call(kv.put, put({ key, value: Buffer.from("x"), lease: ID }));
   for (const member of cluster.running()) {
     expect((await member.rpc.call(kv.range, range({ key }))).kvs).toHaveLength(1);
+    expect(await keptAlive(member.rpc, ID)).toBe(2);
   }
   await eventually("end of the lease", 20_000, async () => {
     const { kvs } = await rpc.call(kv.range, range({ key }));

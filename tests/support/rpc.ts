@@ -143,3 +143,18 @@ export function deleteRange(
 ): etcdserverpb.DeleteRangeRequest {
   return { ...etcdserverpb.DeleteRangeRequest.decode(NOTHING), ...fields };
 }
+
+/** Renews a lease once. @returns the TTL that the answer has */
+export function keptAlive(rpc: Rpc, ID: bigint): Promise<number> {
+  const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
+  const path = "/etcdserverpb.Lease/LeaseKeepAlive";
+  const stream = rpc.stream(path, LeaseKeepAliveRequest, LeaseKeepAliveResponse);
+  return new Promise((resolve, reject) => {
+    stream.on("error", reject);
+    stream.on("data", ({ TTL }: etcdserverpb.LeaseKeepAliveResponse) => {
+      stream.end();
+      resolve(TTL);
+    });
+    stream.write({ ID });
+  });
+}

@@ -80,6 +80,13 @@ export const serverLimits = {
   leaseExpiryCheckMs: 500,
   /** Lease revocations proposed and not yet applied. Source: etcd maxPendingRevokes. */
   leaseRevokesPendingMax: 16,
+  /**
+   * Questions about single leases that a follower has under way to the leader, a connection each.
+   * After an election all clients wait, and a handshake for each would hold up the new leader.
+   */
+  leaseQuestionsMax: 64,
+  /** Renewals in one request to a leader of Kvorum: half of what a body may have. */
+  leaseRenewalsBatchMax: 4_096,
   /** How often what remains of a long lease is noted. Source: etcd lessor CheckpointInterval. */
   leaseCheckpointIntervalMs: 300_000,
   /** How often the storage version follows the cluster version. Source: etcd monitorVersionInterval. */

@@ -1,14 +1,6 @@
-import type { LeaseId, MemberId } from "@kvorum/base";
+import type { MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
-
-/** What is left of a lease, as its primary says. */
-export interface RemoteLeaseStatus {
-  readonly ttlSeconds: number;
-  readonly grantedTtlSeconds: number;
-  /** Attached keys; empty when they were not asked for. */
-  readonly keys: readonly Uint8Array[];
-}
 
 /** The other members, as the rest of a member sees them. `PeerLink` implements it. */
 export interface Peers {
@@ -32,14 +24,6 @@ export interface Peers {
     id: MemberId,
     token: string | undefined,
   ): Promise<readonly ClusterMember[] | undefined>;
-  /** The granted TTL in seconds; undefined when the leader didn't answer. */
-  renewLease(leader: MemberId, id: LeaseId): Promise<number | "not-found" | undefined>;
-  /** Undefined when the leader didn't answer. */
-  leaseTimeToLive(
-    leader: MemberId,
-    id: LeaseId,
-    withKeys: boolean,
-  ): Promise<RemoteLeaseStatus | "not-found" | undefined>;
   /** Ends every connection; nothing is sent or received from then on. */
   stop(): Promise<void>;
 }

@@ -1,12 +1,28 @@
 import { type ApiError, apiError } from "@kvorum/api";
 import type { Clock, LeaseId } from "@kvorum/base";
+import type { Cluster } from "../cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { Peers, RemoteLeaseStatus } from "../consensus/peers.js";
+import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
+import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
 
 /** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
 export type RenewalDone = (outcome: number | ApiError) => void;
+
+/** What is left of a lease, as its primary says. */
+export interface LeaseStatus {
+  readonly ttlSeconds: number;
+  readonly grantedTtlSeconds: number;
+  /** Attached keys; empty when they were not asked for. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface LeaseAuthorityParts {
+  readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient">;
+  readonly opened: OpenedStore;
+  readonly cluster: Cluster;
+}
 
 /** Pause before the leader is asked again. Source: etcd LeaseRenew. */
 const RETRY_MS = 50;
@@ -16,81 +32,80 @@ const RETRY_MS = 50;
  * up; on the leader itself a renewal is done before `renew` returns.
  */
 export class LeaseAuthority {
-  readonly #opened: OpenedStore;
   readonly #node: Consensus["node"];
   readonly #primary: PrimaryLeases;
-  readonly #peers: Peers;
+  readonly #forwarder: LeaseForwarder;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
+  #isStopped = false;
 
-  constructor(options: {
-    readonly opened: OpenedStore;
-    readonly consensus: Consensus;
-    readonly peers: Peers;
-    readonly clock: Clock;
-  }) {
-    this.#opened = options.opened;
-    this.#node = options.consensus.node;
-    this.#primary = new PrimaryLeases(options);
-    this.#peers = options.peers;
-    this.#clock = options.clock;
-    this.#timeoutMs = options.consensus.requestTimeoutMs;
+  constructor({ options, opened, cluster }: LeaseAuthorityParts, consensus: Consensus) {
+    const { node } = consensus;
+    const { clock, logger, peerClient } = options;
+    this.#node = node;
+    this.#primary = new PrimaryLeases({ opened, consensus });
+    const leader = () =>
+      this.#isStopped || node.isLeader ? undefined : cluster.member(node.leader);
+    this.#forwarder = new LeaseForwarder({ clock, logger, peerClient, leader });
+    this.#clock = clock;
+    this.#timeoutMs = consensus.requestTimeoutMs;
   }
 
   renew(id: LeaseId, done: RenewalDone): void {
     this.#renewUntil(id, this.#clock.nowMs() + this.#timeoutMs, done);
   }
 
-  /** Undefined: there is no such lease. @throws ApiError noLeader after the request's time */
-  async timeToLive(id: LeaseId, withKeys: boolean): Promise<RemoteLeaseStatus | undefined> {
+  /** Undefined: there is no such lease. @throws ApiError noLeader | timeout | stopped */
+  async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseStatus | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
-      if (await this.#primary.isPrimary()) {
-        const { lessor } = this.#opened;
-        const found = lessor.timeToLive(id);
-        return found && { ...found, keys: withKeys ? lessor.keysOf(id).map(toBytes) : [] };
-      }
-      if (!this.#node.isLeader && this.#node.leader !== 0n) {
-        const answer = await this.#peers.leaseTimeToLive(this.#node.leader, id, withKeys);
-        if (answer === "not-found") return undefined;
-        if (typeof answer === "object") return answer;
-      }
-      if (this.#clock.nowMs() >= deadlineMs) throw apiError("noLeader");
-      await this.#pause();
+      const own = await this.#primary.timeToLive(id, withKeys);
+      const answer =
+        own.kind === "not-primary"
+          ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs)
+          : own;
+      if (answer?.kind === "found") return answer;
+      if (answer?.kind === "not-found") return undefined;
+      const failure = this.#failureAt(deadlineMs);
+      if (failure !== undefined) throw failure;
+      await new Promise<void>((resolve) => {
+        this.#clock.after(RETRY_MS, resolve);
+      });
     }
+  }
+
+  /** Whom this member follows has changed: what waits for the one before is asked anew. */
+  leaderChanged(): void {
+    this.#forwarder.hangUp();
+  }
+
+  /** What waits for the leader fails with "server stopped". */
+  stop(): void {
+    this.#isStopped = true;
+    this.#forwarder.hangUp();
   }
 
   #renewUntil(id: LeaseId, deadlineMs: number, done: RenewalDone): void {
     this.#primary.renew(id, (outcome) => {
       if (outcome === "leaseNotFound") done(0);
       else if (outcome !== "notPrimaryLessor") done(outcome);
-      else this.#renewRemotely(id, deadlineMs, done);
+      else void this.#renewRemotely(id, deadlineMs, done);
     });
   }
 
-  #renewRemotely(id: LeaseId, deadlineMs: number, done: RenewalDone): void {
-    const retry = () => {
-      if (this.#clock.nowMs() >= deadlineMs) done(apiError("noLeader"));
-      else this.#clock.after(RETRY_MS, () => this.#renewUntil(id, deadlineMs, done));
-    };
-    if (this.#node.isLeader || this.#node.leader === 0n) {
-      retry();
-      return;
-    }
-    this.#peers.renewLease(this.#node.leader, id).then((answer) => {
-      if (answer === "not-found") done(0);
-      else if (answer === undefined) retry();
-      else done(answer);
-    }, retry);
+  async #renewRemotely(id: LeaseId, deadlineMs: number, done: RenewalDone): Promise<void> {
+    const answer = await this.#forwarder.renew(id, deadlineMs);
+    if (answer?.kind === "renewed") return done(answer.ttlSeconds);
+    if (answer?.kind === "not-found") return done(0);
+    const failure = this.#failureAt(deadlineMs);
+    if (failure !== undefined) return done(failure);
+    this.#clock.after(RETRY_MS, () => this.#renewUntil(id, deadlineMs, done));
   }
 
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#clock.after(RETRY_MS, resolve);
-    });
+  /** Why the leader is not asked again; undefined: it is. */
+  #failureAt(deadlineMs: number): ApiError | undefined {
+    if (this.#isStopped) return apiError("stopped");
+    if (this.#clock.nowMs() < deadlineMs) return undefined;
+    return apiError(this.#node.leader === 0n ? "noLeader" : "timeout");
   }
-}
-
-function toBytes(key: string): Uint8Array {
-  return Buffer.from(key, "latin1");
 }

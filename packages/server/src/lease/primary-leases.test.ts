@@ -93,3 +93,32 @@ test("a leader that lost its place during a pause renews nothing", async () => {
   await confirmReads();
   expect(outcomes).toEqual(["notPrimaryLessor"]);
 });
+
+test("a lease whose grant is committed, and not applied here yet, is waited for", async () => {
+  node.committedIndex = 1;
+  await renew();
+  const left = leases.timeToLive(1n, false);
+  expect([leases.renewAtOnce(1n), outcomes]).toEqual([0, []]);
+  opened.lessor.grant(1n, 10);
+  await confirmReads();
+  expect(outcomes).toEqual([10]);
+  expect(await left).toMatchObject({ kind: "found", grantedTtlSeconds: 10 });
+});
+
+test("a known lease is renewed while entries wait, and an unknown one refused while none do", async () => {
+  await renew();
+  opened.lessor.grant(1n, 10);
+  node.committedIndex = 1;
+  await renew();
+  expect(outcomes).toEqual(["leaseNotFound", 10]);
+});
+
+test("nothing is renewed at once that has expired, has a checkpoint, or follows a pause", async () => {
+  const { lessor } = opened;
+  for (const id of [1n, 2n, 3n]) lessor.grant(id, id === 1n ? 2 : 100);
+  lessor.checkpoint(2n, 50);
+  clock.advance(3_000);
+  expect([1n, 2n, 3n].map((id) => leases.renewAtOnce(id))).toEqual([0, 0, 100]);
+  clock.stall(PAUSE_MS);
+  expect(leases.renewAtOnce(3n)).toBe(0);
+});

@@ -1,7 +1,8 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
-import type { LeaseId } from "@kvorum/base";
+import { type LeaseId, latin1ToBytes } from "@kvorum/base";
 import type { RenewCallback } from "@kvorum/mvcc";
 import type { Consensus } from "../consensus/consensus.js";
+import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
@@ -21,34 +22,57 @@ export class PrimaryLeases {
     this.#options = options;
   }
 
+  /** Gives a lease its full time again. */
+  renew(id: LeaseId, done: RenewCallback): void {
+    const isKnown = this.#options.opened.lessor.timeToLive(id) !== undefined;
+    const isPrimary = this.#isPrimary({ caughtUp: !isKnown });
+    if (isPrimary === true) this.#renew(id, done);
+    else if (isPrimary === false) done("notPrimaryLessor");
+    else void isPrimary.then((is) => (is ? this.#renew(id, done) : done("notPrimaryLessor")));
+  }
+
+  /** What is left of a lease, after all that any member has acknowledged. */
+  async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
+    if (!(await this.#isPrimary({ caughtUp: true }))) return { kind: "not-primary" };
+    const { lessor } = this.#options.opened;
+    const found = lessor.timeToLive(id);
+    if (found === undefined) return { kind: "not-found" };
+    return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
+  }
+
+  /** Renews where nothing has to be waited for. @returns the TTL in seconds, or else 0 */
+  renewAtOnce(id: LeaseId): number {
+    const { lessor, leaseTime } = this.#options.opened;
+    if (leaseTime.pauses !== this.#pausesOutlived || lessor.hasCheckpoint(id)) return 0;
+    let ttlSeconds = 0;
+    lessor.renew(id, (outcome) => {
+      if (typeof outcome === "number") ttlSeconds = outcome;
+    });
+    return ttlSeconds;
+  }
+
   /**
    * Whether this member may speak for the leases. After a pause another one may lead, and may have
    * ended some of them, before this one hears of it: then a quorum is asked first.
-   * Source: etcd ensureLeadership.
+   * Source: etcd ensureLeadership and waitAppliedIndex.
+   * @param caughtUp waits for what is committed: a follower may have applied a grant, and told its client
    */
-  isPrimary(): boolean | Promise<boolean> {
+  #isPrimary({ caughtUp }: { readonly caughtUp: boolean }): boolean | Promise<boolean> {
     const { opened, consensus } = this.#options;
     if (!opened.lessor.isPrimary) return false;
+    const { node } = consensus;
     const { pauses } = opened.leaseTime;
-    if (pauses === this.#pausesOutlived) return true;
+    const isBehind = caughtUp && node.appliedIndex < node.committedIndex;
+    if (pauses === this.#pausesOutlived && !isBehind) return true;
     return new Promise((resolve) => {
       consensus.reads.wait({
         ready: () => {
-          const { isLeader } = consensus.node;
-          if (isLeader) this.#pausesOutlived = pauses;
-          resolve(isLeader);
+          if (node.isLeader) this.#pausesOutlived = pauses;
+          resolve(node.isLeader);
         },
         failed: () => resolve(false),
       });
     });
-  }
-
-  /** Gives a lease its full time again. */
-  renew(id: LeaseId, done: RenewCallback): void {
-    const isPrimary = this.isPrimary();
-    if (isPrimary === true) this.#renew(id, done);
-    else if (isPrimary === false) done("notPrimaryLessor");
-    else void isPrimary.then((is) => (is ? this.#renew(id, done) : done("notPrimaryLessor")));
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { MemberId } from "@kvorum/base";
 import type { SoftState } from "@kvorum/raft";
 import type { Consensus } from "../consensus/consensus.js";
+import type { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MembershipParts } from "../membership/wire-membership.js";
 import type { OpenedStore } from "../state/open-store.js";
 
@@ -8,9 +9,10 @@ export interface LeadershipOptions {
   readonly opened: OpenedStore;
   /** How long a new leader lets every lease live at least, so that its clients can find it. */
   readonly electionTimeoutMs: number;
-  /** Functions, because both are made after this object. */
+  /** Functions, because all are made after this object. */
   readonly consensus: () => Consensus;
   readonly membership: () => MembershipParts;
+  readonly leases: () => LeaseAuthority;
 }
 
 /** What follows on this member when the cluster's leader changes, and when it leads itself. */
@@ -26,11 +28,12 @@ export class Leadership {
 
   /** The core's role or its leader is another. */
   softStateChanged({ role, leader }: SoftState): void {
-    const { opened, consensus, membership } = this.#options;
+    const { opened, consensus, membership, leases } = this.#options;
     if (role !== "leader") opened.lessor.demote();
     if (leader !== this.#leader) {
       this.#leader = leader;
       membership().changes.retry();
+      leases().leaderChanged();
       // Reads outlast the loss of a leader, and fail when there is another. Source: etcd.
       if (leader !== 0n) {
         this.changes++;

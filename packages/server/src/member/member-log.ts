@@ -1,4 +1,5 @@
 import { type ClusterId, goDuration, hexId, type LogIndex, type MemberId } from "@kvorum/base";
+import type { MemberParts } from "../boot/open-member.js";
 import { etcdVersion, majorMinor } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
 
@@ -22,15 +23,10 @@ export class MemberLog {
     this.#ids = { "cluster-id": hexId(clusterId), "local-member-id": hexId(memberId) };
   }
 
-  /** @param clusterVersion as the store has it; empty: not decided yet */
-  opened(log: {
-    readonly isRestart: boolean;
-    readonly commitIndex: number;
-    readonly clusterVersion: string;
-  }): void {
+  opened({ disk, cluster }: MemberParts): void {
     const { logger } = this.#options;
-    const { isRestart, commitIndex, clusterVersion } = log;
-    if (isRestart) {
+    if (disk.dataDir.hasWal) {
+      const commitIndex = disk.log.hardState.commit;
       logger.info("restarting local member", { ...this.#ids, "commit-index": commitIndex });
     } else {
       logger.info("starting local member", this.#ids);
@@ -38,7 +34,7 @@ export class MemberLog {
     logger.info("starting etcd server", {
       ...this.#ids,
       "local-server-version": etcdVersion,
-      "cluster-version": clusterVersion === "" ? "to_be_decided" : majorMinor(clusterVersion),
+      "cluster-version": cluster.version === "" ? "to_be_decided" : majorMinor(cluster.version),
     });
   }
 

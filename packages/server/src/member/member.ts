@@ -73,6 +73,7 @@ export class Member {
   readonly #transfer: LeaderTransfer;
   readonly #applyFigures: ApplyFigures;
   readonly #leadership: Leadership;
+  readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
   /** Says in the log why the member does not serve yet. */
   #reminder: Timer | undefined;
@@ -124,9 +125,11 @@ export class Member {
       electionTimeoutMs: options.electionTimeoutMs,
       consensus: () => this.consensus,
       membership: () => this.#membership,
+      leases: () => this.#leases,
     });
     this.#raft = wireRaftNode(parts, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
+    this.#leases = new LeaseAuthority(parts, this.consensus);
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, this.id);
     this.#applyFigures = new ApplyFigures(options, this.#log);
     this.applyLoop = this.#wireApplyLoop();
@@ -164,11 +167,7 @@ export class Member {
     });
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = this.#wireServices());
-    this.#log.opened({
-      isRestart: disk.dataDir.hasWal,
-      commitIndex: disk.log.hardState.commit,
-      clusterVersion: cluster.version,
-    });
+    this.#log.opened(parts);
   }
 
   /** Graceful: what is under way is answered or fails with "server stopped"; idempotent. */
@@ -243,6 +242,7 @@ export class Member {
     this.#openStreams.stop();
     await Promise.all([this.grpc.drain(), this.gateway.drain()]);
     this.#passwords.close();
+    this.#leases.stop();
     await this.#transfer.handOver();
     await this.consensus.stop();
     this.applyLoop.stop();
@@ -372,12 +372,7 @@ export class Member {
       membership: this.#membership.membership,
       downgrades: this.#membership.downgrades,
       consensus: this.consensus,
-      leases: new LeaseAuthority({
-        opened,
-        consensus: this.consensus,
-        peers: this.#peers,
-        clock: options.clock,
-      }),
+      leases: this.#leases,
       term: () => position.current.term,
       status: () => this.status(),
       defragment: () => this.maintenance.defragment(),

@@ -2,7 +2,6 @@ import { ApiError, apiErrorText } from "@kvorum/api";
 import {
   type Clock,
   type LeaseId,
-  latin1ToBytes,
   type MainRevision,
   type MemberId,
   messageOf,
@@ -95,6 +94,10 @@ export class PeerAnswers implements PeerQueries {
     }
   }
 
+  renewLeases(ids: readonly LeaseId[]): number[] {
+    return ids.map((id) => this.#leases.renewAtOnce(id));
+  }
+
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer> {
     return new Promise((resolve) => {
       this.#leases.renew(id, (outcome) => {
@@ -105,12 +108,8 @@ export class PeerAnswers implements PeerQueries {
     });
   }
 
-  async leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
-    if (!(await this.#leases.isPrimary())) return { kind: "not-primary" };
-    const { lessor } = this.#options.opened;
-    const found = lessor.timeToLive(id);
-    if (found === undefined) return { kind: "not-found" };
-    return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
+    return this.#leases.timeToLive(id, withKeys);
   }
 
   downgradeEnabled(): Promise<DowngradeAnswer> {

@@ -1,13 +1,15 @@
+import { setMaxListeners } from "node:events";
 import type { RequestListener } from "node:http";
 import { apiError } from "@kvorum/api";
 import type { FastEngine } from "@kvorum/backends";
-import { hexId, type LeaseId, type MemberId } from "@kvorum/base";
+import { hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { Peers, RemoteLeaseStatus } from "../consensus/peers.js";
+import type { Peers } from "../consensus/peers.js";
 import type { MemberOptions } from "../member-options.js";
+import { KeptConnections } from "../peer/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
 import type { InstallPlace } from "../state/install-snapshot.js";
@@ -37,12 +39,23 @@ export class PeerLink implements Peers {
   readonly #options: PeerLinkOptions;
   readonly #transport: PeerTransport;
   readonly #snapshots: SnapshotExchange;
+  /** A leader asks for the versions all the while. */
+  readonly #kept = new KeptConnections();
+  readonly #stopping = new AbortController();
+  #answers: PeerAnswers | undefined;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
     const { member, id, cluster, consensus, onRemoved } = options;
-    const answers = () =>
-      new PeerAnswers({ ...options, clock: member.clock, consensus: consensus() });
+    setMaxListeners(0, this.#stopping.signal);
+    const answers = () => {
+      this.#answers ??= new PeerAnswers({
+        ...options,
+        clock: member.clock,
+        consensus: consensus(),
+      });
+      return this.#answers;
+    };
     this.#transport = new PeerTransport({
       memberId: id,
       clusterId: cluster.id,
@@ -71,6 +84,7 @@ export class PeerLink implements Peers {
         members: () => answers().members(),
         promote: (other, token) => answers().promote(other, token),
         hashKv: (revision, caller) => answers().hashKv(revision, caller),
+        renewLeases: (leases) => answers().renewLeases(leases),
         leaseKeepAlive: (lease) => answers().leaseKeepAlive(lease),
         leaseTimeToLive: (lease, withKeys) => answers().leaseTimeToLive(lease, withKeys),
         downgradeEnabled: () => answers().downgradeEnabled(),
@@ -119,7 +133,8 @@ export class PeerLink implements Peers {
 
   async serverVersionOf(member: ClusterMember): Promise<string | undefined> {
     const { peerClient } = this.#options.member;
-    const versions = await this.#ask(member.id, (target) => peerClient.getVersion(target));
+    const kept = this.#kept;
+    const versions = await this.#ask(member.id, (at) => peerClient.getVersion({ ...at, kept }));
     return versions?.server;
   }
 
@@ -144,27 +159,9 @@ export class PeerLink implements Peers {
     }
   }
 
-  async renewLease(leader: MemberId, id: LeaseId): Promise<number | "not-found" | undefined> {
-    const { peerClient } = this.#options.member;
-    const answer = await this.#ask(leader, (target) => peerClient.leaseKeepAlive(target, id));
-    if (answer?.kind === "renewed") return answer.ttlSeconds;
-    return answer?.kind === "not-found" ? "not-found" : undefined;
-  }
-
-  async leaseTimeToLive(
-    leader: MemberId,
-    id: LeaseId,
-    withKeys: boolean,
-  ): Promise<RemoteLeaseStatus | "not-found" | undefined> {
-    const { peerClient } = this.#options.member;
-    const answer = await this.#ask(leader, (target) =>
-      peerClient.leaseTimeToLive(target, { id, withKeys }),
-    );
-    if (answer?.kind === "found") return answer;
-    return answer?.kind === "not-found" ? "not-found" : undefined;
-  }
-
   async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#kept.close();
     await this.#transport.stop();
     this.#snapshots.stop();
   }
@@ -177,7 +174,7 @@ export class PeerLink implements Peers {
     const timeoutMs = this.#options.consensus().requestTimeoutMs;
     for (const url of this.#options.cluster.member(id)?.peerUrls ?? []) {
       try {
-        return await question({ url, timeoutMs });
+        return await question({ url, timeoutMs, signal: this.#stopping.signal });
       } catch (error) {
         this.#options.member.logger.debug("a member did not answer", {
           "member-id": hexId(id),

@@ -11,7 +11,7 @@ import {
 } from "@kvorum/base";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { DialTls } from "../tls/dial-tls.js";
-import { Dialer } from "./dialer.js";
+import { Dialer, type KeptConnections } from "./dialer.js";
 import { callPeer, type HttpAnswer } from "./http-call.js";
 import { peerLimits } from "./limits.js";
 import { parseMembers } from "./members-json.js";
@@ -23,6 +23,7 @@ import type {
   LeaseTimeToLiveAnswer,
   PromoteAnswer,
 } from "./peer-host.js";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./renewals-codec.js";
 
 export interface PeerClientOptions {
   readonly clock: Clock;
@@ -54,6 +55,9 @@ export interface Target {
   readonly url: string;
   /** For the whole call. */
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  /** Without them the call has a connection of its own. */
+  readonly kept?: KeptConnections;
 }
 
 export type HashKvReply = HashKvAnswer | { readonly kind: "cluster-mismatch" };
@@ -177,6 +181,19 @@ export class PeerClient {
     return { kind: "renewed", ttlSeconds: TTL };
   }
 
+  /**
+   * Renews leases at the leader, as far as it can without waiting.
+   * @returns the TTL of each, 0 for those that it did not renew; undefined when it has no such page
+   */
+  async renewLeases(target: Target, ids: readonly LeaseId[]): Promise<number[] | undefined> {
+    const { status, body } = await this.#postLease(target, RENEWALS_PATH, encodeNumbers(ids));
+    if (status === 404) return undefined;
+    if (status !== 200) throw new PeerError("REFUSED", `lease: status ${status}`, { status });
+    const ttls = decoded(() => decodeNumbers(body));
+    if (ttls.length === ids.length) return ttls.map(Number);
+    throw new PeerError("MALFORMED", `lease: ${ttls.length} answers to ${ids.length} renewals`);
+  }
+
   /** Asks the leader for what is left of a lease. */
   async leaseTimeToLive(
     target: Target,
@@ -208,7 +225,7 @@ export class PeerClient {
   }
 
   #call(
-    { url, timeoutMs }: Target,
+    { url, timeoutMs, signal, kept }: Target,
     request: {
       readonly path: string;
       readonly method: "GET" | "POST";
@@ -220,7 +237,7 @@ export class PeerClient {
     const { body, answerBytesMax = peerLimits.membersBytesMax, ...rest } = request;
     return callPeer(
       { dialer: this.#dialer, clock: this.#clock },
-      { ...rest, url, timeoutMs, body, answerBytesMax, signal: undefined },
+      { ...rest, url, timeoutMs, body, answerBytesMax, signal, kept },
     );
   }
 }

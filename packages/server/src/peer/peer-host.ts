@@ -37,7 +37,9 @@ export interface PeerQueries {
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
   hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
-  /** Waits up to a second for entries known to be committed, then renews. */
+  /** Renews those that need no waiting. @returns the TTL of each in seconds, 0 for the others */
+  renewLeases(ids: readonly LeaseId[]): number[];
+  /** Waits for what is committed before it calls a lease unknown. */
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;
   /** After a linearizable read. */

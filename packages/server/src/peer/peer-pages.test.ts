@@ -318,6 +318,17 @@ describe("other pages", () => {
     expect(renewed.bytes.toString("hex")).toBe("1007181e");
   });
 
+  it("renew many leases at once", async () => {
+    const renew = (hex: string) =>
+      ask(`${one.url}/leases/renewals`, { method: "POST", body: Buffer.from(hex, "hex") });
+    one.host.renewLeases = (ids) => ids.map((id) => (id === -2n ? 9_000_000_000 : 0));
+    const { bytes } = await renew("fffffffffffffffe0000000000000007");
+    expect(bytes.toString("hex")).toBe("0000000218711a000000000000000000");
+    expect(await renew("07")).toMatchObject({ status: 400, body: "error unmarshalling request\n" });
+    expect(await renew("00".repeat(70_000))).toMatchObject({ status: 413 });
+    expect(await ask(`${one.url}/leases/renewals`, {})).toMatchObject({ status: 405 });
+  });
+
   it("tell what is left of a lease", async () => {
     const request = leasepb.LeaseInternalRequest.encode({
       LeaseTimeToLiveRequest: { ID: 7n, keys: true },

@@ -47,6 +47,7 @@ describe.skipIf(found === undefined)("a real etcd", () => {
     const { clusterId } = remote;
     expect((await client.hashKv(target, { clusterId, revision: 0 })).kind).toBe("hash");
     expect(await client.leaseKeepAlive(target, 77n)).toEqual({ kind: "not-found" });
+    expect(await client.renewLeases(target, [77n])).toBeUndefined();
     expect(await client.postPromote(target, 77n, undefined)).toEqual({ kind: "unknown-member" });
     if (!isCurrent) return;
     const future = await client.hashKv(target, { clusterId, revision: 1000 });

@@ -8,6 +8,7 @@ import { membersToJson } from "../members-json.js";
 import { PeerError } from "../peer-error.js";
 import { headerOf } from "../peer-headers.js";
 import type { HashKvAnswer, LeaseRefusal } from "../peer-host.js";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../renewals-codec.js";
 import type { Exchange, PeerPages } from "./exchange.js";
 import { refuseMethod, respondJsonError } from "./raft-checks.js";
 
@@ -18,6 +19,7 @@ const PAGES: ReadonlyMap<string, Page> = new Map<string, Page>([
   ["/members", serveMembers],
   ["/members/hashkv", serveHashKv],
   ["/leases", serveLeaseKeepAlive],
+  [RENEWALS_PATH, serveRenewals],
   ["/leases/internal", serveLeaseTimeToLive],
   ["/downgrade/enabled", serveDowngrade],
   ["/version", serveVersion],
@@ -169,6 +171,13 @@ async function serveLeaseKeepAlive({ host }: PeerPages, exchange: Exchange): Pro
   }
   const reply = { header: undefined, ID: asked.ID, TTL: answer.ttlSeconds };
   respondBytes(exchange, etcdserverpb.LeaseKeepAliveResponse.encode(reply).finish());
+}
+
+async function serveRenewals({ host }: PeerPages, exchange: Exchange): Promise<void> {
+  const body = await readLeaseRequest(exchange);
+  if (body === undefined) return;
+  const ids = decoded(() => decodeNumbers(body), exchange);
+  if (ids !== undefined) respondBytes(exchange, encodeNumbers(host.renewLeases(ids)));
 }
 
 async function serveLeaseTimeToLive({ host }: PeerPages, exchange: Exchange): Promise<void> {

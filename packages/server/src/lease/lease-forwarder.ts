@@ -1,0 +1,105 @@
+import { type Clock, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
+import { serverLimits } from "../limits.js";
+import type { Logger } from "../observe/logger.js";
+import { KeptConnections } from "../peer/dialer.js";
+import type { PeerClient, Target } from "../peer/peer-client.js";
+import type { LeaseKeepAliveAnswer, LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
+import { UrlPicker } from "../peer/url-picker.js";
+import { RenewalBatches } from "./renewal-batches.js";
+
+export interface LeaseForwarderOptions {
+  readonly peerClient: Pick<PeerClient, "renewLeases" | "leaseKeepAlive" | "leaseTimeToLive">;
+  /** The member that leads; undefined while none does, or this one. */
+  readonly leader: () => Leader | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Leader {
+  readonly id: MemberId;
+  readonly peerUrls: readonly string[];
+}
+
+type Question<Answer> = (target: Target) => Promise<Answer>;
+
+/**
+ * Brings a follower's questions about leases to the leader, each once. A renewal is late soon and comes
+ * often: so connections are kept, a leader of Kvorum gets many in one request, and nobody waits for a
+ * member that leads no more.
+ *
+ * Every question resolves to undefined when it got no answer by its deadline, on the clock's `nowMs`.
+ */
+export class LeaseForwarder {
+  readonly #options: LeaseForwarderOptions;
+  readonly #kept = new KeptConnections();
+  readonly #picker = new UrlPicker([]);
+  /** Questions about single leases that are under way. */
+  #turns = 0;
+  /** Each begins one more, oldest first; a client's stream or call has one at most. */
+  readonly #waiting: (() => void)[] = [];
+  readonly #batches: RenewalBatches;
+  /** Until this leader says otherwise. */
+  #takesBatches = true;
+
+  constructor(options: LeaseForwarderOptions) {
+    this.#options = options;
+    this.#batches = new RenewalBatches({
+      clock: options.clock,
+      send: (ids, deadlineMs) => this.#ask(deadlineMs, (at) => this.#renewMany(at, ids)),
+    });
+  }
+
+  async renew(id: LeaseId, deadlineMs: number): Promise<LeaseKeepAliveAnswer | undefined> {
+    const ttlSeconds = this.#takesBatches ? await this.#batches.renew(id, deadlineMs) : 0;
+    if (ttlSeconds === undefined) return undefined;
+    if (ttlSeconds > 0) return { kind: "renewed", ttlSeconds };
+    return this.#inTurn(deadlineMs, (at) => this.#options.peerClient.leaseKeepAlive(at, id));
+  }
+
+  timeToLive(
+    asked: { readonly id: LeaseId; readonly withKeys: boolean },
+    deadlineMs: number,
+  ): Promise<LeaseTimeToLiveAnswer | undefined> {
+    return this.#inTurn(deadlineMs, (at) => this.#options.peerClient.leaseTimeToLive(at, asked));
+  }
+
+  /** Gives up the questions under way, and closes the connections. Later ones make new ones. */
+  hangUp(): void {
+    this.#kept.close();
+    this.#takesBatches = true;
+  }
+
+  async #renewMany(target: Target, ids: readonly LeaseId[]): Promise<readonly number[]> {
+    const ttls = await this.#options.peerClient.renewLeases(target, ids);
+    this.#takesBatches = ttls !== undefined;
+    return ttls ?? ids.map(() => 0);
+  }
+
+  async #inTurn<Answer>(deadlineMs: number, question: Question<Answer>) {
+    if (this.#turns < serverLimits.leaseQuestionsMax) this.#turns++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    const answer = await this.#ask(deadlineMs, question);
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#turns--;
+    else next();
+    return answer;
+  }
+
+  async #ask<Answer>(deadlineMs: number, question: Question<Answer>): Promise<Answer | undefined> {
+    const { clock, logger } = this.#options;
+    const leader = this.#options.leader();
+    if (leader === undefined) return undefined;
+    if (!this.#picker.has(leader.peerUrls)) this.#picker.update(leader.peerUrls);
+    const url = this.#picker.pick();
+    const timeoutMs = Math.ceil(deadlineMs - clock.nowMs());
+    if (url === undefined || timeoutMs <= 0) return undefined;
+    try {
+      return await question({ url, timeoutMs, kept: this.#kept });
+    } catch (error) {
+      if (this.#options.leader()?.id === leader.id) this.#picker.markUnreachable(url);
+      const fields = { "member-id": hexId(leader.id), url, error: messageOf(error) };
+      logger.debug("a member did not answer", fields);
+      return undefined;
+    }
+  }
+}
