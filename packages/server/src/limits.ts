@@ -86,7 +86,9 @@ export const serverLimits = {
    */
   leaseQuestionsMax: 64,
   /** Renewals in one request to a leader of Kvorum: half of what a body may have. */
-  leaseRenewalsBatchMax: 4_096,
+  leaseBatchRenewalsMax: 4_096,
+  /** Such requests under way. */
+  leaseBatchesMax: 16,
   /** How often what remains of a long lease is noted. Source: etcd lessor CheckpointInterval. */
   leaseCheckpointIntervalMs: 300_000,
   /** How often the storage version follows the cluster version. Source: etcd monitorVersionInterval. */

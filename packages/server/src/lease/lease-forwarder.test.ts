@@ -47,7 +47,7 @@ function forwarderTo(...peerUrls: string[]) {
 test("renewals that come together share requests, and these a connection", async () => {
   const { seen, url } = await startLeader();
   const { renew } = forwarderTo(url);
-  const ids = upTo(serverLimits.leaseRenewalsBatchMax + 1);
+  const ids = upTo(serverLimits.leaseBatchRenewalsMax + 1);
   expect(await Promise.all(ids.map(renew))).toEqual(ids.map(renewed));
   expect(await renew(7)).toEqual(renewed(7));
   expect(seen).toEqual({ connections: 1, paths: Array(3).fill(RENEWALS_PATH) });

@@ -1,4 +1,4 @@
-import type { Clock, LeaseId } from "@kvorum/base";
+import type { Clock, LeaseId, Timer } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 
 /** The TTL in seconds; 0: the lease has to be asked for alone; undefined: the leader did not answer. */
@@ -10,6 +10,9 @@ export interface RenewalBatchesOptions {
   readonly clock: Clock;
 }
 
+/** How long a renewal waits for others, and for the answer to those before. */
+const GATHER_MS = 5;
+
 interface Renewal {
   readonly id: LeaseId;
   readonly deadlineMs: number;
@@ -17,14 +20,16 @@ interface Renewal {
 }
 
 /**
- * Gathers renewals while one request with those before is under way. A request costs many times what
- * the leader does for a lease in it.
+ * Gathers renewals while a request with those before is under way: a request costs many times what the
+ * leader does for a lease in it. Where the leader is far away, the next does not wait for its answer.
  */
 export class RenewalBatches {
   readonly #options: RenewalBatchesOptions;
   /** A client's stream has one at most. */
   readonly #waiting: Renewal[] = [];
-  #isSending = false;
+  #underWay = 0;
+  #isSendingSoon = false;
+  #gathering: Timer | undefined;
 
   constructor(options: RenewalBatchesOptions) {
     this.#options = options;
@@ -33,21 +38,32 @@ export class RenewalBatches {
   renew(id: LeaseId, deadlineMs: number): Promise<Outcome> {
     return new Promise((resolve) => {
       this.#waiting.push({ id, deadlineMs, resolve });
-      if (!this.#isSending) this.#sendSoon();
+      this.#plan();
     });
   }
 
-  #sendSoon(): void {
-    this.#isSending = this.#waiting.length > 0;
-    if (this.#isSending) this.#options.clock.soon(() => void this.#send());
+  #plan(): void {
+    const { clock } = this.#options;
+    if (this.#waiting.length === 0 || this.#isSendingSoon) return;
+    if (this.#underWay === 0) {
+      this.#gathering?.clear();
+      this.#isSendingSoon = true;
+      clock.soon(() => void this.#send());
+    } else if (this.#underWay < serverLimits.leaseBatchesMax) {
+      this.#gathering ??= clock.after(GATHER_MS, () => void this.#send());
+    }
   }
 
   async #send(): Promise<void> {
-    const batch = this.#waiting.splice(0, serverLimits.leaseRenewalsBatchMax);
+    this.#isSendingSoon = false;
+    this.#gathering = undefined;
+    const batch = this.#waiting.splice(0, serverLimits.leaseBatchRenewalsMax);
     const ids = batch.map(({ id }) => id);
     const deadlineMs = Math.min(...batch.map((renewal) => renewal.deadlineMs));
+    this.#underWay++;
     const outcomes = await this.#options.send(ids, deadlineMs);
+    this.#underWay--;
     for (const [i, { resolve }] of batch.entries()) resolve(outcomes?.[i]);
-    this.#sendSoon();
+    this.#plan();
   }
 }
