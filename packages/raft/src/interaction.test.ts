@@ -9,10 +9,10 @@ const scripts = readdirSync(folder).filter((name) => name.endsWith(".txt"));
 /** KVORUM_REWRITE=1 writes the transcripts anew; read the difference before committing it. */
 describe("interaction scripts", () => {
   it.each(scripts)("%s", (name) => {
-    const before = readFileSync(folder + name, "utf8");
-    const after = runScript(before);
+    const read = () => readFileSync(folder + name, "utf8");
+    const after = runScript(read());
     if (process.env.KVORUM_REWRITE === "1") writeFileSync(folder + name, after);
-    else expect(after).toBe(before);
+    expect(after).toBe(read());
   });
 
   it("finds its scripts", () => {

@@ -1,4 +1,4 @@
-import { hexId } from "@kvorum/base";
+import { hexId, type Term } from "@kvorum/base";
 import { isJoint, leavesJoint, toV2 } from "./conf-change.js";
 import { decodeConfChange } from "./conf-change-codec.js";
 import { type Core, draft, send } from "./core.js";
@@ -11,7 +11,7 @@ export const accepted: ProposalResult = { ok: true };
 
 /** New entries from the application of this member. */
 export function propose(core: Core, data: readonly Uint8Array[]): ProposalResult {
-  if (core.role !== "leader") return forward(core, data.map(unplacedEntry));
+  if (core.role !== "leader") return forward(core, data.map(unplacedEntry), core.term);
   let bytes = 0;
   if (core.options.uncommittedBytesMax > 0) {
     for (let i = 0; i < data.length; i++) bytes += data[i]!.length;
@@ -26,7 +26,7 @@ export function propose(core: Core, data: readonly Uint8Array[]): ProposalResult
 
 /** Entries of any type: a conf change, or what another member has forwarded. */
 export function proposeEntries(core: Core, entries: readonly Entry[]): ProposalResult {
-  if (core.role !== "leader") return forward(core, entries);
+  if (core.role !== "leader") return forward(core, entries, 0);
   const isBounded = core.options.uncommittedBytesMax > 0;
   const bytes = isBounded ? payloadBytes(entries) : 0;
   const refusal = refuseAtLeader(core, bytes);
@@ -111,7 +111,12 @@ function refuseAtLeader(core: Core, bytes: number): ProposalResult | undefined {
   return undefined;
 }
 
-function forward(core: Core, entries: readonly Entry[]): ProposalResult {
+/**
+ * @param term in which alone they may be taken; 0: in any, as etcd has it. etcd's raft, too, ignores a
+ *   message of an earlier term. Its receiver has led that term, so it knows no other leader of it to
+ *   pass the message on to.
+ */
+function forward(core: Core, entries: readonly Entry[], term: Term): ProposalResult {
   if (core.role !== "follower" || core.leader === 0n) {
     core.trace?.("info", `${hexId(core.id)} no leader at term ${core.term}; dropping proposal`);
     return { ok: false, reason: "no-leader" };
@@ -122,8 +127,7 @@ function forward(core: Core, entries: readonly Entry[]): ProposalResult {
     return { ok: false, reason: "no-leader" };
   }
   const message = draft(core, MessageType.Prop, core.leader);
-  // Term 0: the leader of whatever term shall take it.
-  message.term = 0;
+  message.term = term;
   message.entries = entries;
   send(core, message);
   return accepted;

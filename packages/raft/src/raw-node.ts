@@ -162,7 +162,8 @@ export interface RawNode {
   step(message: Message): void;
   /**
    * Appends one entry for each of `data`, in order, or forwards them to the leader: all or none.
-   * "ok" means taken, not committed; a forwarded proposal may still be lost.
+   * "ok" means taken, not committed; a forwarded proposal may still be lost. They become entries of
+   * the present term, or of none.
    */
   propose(data: readonly Uint8Array[]): ProposalResult;
   /**

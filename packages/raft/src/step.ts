@@ -47,7 +47,7 @@ export function step(core: Core, message: Message): void {
 function admit(core: Core, message: Message): boolean {
   const { type, term } = message;
   if (term === 0) {
-    // Forwarded requests belong to no term; a leader or candidate always has one.
+    // A forwarded request may belong to no term; a leader or candidate always has one.
     return !isLeaderType(type) && type !== MessageType.Vote && type !== MessageType.PreVote;
   }
   if (term > core.term) return admitHigher(core, message);

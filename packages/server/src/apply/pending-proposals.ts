@@ -74,6 +74,12 @@ export class PendingProposals {
     this.#acceptedTo = id;
   }
 
+  /** Undefined once it is applied or timed out. */
+  ownerOf(id: number): ProposalOwner | undefined {
+    const place = id - this.#firstId;
+    return place < this.#head ? undefined : this.#slots[place];
+  }
+
   /** The owner of an applied proposal, or undefined when it is another member's or timed out. */
   take(id: number): ProposalOwner | undefined {
     const place = id - this.#firstId;

@@ -84,7 +84,13 @@ export class Consensus {
         this.#heartbeats.sending(messages);
         options.send(messages);
       },
-      snapshots: options.snapshots,
+      snapshots: {
+        save: (snapshot) => {
+          this.proposer.snapshotCame();
+          return options.snapshots.save(snapshot);
+        },
+        install: (snapshot) => options.snapshots.install(snapshot),
+      },
       onSoftState: (state) => {
         cause.leaderIs(state.leader);
         if (state.role === "leader") this.#heartbeats.reset();

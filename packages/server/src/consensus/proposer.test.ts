@@ -225,7 +225,7 @@ describe("refusals", () => {
   test("what the core drops fails at once, with the whole batch", () => {
     propose("a");
     propose("b");
-    node.answer = { ok: false, reason: "transferring" };
+    node.answer = { ok: false, reason: "removed" };
     proposer.flush();
     expect(outcomes).toEqual(["a: 2 raft proposal dropped", "b: 2 raft proposal dropped"]);
     expect(proposer.stat()).toEqual({ pending: 0, failed: 2 });
@@ -267,5 +267,88 @@ describe("a leader that is gone", () => {
     expect(outcomes.slice(1)).toEqual(["lost: etcdserver: leader changed"]);
     expect(node.proposed.at(-1)).toEqual(["waits for a leader"]);
     expect(proposer.stat().pending).toBe(2);
+  });
+});
+
+describe("what a leader took with it", () => {
+  const elect = (term: number) => {
+    Object.assign(node, { term, leader: 2n });
+    proposer.flush();
+  };
+  const begin = (term: number) => {
+    proposer.termBegan(term);
+    proposer.flush();
+  };
+
+  test("goes to the next, once that one's first entry is applied, and only once", () => {
+    const applied = propose("applied late");
+    const lost = propose("lost");
+    proposer.flush();
+    begin(1);
+    elect(2);
+    propose("new");
+    proposer.flush();
+    proposer.take(ids.high, applied);
+    expect(node.proposed).toEqual([["applied late", "lost"], ["new"]]);
+    begin(2);
+    begin(2);
+    expect(node.proposed.slice(2)).toEqual([["lost"]]);
+    elect(3);
+    begin(3);
+    expect(node.proposed.slice(3)).toEqual([["new", "lost"]]);
+    proposer.take(ids.high, lost)?.applied({ kind: "none" });
+    expect(outcomes).toEqual(["lost applied"]);
+  });
+
+  test("waits, as new proposals do, while the next hands over, too", () => {
+    propose("lost");
+    proposer.flush();
+    elect(2);
+    node.answer = { ok: false, reason: "transferring" };
+    propose("new");
+    begin(2);
+    node.answer = { ok: true };
+    elect(3);
+    begin(3);
+    expect(node.proposed.slice(1)).toEqual([["lost"], ["new"]]);
+    expect(outcomes).toEqual([]);
+  });
+
+  test("is not repeated for a client that has gone or was told of a time-out", () => {
+    propose("timed out");
+    clock.advance(TIMEOUT_MS);
+    const owner = { isOver: false, applied() {}, failed() {} };
+    proposer.proposeEncoded(ids.nextLow(), Buffer.from("given up"), owner);
+    proposer.flush();
+    clock.advance(1);
+    proposer.expire();
+    owner.isOver = true;
+    elect(2);
+    begin(2);
+    expect(node.proposed).toHaveLength(1);
+    expect(proposer.stat().pending).toBe(0);
+  });
+
+  test("is not repeated after a snapshot, which may hold it", () => {
+    propose("perhaps applied");
+    proposer.flush();
+    proposer.snapshotCame();
+    elect(2);
+    begin(2);
+    expect(node.proposed).toHaveLength(1);
+  });
+
+  test("is kept up to a bound", () => {
+    proposer = new Proposer({
+      ...{ node, ids, clock, wake() {}, queuedBytesMax: 7 / serverLimits.proposalsKeptShare },
+      ...{ requestBytesMax: REQUEST_BYTES_MAX, requestTimeoutMs: TIMEOUT_MS },
+    });
+    for (const text of ["one", "two", "six"]) {
+      propose(text);
+      proposer.flush();
+    }
+    elect(2);
+    begin(2);
+    expect(node.proposed.slice(3)).toEqual([["two", "six"]]);
   });
 });

@@ -14,6 +14,7 @@ import { PendingProposals, type ProposalOwner } from "../apply/pending-proposals
 import { serverLimits } from "../limits.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { ProposalQueue } from "./proposal-queue.js";
+import { type Proposals, SentProposals } from "./sent-proposals.js";
 
 export interface ProposerOptions {
   readonly node: RawNode;
@@ -42,15 +43,19 @@ export interface ProposerStat {
  * to the WAL, together; `flush` is called by the Ready loop once a turn. While many are under way
  * the next requests wait as they came, so that no batch takes long and each can still be given up.
  *
- * Without a leader a proposal waits here; after the time-out it fails with "context deadline
+ * Without a leader, or while it hands over, a proposal waits here; after the time-out it fails with "context deadline
  * exceeded" when it was never accepted, and with "request timed out" and the presumed cause when it
- * was. The member's own don't wait that long for a leader that is gone, see `endsWithTerm`.
+ * was. What was lost with a leader goes to the next one (`SentProposals`); the member's own fail
+ * instead, see `endsWithTerm`.
  */
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #pending = new PendingProposals();
   readonly #queuedBytesMax: number;
   readonly #waiting: ProposalQueue;
+  readonly #sent: SentProposals;
+  /** Those of them that are pending were lost with a leader. */
+  #lost: Proposals[] = [];
   /** Entries leave the log in their order, so they share memory. */
   readonly #memory = new Slab(serverLimits.proposalSlabBytes);
   #queuedIds: number[] = [];
@@ -65,6 +70,9 @@ export class Proposer {
     this.#options = options;
     this.#queuedBytesMax = options.queuedBytesMax ?? serverLimits.proposalsQueuedBytesMax;
     this.#waiting = new ProposalQueue(this.#queuedBytesMax);
+    const isPending = (id: number) => this.#pending.ownerOf(id) !== undefined;
+    const bytesMax = this.#queuedBytesMax * serverLimits.proposalsKeptShare;
+    this.#sent = new SentProposals({ isPending, bytesMax });
   }
 
   stat(): ProposerStat {
@@ -118,17 +126,29 @@ export class Proposer {
     const { node } = this.#options;
     if (node.term !== this.#term && node.leader !== 0n) this.#beginTerm(node.term);
     if (this.#waiting.size > 0) this.#proposeWaiting();
-    if (this.#queuedIds.length === 0) return;
+    this.#sent.trim();
     if (node.leader === 0n) return;
+    if (this.#lost.length > 0) this.#repeatLost();
     const ids = this.#queuedIds;
-    const data = this.#queuedData;
-    const result = node.propose(data);
-    if (!result.ok && result.reason === "no-leader") return;
+    if (ids.length === 0) return;
+    const outcome = this.#offer({ ids, data: this.#queuedData, bytes: this.#queuedBytes });
+    if (outcome === "later") return;
     this.#queuedIds = [];
     this.#queuedData = [];
     this.#queuedBytes = 0;
-    if (result.ok) this.#pending.acceptedTo(ids[ids.length - 1]!);
+    if (outcome === "taken") this.#pending.acceptedTo(ids[ids.length - 1]!);
     else for (const id of ids) this.#drop(id);
+  }
+
+  /** The first entry of a term was applied. */
+  termBegan(term: Term): void {
+    this.#lost = this.#lost.concat(this.#sent.takeBefore(term));
+    if (this.#lost.length > 0) this.#options.wake();
+  }
+
+  /** A leader's snapshot has come: nobody knows any more which proposals were lost. */
+  snapshotCame(): void {
+    this.#sent.forget();
   }
 
   /** Requests wait until proposals under way have been applied. */
@@ -192,6 +212,34 @@ export class Proposer {
         next.owner.failed(error);
       }
     }
+  }
+
+  #offer(proposals: Proposals): "taken" | "later" | "refused" {
+    const { node } = this.#options;
+    const result = node.propose(proposals.data);
+    if (!result.ok) {
+      return result.reason === "no-leader" || result.reason === "transferring"
+        ? "later"
+        : "refused";
+    }
+    this.#sent.add(proposals, node.term);
+    return "taken";
+  }
+
+  #repeatLost(): void {
+    const again = { ids: [] as number[], data: [] as Uint8Array[], bytes: 0 };
+    for (const { ids, data } of this.#lost) {
+      for (const [i, id] of ids.entries()) {
+        if (this.#pending.ownerOf(id)?.isOver) this.#drop(id);
+        if (this.#pending.ownerOf(id) === undefined) continue;
+        again.ids.push(id);
+        again.data.push(data[i]!);
+        again.bytes += data[i]!.length;
+      }
+    }
+    const outcome = again.ids.length === 0 ? "taken" : this.#offer(again);
+    this.#lost = outcome === "later" ? [again] : [];
+    if (outcome === "refused") for (const id of again.ids) this.#drop(id);
   }
 
   #beginTerm(term: Term): void {

@@ -1,4 +1,4 @@
-import type { MemberId } from "@kvorum/base";
+import type { MemberId, Term } from "@kvorum/base";
 import type { SoftState } from "@kvorum/raft";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaseAuthority } from "../lease/lease-authority.js";
@@ -44,8 +44,9 @@ export class Leadership {
   }
 
   /** The first entry of a term was applied: from it on the term's leader owns the leases. */
-  termBegan(): void {
+  termBegan(term: Term): void {
     const { opened, electionTimeoutMs, consensus, membership } = this.#options;
+    consensus().proposer.termBegan(term);
     if (!consensus().node.isLeader) return;
     opened.lessor.promote(electionTimeoutMs);
     membership().versions.look();

@@ -342,7 +342,7 @@ export class Member {
         ),
       onEmptyEntry: (entry) => {
         this.#membership.changes.emptyEntry(entry);
-        this.#leadership.termBegan();
+        this.#leadership.termBegan(entry.term);
       },
       onEntry: (entry) => {
         position.current = entry;

@@ -1,0 +1,66 @@
+import type { Term } from "@kvorum/base";
+
+/** Proposals that go to the core together: `data[i]` is that of `ids[i]`. */
+export interface Proposals {
+  readonly ids: readonly number[];
+  readonly data: readonly Uint8Array[];
+  /** Of all the data. */
+  readonly bytes: number;
+}
+
+export interface SentProposalsOptions {
+  /** It is neither applied nor timed out. */
+  readonly isPending: (id: number) => boolean;
+  /** Beyond them the oldest are forgotten; they time out if they are lost. */
+  readonly bytesMax: number;
+}
+
+/**
+ * Keeps what the core has taken until it is applied, and knows what never will be.
+ *
+ * A proposal becomes an entry in the term in which it was taken, or not at all (`RawNode.propose`), and
+ * terms never fall along the log. So once a member has applied an entry of a later term, and each entry
+ * before it, a proposal that it has not met is lost for good. Proposed again, it still happens once.
+ */
+export class SentProposals {
+  readonly #options: SentProposalsOptions;
+  /** Oldest first, so their terms never fall either. */
+  #sent: { readonly term: Term; readonly proposals: Proposals }[] = [];
+  #bytes = 0;
+
+  constructor(options: SentProposalsOptions) {
+    this.#options = options;
+  }
+
+  /** The core took them in this term. */
+  add(proposals: Proposals, term: Term): void {
+    this.#sent.push({ term, proposals });
+    this.#bytes += proposals.bytes;
+    while (this.#bytes > this.#options.bytesMax) this.#shift();
+  }
+
+  /** Lets go of what nobody waits for. */
+  trim(): void {
+    const { isPending } = this.#options;
+    while (this.#sent.length > 0 && !this.#sent[0]!.proposals.ids.some(isPending)) this.#shift();
+  }
+
+  /** An entry of `term` was applied. @returns what was taken before; those that are pending are lost */
+  takeBefore(term: Term): Proposals[] {
+    const before: Proposals[] = [];
+    while (this.#sent.length > 0 && this.#sent[0]!.term < term) before.push(this.#shift());
+    return before;
+  }
+
+  /** A snapshot stands for entries that this member never sees: any proposal may be among them. */
+  forget(): void {
+    this.#sent = [];
+    this.#bytes = 0;
+  }
+
+  #shift(): Proposals {
+    const { proposals } = this.#sent.shift()!;
+    this.#bytes -= proposals.bytes;
+    return proposals;
+  }
+}

@@ -1,0 +1,84 @@
+import { describe, expect, test } from "vitest";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
+import type { ClusterMember, Program } from "../support/cluster-member.js";
+import { whyNotMixed } from "../support/etcd-release.js";
+import { findEtcd } from "../support/processes.js";
+import { kv, maintenance, put, range } from "../support/rpc.js";
+import { testUnless } from "../support/skip.js";
+
+/** Writes that are under way while the leader changes: each is answered, and happens once. */
+
+const KEY = Buffer.from("counted");
+const WRITERS = 16;
+/** Before a change and after it, at each member. */
+const WRITES = 200;
+
+/** Puts one key at each of the members during `change`; its version must count the answers. */
+async function writeThrough(members: readonly ClusterMember[], change: () => Promise<unknown>) {
+  const version = async () =>
+    (await members[0]!.rpc.call(kv.range, range({ key: KEY }))).kvs[0]?.version ?? 0;
+  const before = await version();
+  const answered = members.map(() => 0);
+  const failures: unknown[] = [];
+  let goesOn = true;
+  const write = async (at: number) => {
+    for (; goesOn; answered[at]!++) await members[at]!.rpc.call(kv.put, put({ key: KEY }));
+  };
+  const writers = Array.from({ length: WRITERS }, (_, i) =>
+    write(i % members.length).catch((error: unknown) => failures.push(error)),
+  );
+  const progress = () => {
+    const goal = Math.max(...answered) + WRITES;
+    const isThere = () => failures.length > 0 || Math.min(...answered) > goal;
+    return expect.poll(isThere, { timeout: 60_000 }).toBe(true);
+  };
+  try {
+    await progress();
+    await change();
+    await progress();
+  } finally {
+    goesOn = false;
+    await Promise.all(writers);
+  }
+  expect(failures).toEqual([]);
+  expect((await version()) - before).toBe(answered.reduce((sum, count) => sum + count));
+}
+
+const lmdb = kvorumOn("lmdb");
+const etcd: Program = { kind: "etcd", path: findEtcd() ?? "" };
+
+describe.each([
+  { name: "Kvorum", program: lmdb, whyNot: undefined },
+  { name: "etcd", program: etcd, whyNot: whyNotMixed() },
+])("with a leader of $name", ({ program, whyNot }) => {
+  testUnless(whyNot).each(["SIGTERM", "SIGKILL", "SIGSTOP"] as const)(
+    "no write at a follower fails or doubles at its %s",
+    async (signal) => {
+      const cluster = await TestCluster.start({ programs: [program, lmdb, lmdb] });
+      try {
+        const [first, ...others] = cluster.members;
+        const targetID = await idOf(first!);
+        await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
+        expect(await cluster.leader()).toBe(first);
+        await writeThrough(others, async () => first!.signal(signal));
+      } finally {
+        await cluster.stop("SIGKILL");
+      }
+    },
+    180_000,
+  );
+});
+
+test("no write at any member fails or doubles while the leadership is moved", async () => {
+  const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });
+  try {
+    await writeThrough(cluster.members, async () => {
+      for (let moves = 0; moves < 5; moves++) {
+        const targetID = await idOf(await cluster.follower());
+        await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
+      }
+    });
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);
