@@ -6,7 +6,7 @@ import { findEtcd } from "../support/processes.js";
 import { kv, maintenance, put, range } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 
-/** Writes that are under way while the leader changes: each is answered, and happens once. */
+/** Calls that are under way while the leader changes: each is answered, and a write happens once. */
 
 const KEY = Buffer.from("counted");
 const WRITERS = 16;
@@ -24,9 +24,13 @@ async function writeThrough(members: readonly ClusterMember[], change: () => Pro
   const write = async (at: number) => {
     for (; goesOn; answered[at]!++) await members[at]!.rpc.call(kv.put, put({ key: KEY }));
   };
-  const writers = Array.from({ length: WRITERS }, (_, i) =>
+  const clients = Array.from({ length: WRITERS }, (_, i) =>
     write(i % members.length).catch((error: unknown) => failures.push(error)),
   );
+  const read = async () => {
+    while (goesOn) await version();
+  };
+  clients.push(read().catch((error: unknown) => failures.push(error)));
   const progress = () => {
     const goal = Math.max(...answered) + WRITES;
     const isThere = () => failures.length > 0 || Math.min(...answered) > goal;
@@ -38,7 +42,7 @@ async function writeThrough(members: readonly ClusterMember[], change: () => Pro
     await progress();
   } finally {
     goesOn = false;
-    await Promise.all(writers);
+    await Promise.all(clients);
   }
   expect(failures).toEqual([]);
   expect((await version()) - before).toBe(answered.reduce((sum, count) => sum + count));

@@ -141,7 +141,7 @@ describe("time-outs", () => {
   });
 });
 
-test("a change of leader fails the round under way, not what is confirmed or waits", () => {
+test("a new leader is asked at once for the round under way", () => {
   read("confirmed");
   reads.flush();
   confirm(0, 5);
@@ -149,11 +149,12 @@ test("a change of leader fails the round under way, not what is confirmed or wai
   reads.flush();
   read("waits");
   reads.leaderChanged();
-  expect(outcomes).toEqual(["under way: 14 etcdserver: leader changed"]);
-  reads.flush();
+  expect(node.reads[2]).toEqual(node.reads[1]);
   confirm(2, 5);
+  reads.flush();
+  confirm(3, 5);
   reads.applied(5);
-  expect(outcomes.slice(1)).toEqual(["confirmed ready", "waits ready"]);
+  expect(outcomes).toEqual(["confirmed ready", "under way ready", "waits ready"]);
 });
 
 test("a stop fails every read in any state, and each later one", () => {

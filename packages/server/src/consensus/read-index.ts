@@ -124,10 +124,8 @@ export class ReadIndexQueue {
         for (const reader of round.readers) reader.failed(apiError("timeout"));
         if (this.#waiting.length > 0) this.#wake();
       } else if (nowMs - round.sentMs >= RETRY_MS) {
-        round.sentMs = nowMs;
         this.slowRounds++;
-        this.#node.readIndex(Buffer.from(round.context, "latin1"));
-        this.#wake();
+        this.#askAgain(round);
       }
     }
     while (this.#confirmed.length > 0 && nowMs - this.#confirmed[0]!.startMs >= this.#timeoutMs) {
@@ -135,13 +133,9 @@ export class ReadIndexQueue {
     }
   }
 
-  /** The round under way was asked of a leader that is none any more: its reads fail. */
+  /** The round under way was asked of a leader that is none any more, or of nobody. */
   leaderChanged(): void {
-    const round = this.#round;
-    if (round === undefined) return;
-    this.#round = undefined;
-    for (const reader of round.readers) reader.failed(apiError("leaderChanged"));
-    if (this.#waiting.length > 0) this.#wake();
+    if (this.#round !== undefined) this.#askAgain(this.#round);
   }
 
   stop(): void {
@@ -152,5 +146,11 @@ export class ReadIndexQueue {
     this.#confirmed = [];
     this.#waiting = [];
     for (const reader of readers) reader.failed(apiError("stopped"));
+  }
+
+  #askAgain(round: Round): void {
+    round.sentMs = this.#clock.nowMs();
+    this.#node.readIndex(Buffer.from(round.context, "latin1"));
+    this.#wake();
   }
 }

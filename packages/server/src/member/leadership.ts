@@ -34,7 +34,6 @@ export class Leadership {
       this.#leader = leader;
       membership().changes.retry();
       leases().leaderChanged();
-      // Reads outlast the loss of a leader, and fail when there is another. Source: etcd.
       if (leader !== 0n) {
         this.changes++;
         consensus().reads.leaderChanged();
