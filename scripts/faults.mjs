@@ -4,15 +4,14 @@
 // Needs a build.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { readFlags } from "./read-flags.mjs";
 import { root } from "./setup.mjs";
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "48" },
-    seed: { type: "string", default: String(Date.now() % 2 ** 32) },
-    backends: { type: "string", default: "lmdb,leveldb,sqlite" },
-  },
+const usage = "node scripts/faults.mjs [--rounds 48] [--seed N] [--backends lmdb,leveldb,sqlite]";
+const values = readFlags(usage, {
+  rounds: { type: "string", default: "48" },
+  seed: { type: "string", default: String(Date.now() % 2 ** 32) },
+  backends: { type: "string", default: "lmdb,leveldb,sqlite" },
 });
 console.log(`seed ${values.seed}`);
 const env = {

@@ -2,15 +2,14 @@
 // `node scripts/kill-rounds.mjs --rounds 200 --engine lmdb [--seed 1]`. Needs a build.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { readFlags } from "./read-flags.mjs";
 import { root } from "./setup.mjs";
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "200" },
-    engine: { type: "string" },
-    seed: { type: "string", default: String(Date.now() % 2 ** 32) },
-  },
+const usage = "node scripts/kill-rounds.mjs [--rounds 200] [--engine NAME] [--seed N]";
+const values = readFlags(usage, {
+  rounds: { type: "string", default: "200" },
+  engine: { type: "string" },
+  seed: { type: "string", default: String(Date.now() % 2 ** 32) },
 });
 console.log(`seed ${values.seed}`);
 const env = { ...process.env, KVORUM_SEED: values.seed, KVORUM_KILL_ROUNDS: values.rounds };

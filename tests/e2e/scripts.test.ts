@@ -17,3 +17,13 @@ test.each([
   expect({ status, stdout }).toEqual({ status: 2, stdout: "" });
   expect(stderr.split("\n")[0]).toBe(message);
 });
+
+test.each(["faults", "kill-rounds"])("%s.mjs says how it is used", (name) => {
+  const script = fileURLToPath(new URL(`../../scripts/${name}.mjs`, import.meta.url));
+  const run = (...args: string[]) =>
+    spawnSync(process.execPath, [script, ...args], { encoding: "utf8" });
+  const usage = expect.stringContaining(`Usage: node scripts/${name}.mjs`);
+  expect(run("--help")).toMatchObject({ status: 0, stdout: usage });
+  expect(run("--round", "3")).toMatchObject({ status: 2, stderr: usage });
+  expect(run("--rounds", "x").stderr).toContain("--rounds must be a number, not x");
+});
