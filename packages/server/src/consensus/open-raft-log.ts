@@ -1,6 +1,7 @@
 import {
   assert,
   type ClusterId,
+  goDuration,
   type LogIndex,
   type MemberId,
   type Term,
@@ -149,14 +150,20 @@ export async function createRaftLog(
   };
 }
 
+/** Source: etcd warnSyncDuration. */
+const SLOW_WRITE_MS = 1_000;
+
 /** The log's options, with its writes counted and timed for the metrics page. */
-function observeWrites({ fs, clock, unsafeNoSync, metrics }: MemberOptions) {
+function observeWrites({ fs, clock, unsafeNoSync, metrics, logger }: MemberOptions) {
   let written = 0;
   const { walSync, walWrite } = metrics.histograms;
   const onWritten = (durationMs: number, bytes: number) => {
     written += bytes;
     walSync.observe(durationMs / 1000);
     walWrite.observe(durationMs / 1000);
+    if (durationMs <= SLOW_WRITE_MS) return;
+    const expected = goDuration(SLOW_WRITE_MS);
+    logger.warn("slow fdatasync", { took: goDuration(durationMs), "expected-duration": expected });
   };
   return {
     options: { fs, clock, isDurable: !unsafeNoSync, onWritten },
