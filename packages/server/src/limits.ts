@@ -87,6 +87,8 @@ export const serverLimits = {
    * After an election all clients wait, and a handshake for each would hold up the new leader.
    */
   leaseQuestionsMax: 64,
+  /** Requests of one LeaseKeepAlive stream that are not answered yet; further ones are not read. */
+  keepAlivesOpenMax: 256,
   /** Renewals in one request to a leader of Kvorum: half of what a body may have. */
   leaseBatchRenewalsMax: 4_096,
   /** Such requests under way. */

@@ -35,7 +35,7 @@ export class LeaseForwarder {
   readonly #picker = new UrlPicker([]);
   /** Questions about single leases that are under way. */
   #turns = 0;
-  /** Each begins one more, oldest first; a client's stream or call has one at most. */
+  /** Each begins one more, oldest first. Bounded by the calls of clients, and by `keepAlivesOpenMax`. */
   readonly #waiting: (() => void)[] = [];
   readonly #batches: RenewalBatches;
   /** Until this leader says otherwise. */

@@ -25,7 +25,7 @@ interface Renewal {
  */
 export class RenewalBatches {
   readonly #options: RenewalBatchesOptions;
-  /** A client's stream has one at most. */
+  /** Of a client's stream `keepAlivesOpenMax` at most. */
   readonly #waiting: Renewal[] = [];
   #underWay = 0;
   #isSendingSoon = false;

@@ -1,11 +1,4 @@
-import {
-  type ApiError,
-  apiError,
-  decodeMessage,
-  etcdserverpb,
-  limits,
-  ProposalField,
-} from "@kvorum/api";
+import { apiError, decodeMessage, etcdserverpb, limits, ProposalField } from "@kvorum/api";
 import { assert, type LeaseId } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
@@ -20,14 +13,13 @@ import type { Quota } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
+import { KeepAlive, type Renewed } from "./keep-alive.js";
 import { fail, type Replier } from "./reply.js";
 import { unary } from "./unary.js";
 
 const {
   LeaseGrantRequest,
   LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
   LeaseLeasesResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
@@ -110,51 +102,24 @@ export class LeaseService {
   }
 
   /** Calls `next` with who calls; at once, and with nobody, while authentication is off. */
-  #identified(call: UnaryCall | StreamCall, next: (who: AuthInfo | undefined) => void): void {
+  #identified(call: UnaryCall, next: (who: AuthInfo | undefined) => void): void {
     const { identities } = this.#options;
     if (identities.areNeeded) identities.identify(call, next);
     else next(undefined);
   }
 
-  /** Requests are answered in order; one whose lease is expiring holds back those behind it. */
   #keepAlive(call: StreamCall): void {
-    let halfClosed = false;
-    let waiting = false;
-    const finish = () => {
-      if (halfClosed && !waiting) call.end();
+    const { replier, identities, authority } = this.#options;
+    const renew = (id: LeaseId, done: (renewed: Renewed) => void) => {
+      const renewFor = (who: AuthInfo | undefined) => {
+        this.#refuseUnpermitted(who, "write", id);
+        authority.renew(id, (ttl) => done(typeof ttl === "number" ? ttl : { error: ttl }));
+      };
+      const who = identities.of(call);
+      if (who instanceof Promise) who.then(renewFor).catch((error: unknown) => done({ error }));
+      else renewFor(who);
     };
-    call.onHalfClose = () => {
-      halfClosed = true;
-      finish();
-    };
-    call.onMessage = (message) => {
-      try {
-        const { ID } = decodeMessage(LeaseKeepAliveRequest, message);
-        const { replier, authority } = this.#options;
-        // The header is made before the lease is renewed, as etcd does.
-        const revision = replier.currentRevision();
-        waiting = true;
-        call.pause();
-        const renewed = (TTL: number | ApiError) => {
-          waiting = false;
-          if (call.cancelled) return;
-          if (typeof TTL !== "number") {
-            fail(call, TTL);
-            return;
-          }
-          const body = LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish();
-          call.write(replier.withHeader(body, revision));
-          call.resume();
-          finish();
-        };
-        this.#identified(call, (who) => {
-          this.#refuseUnpermitted(who, "write", ID);
-          authority.renew(ID, renewed);
-        });
-      } catch (error) {
-        failWith(call, error);
-      }
-    };
+    new KeepAlive(call, { replier, renew }).serve();
   }
 
   #timeToLive(call: UnaryCall, message: Buffer): void {
