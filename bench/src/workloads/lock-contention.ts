@@ -13,7 +13,7 @@ const COUNTERS = 8;
 /**
  * Software transactional memory as client libraries do it: read a counter, add one, put it back if
  * nobody was faster, else begin again. A step is one addition that went through; in the end the
- * counters must hold exactly as many as were made.
+ * counters must have grown by exactly as many as were made.
  */
 export const LOCK_CONTENTION: Workload = {
   name: "lock-contention",
@@ -40,10 +40,12 @@ async function runContention(load: LoadOptions): Promise<LoadResult> {
   const figures = (): Record<string, number> => ({
     conflictsPerCommit: conflicts / Math.max(1, additions),
   });
+  // The server may have seen this load before.
+  const before = await sumOf(load, prefix);
   const result = await runActors({ load, count: CLIENTS, step, figures });
-  const sum = await sumOf(load, prefix);
+  const sum = (await sumOf(load, prefix)) - before;
   if (sum === additions) return result;
-  throw new BenchError("CHECK", `${additions} additions were made and the counters hold ${sum}`);
+  throw new BenchError("CHECK", `${additions} additions were made and the counters grew by ${sum}`);
 }
 
 async function sumOf(load: LoadOptions, prefix: string): Promise<number> {

@@ -48,6 +48,14 @@ describe("against a node", () => {
     expect(result.total).toBeGreaterThan(0);
   });
 
+  it("lock-contention runs again on the same server", async () => {
+    const [workload] = findWorkloads(["lock-contention"]);
+    for (let run = 0; run < 2; run++) {
+      const result = await runWorkload(workload!, { load: load(), server: undefined });
+      expect(result.total).toBeGreaterThan(0);
+    }
+  });
+
   it.each(["put", "watch-1k"])("splits %s over processes", async (name) => {
     const [workload] = findWorkloads([name]);
     // Long enough for a process that starts late on a busy machine to count some calls.
