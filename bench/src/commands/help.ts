@@ -64,7 +64,7 @@ const REPORT = `Report
 
 const COMPARE_MEMBERS = `  --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1); with 3 every workload
                       runs at the leader and again at a follower, without those that restart
-                      or restore a server; the default is then put, range, txn, watch`;
+                      or restore a server; the default is then put, range, txn, watch, leases`;
 
 const CHOICE = `Choice
   --workloads LIST    which ones, by the names below (default: all)

@@ -55,5 +55,5 @@ export const QUICK_WORKLOADS: readonly string[] = [
 /** Those that tell most of a cluster, where each runs at two members. */
 export const CLUSTER_WORKLOADS: readonly string[] = [
   ...["put", "range", "range-serializable", "mixed", "txn-put", "put-alone", "range-alone"],
-  "watch-1k",
+  ...["watch-1k", "lease-keepalive"],
 ];
