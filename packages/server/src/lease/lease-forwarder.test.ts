@@ -69,18 +69,21 @@ test("a lease for which the leader has to wait holds up no other", async () => {
   expect(await expired).toEqual({ kind: "not-found" });
 });
 
-test("a leader of etcd is asked for each lease, over a bounded number of connections", async () => {
-  const { seen, url } = await startLeader((serve) => (request, response) => {
-    if (request.url === RENEWALS_PATH) response.writeHead(404).end();
-    else serve(request, response);
-  });
-  const { renew } = forwarderTo(url);
-  const ids = upTo(5 * serverLimits.leaseQuestionsMax);
-  expect(await Promise.all(ids.map(renew))).toEqual(ids.map(renewed));
-  expect(await renew(7)).toEqual(renewed(7));
-  expect(seen.paths.filter((path) => path === RENEWALS_PATH)).toHaveLength(1);
-  expect(seen.connections).toBeLessThanOrEqual(2 * serverLimits.leaseQuestionsMax);
-});
+test.each([404, 403])(
+  "after a %d each lease is asked for, over few connections",
+  async (status) => {
+    const { seen, url } = await startLeader((serve) => (request, response) => {
+      if (request.url === RENEWALS_PATH) response.writeHead(status).end();
+      else serve(request, response);
+    });
+    const { renew } = forwarderTo(url);
+    const ids = upTo(5 * serverLimits.leaseQuestionsMax);
+    expect(await Promise.all(ids.map(renew))).toEqual(ids.map(renewed));
+    expect(await renew(7)).toEqual(renewed(7));
+    expect(seen.paths.filter((path) => path === RENEWALS_PATH)).toHaveLength(1);
+    expect(seen.connections).toBeLessThanOrEqual(2 * serverLimits.leaseQuestionsMax);
+  },
+);
 
 test("nobody waits on for a silent member once another leads", async () => {
   const silent = await startLeader(() => () => {});

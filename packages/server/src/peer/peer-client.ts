@@ -183,12 +183,12 @@ export class PeerClient {
 
   /**
    * Renews leases at the leader, as far as it can without waiting.
-   * @returns the TTL of each, 0 for those that it did not renew; undefined when it has no such page
+   * @returns the TTL of each, 0 for those that it did not renew; undefined when it refuses the page
    */
   async renewLeases(target: Target, ids: readonly LeaseId[]): Promise<number[] | undefined> {
     const { status, body } = await this.#postLease(target, RENEWALS_PATH, encodeNumbers(ids));
-    if (status === 404) return undefined;
-    if (status !== 200) throw new PeerError("REFUSED", `lease: status ${status}`, { status });
+    // etcd says 404; a proxy that knows etcd's pages may say anything.
+    if (status !== 200) return undefined;
     const ttls = decoded(() => decodeNumbers(body));
     if (ttls.length === ids.length) return ttls.map(Number);
     throw new PeerError("MALFORMED", `lease: ${ttls.length} answers to ${ids.length} renewals`);
