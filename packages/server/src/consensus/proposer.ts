@@ -43,10 +43,10 @@ export interface ProposerStat {
  * to the WAL, together; `flush` is called by the Ready loop once a turn. While many are under way
  * the next requests wait as they came, so that no batch takes long and each can still be given up.
  *
- * Without a leader, or while it hands over, a proposal waits here; after the time-out it fails with "context deadline
- * exceeded" when it was never accepted, and with "request timed out" and the presumed cause when it
- * was. What was lost with a leader goes to the next one (`SentProposals`); the member's own fail
- * instead, see `endsWithTerm`.
+ * Without a leader, or while it hands over, a proposal waits here; after the time-out it fails with
+ * "context deadline exceeded" when it was never accepted, and with "request timed out" and the
+ * presumed cause when it was. What was lost with a leader goes to the next one (`SentProposals`);
+ * the member's own fail instead, see `endsWithTerm`.
  */
 export class Proposer {
   readonly #options: ProposerOptions;
@@ -54,7 +54,7 @@ export class Proposer {
   readonly #queuedBytesMax: number;
   readonly #waiting: ProposalQueue;
   readonly #sent: SentProposals;
-  /** Those of them that are pending were lost with a leader. */
+  /** Taken in a term that is over; those among them that are pending have to be proposed again. */
   #lost: Proposals[] = [];
   /** Entries leave the log in their order, so they share memory. */
   readonly #memory = new Slab(serverLimits.proposalSlabBytes);
