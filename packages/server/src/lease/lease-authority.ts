@@ -3,6 +3,7 @@ import type { Clock, LeaseId } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
+import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
@@ -10,13 +11,7 @@ import { PrimaryLeases } from "./primary-leases.js";
 /** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
 export type RenewalDone = (outcome: number | ApiError) => void;
 
-/** What is left of a lease, as its primary says. */
-export interface LeaseStatus {
-  readonly ttlSeconds: number;
-  readonly grantedTtlSeconds: number;
-  /** Attached keys; empty when they were not asked for. */
-  readonly keys: readonly Uint8Array[];
-}
+type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
 
 export interface LeaseAuthorityParts {
   readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient">;
@@ -51,12 +46,13 @@ export class LeaseAuthority {
     this.#timeoutMs = consensus.requestTimeoutMs;
   }
 
+  /** Calls `done` once; its ApiError is noLeader | timeout | stopped. */
   renew(id: LeaseId, done: RenewalDone): void {
     this.#renewUntil(id, this.#clock.nowMs() + this.#timeoutMs, done);
   }
 
   /** Undefined: there is no such lease. @throws ApiError noLeader | timeout | stopped */
-  async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseStatus | undefined> {
+  async timeToLive(id: LeaseId, withKeys: boolean): Promise<FoundLease | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
       const own = await this.#primary.timeToLive(id, withKeys);

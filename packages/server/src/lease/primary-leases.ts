@@ -24,8 +24,9 @@ export class PrimaryLeases {
 
   /** Gives a lease its full time again. */
   renew(id: LeaseId, done: RenewCallback): void {
-    const isKnown = this.#options.opened.lessor.timeToLive(id) !== undefined;
-    const isPrimary = this.#isPrimary({ caughtUp: !isKnown });
+    const { lessor } = this.#options.opened;
+    const catchesUp = this.#isBehind() && lessor.timeToLive(id) === undefined;
+    const isPrimary = this.#isPrimary({ catchesUp });
     if (isPrimary === true) this.#renew(id, done);
     else if (isPrimary === false) done("notPrimaryLessor");
     else void isPrimary.then((is) => (is ? this.#renew(id, done) : done("notPrimaryLessor")));
@@ -33,7 +34,7 @@ export class PrimaryLeases {
 
   /** What is left of a lease, after all that any member has acknowledged. */
   async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
-    if (!(await this.#isPrimary({ caughtUp: true }))) return { kind: "not-primary" };
+    if (!(await this.#isPrimary({ catchesUp: this.#isBehind() }))) return { kind: "not-primary" };
     const { lessor } = this.#options.opened;
     const found = lessor.timeToLive(id);
     if (found === undefined) return { kind: "not-found" };
@@ -51,19 +52,24 @@ export class PrimaryLeases {
     return ttlSeconds;
   }
 
+  /** A follower may then have applied a grant that this member has not, and told its client. */
+  #isBehind(): boolean {
+    const { node } = this.#options.consensus;
+    return node.appliedIndex < node.committedIndex;
+  }
+
   /**
    * Whether this member may speak for the leases. After a pause another one may lead, and may have
    * ended some of them, before this one hears of it: then a quorum is asked first.
    * Source: etcd ensureLeadership and waitAppliedIndex.
-   * @param caughtUp waits for what is committed: a follower may have applied a grant, and told its client
+   * @param catchesUp answers only when what is committed is applied
    */
-  #isPrimary({ caughtUp }: { readonly caughtUp: boolean }): boolean | Promise<boolean> {
+  #isPrimary({ catchesUp }: { readonly catchesUp: boolean }): boolean | Promise<boolean> {
     const { opened, consensus } = this.#options;
     if (!opened.lessor.isPrimary) return false;
     const { node } = consensus;
     const { pauses } = opened.leaseTime;
-    const isBehind = caughtUp && node.appliedIndex < node.committedIndex;
-    if (pauses === this.#pausesOutlived && !isBehind) return true;
+    if (pauses === this.#pausesOutlived && !catchesUp) return true;
     return new Promise((resolve) => {
       consensus.reads.wait({
         ready: () => {
