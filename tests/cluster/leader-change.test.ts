@@ -86,3 +86,20 @@ test("no write at any member fails or doubles while the leadership is moved", as
     await cluster.stop("SIGKILL");
   }
 }, 180_000);
+
+test("nor while it is moved to a member that does not take it", async () => {
+  const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });
+  try {
+    const [leader, gone] = [await cluster.leader(), await cluster.follower()];
+    const targetID = await idOf(gone);
+    await gone.stop("SIGKILL");
+    const others = cluster.members.filter((member) => member !== gone);
+    await writeThrough(others, () =>
+      expect(leader.rpc.call(maintenance.moveLeader, { targetID })).rejects.toThrow(
+        "took too long",
+      ),
+    );
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);

@@ -2,13 +2,26 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
+import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
 import type { ClusterMember } from "../support/cluster-member.js";
-import { kv, lease, put, range } from "../support/rpc.js";
+import { kv, lease, maintenance, put, range } from "../support/rpc.js";
 
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
 const PATIENT = { timeout: 60_000 };
+const LARGE = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
+
+const leaderKnownTo = async ({ rpc }: ClusterMember) =>
+  (await rpc.call(maintenance.status, {})).leader;
+
+/** The first has been connected longer, so etcd would hand over to it. */
+async function followersByConnection(cluster: TestCluster) {
+  const [leader, second] = [await cluster.leader(), await cluster.follower()];
+  await second.stop();
+  second.launch();
+  await second.serving();
+  return [cluster.members.find((each) => each !== leader && each !== second)!, second] as const;
+}
 
 async function residentBytes(member: ClusterMember): Promise<number> {
   const page = await (await fetch(`${member.clientUrl}/metrics`)).text();
@@ -101,8 +114,7 @@ test("a leader that applies nothing lets another lead, so that leases expire", a
     const stall = join(stalled.spec.dataDir, "member", "stall");
     writeFileSync(stall, "");
     // More than its write buffer takes.
-    const large = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
-    for (let i = 0; i < 75; i++) await settled(() => other.rpc.call(kv.put, large));
+    for (let i = 0; i < 75; i++) await settled(() => other.rpc.call(kv.put, LARGE));
     const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
     const key = Buffer.from("lock");
     await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
@@ -111,6 +123,40 @@ test("a leader that applies nothing lets another lead, so that leases expire", a
     expect(stalled.log).toContain("this leader applies no entries");
     rmSync(stall);
     await cluster.equalHash();
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);
+
+test("a leader that applies too slowly lets one lead that keeps pace", async () => {
+  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  try {
+    const leader = await cluster.leader();
+    const [behind, fit] = await followersByConnection(cluster);
+    for (const { spec } of [leader, behind])
+      writeFileSync(join(spec.dataDir, "member", "slow"), "");
+    for (let i = 0; i < 200; i++) await settled(() => fit.rpc.call(kv.put, LARGE));
+    await expect
+      .poll(() => leader.log, PATIENT)
+      .toContain("this leader applies entries too slowly");
+    const { ID } = await settled(() => fit.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 600 }));
+    const { TTL } = await fit.rpc.call(lease.leaseTimeToLive, { ID, keys: false });
+    expect(TTL).toBeGreaterThan(0);
+    expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);
+
+test("a leader that stops hands over to the member that has applied most", async () => {
+  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  try {
+    const leader = await cluster.leader();
+    const [behind, fit] = await followersByConnection(cluster);
+    writeFileSync(join(behind.spec.dataDir, "member", "stall"), "");
+    for (let i = 0; i < 100; i++) await settled(() => fit.rpc.call(kv.put, LARGE));
+    await leader.stop();
+    expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
   } finally {
     await cluster.stop("SIGKILL");
   }

@@ -3,6 +3,8 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { loadEngine } from "@kvorum/backends";
 
+const SLOW_COMMIT_MS = 1_500;
+
 const lmdb = await loadEngine("lmdb");
 
 async function stalled(directory, name) {
@@ -10,8 +12,9 @@ async function stalled(directory, name) {
 }
 
 /**
- * LMDB, whose commits wait as long as the file `stall` stands beside its directory. A store that came
- * from a leader can't be read through, and so not be installed, as long as `stall-install` does.
+ * LMDB, whose commits wait as long as the file `stall` stands beside its directory, and are slow while
+ * `slow` does. A store that came from a leader can't be read through, and so not be installed, as long
+ * as `stall-install` does.
  */
 export const engine = {
   name: "stalling",
@@ -21,6 +24,7 @@ export const engine = {
     const commit = backend.commit.bind(backend);
     backend.commit = async (ops) => {
       await stalled(options.directory, "stall");
+      if (existsSync(join(dirname(options.directory), "slow"))) await delay(SLOW_COMMIT_MS);
       return commit(ops);
     };
     const view = backend.view.bind(backend);

@@ -76,6 +76,9 @@ class RaftNode implements RawNode {
   get isLeader(): boolean {
     return this.#core.role === "leader";
   }
+  get isTransferring(): boolean {
+    return this.#core.leadTransferee !== 0n;
+  }
   get committedIndex(): LogIndex {
     return this.#core.log.committed;
   }

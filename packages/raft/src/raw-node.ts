@@ -234,6 +234,8 @@ export interface RawNode {
   readonly term: Term;
   readonly leader: MemberId;
   readonly isLeader: boolean;
+  /** This leader hands over, and takes no proposal. */
+  readonly isTransferring: boolean;
   readonly committedIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly lastIndex: LogIndex;

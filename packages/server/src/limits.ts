@@ -16,7 +16,7 @@ export const serverLimits = {
   confChangesWaitingMax: 1_000,
   /** Bytes of proposals that wait for others before them, at most; see `memorySharesOf`. */
   proposalsQueuedBytesMax: 256 * 1024 * 1024,
-  /** Of that bound, what is kept of proposals under way in case that their leader fails. */
+  /** Of that bound, what is kept of proposals under way in case that a leader or its hand-over fails. */
   proposalsKeptShare: 1 / 8,
   /** Source: etcd maxSizePerMsg. */
   raftMessageBytesMax: 1024 * 1024,

@@ -2,8 +2,10 @@ import type { Clock, LogIndex, MemberId, Timer } from "@kvorum/base";
 import type { Entry, Message, RawNode, SoftState } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import { requestTimeoutMsOf } from "../timing.js";
+import { AppliedReports } from "./applied-reports.js";
 import { EarlyAppends } from "./early-appends.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
+import { HeldProposals } from "./held-proposals.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { Proposer } from "./proposer.js";
 import { ReadIndexQueue } from "./read-index.js";
@@ -39,9 +41,11 @@ export class Consensus {
   readonly node: RawNode;
   readonly proposer: Proposer;
   readonly reads: ReadIndexQueue;
+  readonly reports: AppliedReports;
   /** How long a proposal, a read or a forwarded request may take. */
   readonly requestTimeoutMs: number;
   readonly #arriving: EarlyAppends;
+  readonly #held: HeldProposals;
   readonly #heartbeats: HeartbeatWatch;
   readonly #loop: ReadyLoop;
   readonly #timers: Timer[] = [];
@@ -55,6 +59,8 @@ export class Consensus {
     this.node = node;
     const { queuedBytesMax = serverLimits.proposalsQueuedBytesMax } = options;
     this.#arriving = new EarlyAppends(node, queuedBytesMax);
+    this.#held = new HeldProposals(node, queuedBytesMax * serverLimits.proposalsKeptShare);
+    this.reports = new AppliedReports(node, clock);
     const requestTimeoutMs = requestTimeoutMsOf(options);
     this.requestTimeoutMs = requestTimeoutMs;
     const wake = () => this.#loop.wake();
@@ -82,7 +88,7 @@ export class Consensus {
       onLogging: options.onLogging,
       send: (messages) => {
         this.#heartbeats.sending(messages);
-        options.send(messages);
+        options.send(this.reports.sending(messages));
       },
       snapshots: {
         save: (snapshot) => {
@@ -94,6 +100,7 @@ export class Consensus {
       onSoftState: (state) => {
         cause.leaderIs(state.leader);
         if (state.role === "leader") this.#heartbeats.reset();
+        this.reports.reset();
         options.onSoftState(state);
       },
       onFault: options.onFault,
@@ -112,6 +119,7 @@ export class Consensus {
       clock.every(heartbeatIntervalMs, () => {
         this.node.tick();
         this.#arriving.tick();
+        this.#held.tick();
         this.#loop.wake();
       }),
       clock.every(serverLimits.timeoutCheckMs, () => {
@@ -124,6 +132,8 @@ export class Consensus {
 
   /** A message of another member. */
   step(message: Message): void {
+    if (this.#held.holds(message)) return;
+    this.reports.heard(message);
     this.#arriving.step(message);
     this.#loop.wake();
   }

@@ -1,4 +1,4 @@
-import { type Message, MessageType, type RawNode } from "@kvorum/raft";
+import { dataBytesOf, type Message, MessageType, type RawNode } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 
 type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
@@ -57,20 +57,16 @@ export class EarlyAppends {
     if (message.index < (kept.at(-1)?.index ?? Number.POSITIVE_INFINITY)) this.#ticks = 0;
     // Two may begin at one place, and both count: one with entries, one with a commit index alone.
     kept.splice(kept.findLastIndex(({ index }) => index >= message.index) + 1, 0, message);
-    this.#bytes += bytesOf(message);
+    this.#bytes += dataBytesOf(message);
     const countMax = serverLimits.earlyAppendsMax;
     while (kept.length > 1 && (this.#bytes > this.#bytesMax || kept.length > countMax)) {
-      this.#bytes -= bytesOf(kept.shift()!);
+      this.#bytes -= dataBytesOf(kept.shift()!);
     }
   }
 
   #stepNext(): void {
     const next = this.#kept.pop()!;
-    this.#bytes -= bytesOf(next);
+    this.#bytes -= dataBytesOf(next);
     this.#node.step(next);
   }
-}
-
-function bytesOf({ entries }: Message): number {
-  return entries.reduce((sum, { data }) => sum + data.length, 0);
 }

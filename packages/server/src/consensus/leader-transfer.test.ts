@@ -5,8 +5,15 @@ import { LeaderTransfer, type LeaderTransferOptions } from "./leader-transfer.js
 
 const COMMITTED = 50;
 
-/** Member 1 leads; of the others each has a log up to `match`, and is connected unless it is `away`. */
-function leading(others: readonly { readonly match: number; readonly away?: boolean }[]) {
+interface Other {
+  match: number;
+  applied?: number;
+  silentMs?: number;
+  away?: boolean;
+}
+
+/** Member 1 leads; of the others the last has been connected longest. */
+function leading(others: readonly Other[]) {
   const progress = new Map([{ match: COMMITTED }, ...others].map((of, i) => [BigInt(i + 1), of]));
   const targets: bigint[] = [];
   const node = {
@@ -17,15 +24,22 @@ function leading(others: readonly { readonly match: number; readonly away?: bool
     },
   };
   const clock = new SimulatedClock();
+  const lines: string[] = [];
+  const logger = recordingLogger((_level, line) => lines.push(line));
+  const reportOf = (id: bigint) => {
+    const { applied, silentMs = 0 } = others[Number(id) - 2]!;
+    return { applied, atMs: clock.nowMs() - silentMs };
+  };
   const transfer = new LeaderTransfer({
-    ...{ clock, logger: recordingLogger(), electionTimeoutMs: 1000 },
-    consensus: { node, wake() {} },
+    ...{ clock, logger, electionTimeoutMs: 1000 },
+    consensus: { node, wake() {}, reports: { of: reportOf } },
     cluster: { voters: () => [...progress.keys()].map((id) => ({ id })), member: () => ({}) },
     peers: {
-      connectedSinceMs: (id: bigint) => (id === 1n || others[Number(id) - 2]!.away ? undefined : 0),
+      connectedSinceMs: (id: bigint) =>
+        id === 1n || others[Number(id) - 2]!.away ? undefined : -Number(id),
     },
   } as unknown as LeaderTransferOptions);
-  return { transfer, targets, clock };
+  return { transfer, targets, clock, lines };
 }
 
 test("a leader gives way to a voter that is connected and has all entries", async () => {
@@ -38,10 +52,30 @@ test("a leader gives way to a voter that is connected and has all entries", asyn
   expect(targets).toEqual([4n]);
 });
 
-test("it stays where there is none", async () => {
-  const { transfer, targets } = leading([{ match: 3 }]);
-  await transfer.giveWay("unfit", {});
+test("it stays while there is none, and says so once", async () => {
+  const other = { match: 3, applied: 3 };
+  const { transfer, targets, lines } = leading([other]);
+  for (const change of [{}, { match: COMMITTED }]) {
+    Object.assign(other, change);
+    await transfer.giveWay("unfit", {}, 40);
+  }
   expect(targets).toEqual([]);
+  expect(lines).toEqual(["unfit"]);
+  other.applied = 40;
+  await transfer.giveWay("unfit", {}, 40);
+  expect(targets).toEqual([2n]);
+});
+
+test.each([
+  { why: "has been connected longest", last: {}, target: 3n },
+  { why: "has applied most", last: { applied: 49 }, target: 2n },
+  { why: "has most, if it does not tell", last: { match: 49, applied: undefined }, target: 2n },
+  { why: "answers", last: { silentMs: 600 }, target: 2n },
+])("before it stops it hands over to the voter that $why", async ({ last, target }) => {
+  const fit = { match: COMMITTED, applied: COMMITTED };
+  const { transfer, targets } = leading([fit, { ...fit, ...last } as Other]);
+  await transfer.handOver();
+  expect(targets).toEqual([target]);
 });
 
 test("one that leads again gives way once a minute at most", async () => {

@@ -1,5 +1,5 @@
 import { apiError } from "@kvorum/api";
-import { type Clock, hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
+import { type Clock, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
 import type { LogFields, Logger } from "../observe/logger.js";
 import type { Consensus } from "./consensus.js";
@@ -21,10 +21,23 @@ export interface LeaderTransferOptions {
   readonly electionTimeoutMs: number;
 }
 
+interface Voter {
+  readonly id: MemberId;
+  /** It has the log up to here. */
+  readonly match: LogIndex;
+  /** One that does not tell is taken to have applied what it has. */
+  readonly applied: LogIndex;
+  readonly isSilent: boolean;
+  /** Of its connection. */
+  readonly sinceMs: number;
+}
+
 /** Hands leadership from this member to another. */
 export class LeaderTransfer {
   readonly #options: LeaderTransferOptions;
   #givesWayFromMs = Number.NEGATIVE_INFINITY;
+  /** That there is nobody to give way to. */
+  #complainsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LeaderTransferOptions) {
     this.#options = options;
@@ -51,41 +64,61 @@ export class LeaderTransfer {
     }
   }
 
-  /** Before this member stops: to the voter that has been connected longest, if it leads at all. */
+  /** Before this member stops: to the fittest voter, if it leads at all. */
   async handOver(): Promise<void> {
-    const { consensus, cluster, peers } = this.#options;
-    if (!consensus.node.isLeader) return;
-    let target: MemberId | undefined;
-    let longestSinceMs = Number.POSITIVE_INFINITY;
-    for (const { id } of cluster.voters()) {
-      const sinceMs = peers.connectedSinceMs(id);
-      if (sinceMs === undefined || sinceMs >= longestSinceMs) continue;
-      target = id;
-      longestSinceMs = sinceMs;
-    }
-    if (target !== undefined) await this.#tryMoveTo(target);
+    if (!this.#options.consensus.node.isLeader) return;
+    const [fittest] = this.#voters();
+    if (fittest !== undefined) await this.#tryMoveTo(fittest.id);
   }
 
   /**
-   * When this leader can't do what only a leader does: to a voter that has all committed entries. This
-   * member goes on, since the quorum may need it.
+   * When this leader can't do what only a leader does: to its `successor`. This member goes on, since
+   * the quorum may need it.
    * @param reason with `fields`, an error for the log
    */
-  async giveWay(reason: string, fields: LogFields): Promise<void> {
-    const { consensus, cluster, peers, clock, logger } = this.#options;
-    const { node } = consensus;
-    if (!node.isLeader || clock.nowMs() < this.#givesWayFromMs) return;
-    this.#givesWayFromMs = clock.nowMs() + GIVE_WAY_INTERVAL_MS;
-    const { progress } = node.status();
-    const target = cluster.voters().find(({ id }) => {
-      const isUpToDate = (progress.get(id)?.match ?? 0) >= node.committedIndex;
-      return isUpToDate && peers.connectedSinceMs(id) !== undefined;
-    })?.id;
+  async giveWay(reason: string, fields: LogFields, appliedMin: LogIndex = 0): Promise<void> {
+    const { consensus, clock, logger } = this.#options;
+    const nowMs = clock.nowMs();
+    if (!consensus.node.isLeader || nowMs < this.#givesWayFromMs) return;
+    const target = this.successor(appliedMin);
+    if (target === undefined && nowMs < this.#complainsFromMs) return;
+    this.#complainsFromMs = nowMs + GIVE_WAY_INTERVAL_MS;
     logger.error(reason, {
       ...fields,
       "transferee-member-id": target === undefined ? "none" : hexId(target),
     });
-    if (target !== undefined) await this.#tryMoveTo(target);
+    if (target === undefined) return;
+    this.#givesWayFromMs = nowMs + GIVE_WAY_INTERVAL_MS;
+    await this.#tryMoveTo(target);
+  }
+
+  /** The fittest voter that has all committed entries, and has applied them up to `appliedMin`. */
+  successor(appliedMin: LogIndex): MemberId | undefined {
+    const { committedIndex } = this.#options.consensus.node;
+    return this.#voters().find(
+      ({ match, applied }) => match >= committedIndex && applied >= appliedMin,
+    )?.id;
+  }
+
+  /**
+   * The voters that are connected, the fittest first. etcd goes by the age of the connection alone, but
+   * that of a member that is frozen or far behind may be the oldest.
+   */
+  #voters(): Voter[] {
+    const { consensus, cluster, peers, clock, electionTimeoutMs } = this.#options;
+    const { progress } = consensus.node.status();
+    const voters = cluster.voters().flatMap(({ id }) => {
+      const sinceMs = peers.connectedSinceMs(id);
+      if (sinceMs === undefined) return [];
+      const match = progress.get(id)?.match ?? 0;
+      const report = consensus.reports.of(id);
+      const isSilent = report === undefined || clock.nowMs() - report.atMs > electionTimeoutMs / 2;
+      return [{ id, sinceMs, match, isSilent, applied: report?.applied ?? match }];
+    });
+    return voters.sort(
+      (a, b) =>
+        Number(a.isSilent) - Number(b.isSilent) || b.applied - a.applied || a.sinceMs - b.sinceMs,
+    );
   }
 
   async #tryMoveTo(target: MemberId): Promise<void> {

@@ -5,7 +5,7 @@ import { AutoCompactor } from "../compaction/auto-compactor.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaderTransfer } from "../consensus/leader-transfer.js";
 import { proposeOnce } from "../consensus/propose-once.js";
-import { StallWatch } from "../consensus/stall-watch.js";
+import { type Stall, StallWatch } from "../consensus/stall-watch.js";
 import { CorruptionMonitor } from "../corruption/corruption-monitor.js";
 import { askPeerHashes } from "../corruption/peer-hashes.js";
 import { LeaseCheckpointer } from "../lease/lease-checkpointer.js";
@@ -69,13 +69,16 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
 
 function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): StallWatch {
   const { node, requestTimeoutMs: stallMs } = consensus;
-  const onStall = (): void => {
+  const onStall = ({ standsStill, appliedMin }: Stall): void => {
+    // Where all members are as slow, none is to blame.
+    if (!standsStill && transfer.successor(appliedMin) === undefined) return;
     const fields = { "applied-index": node.appliedIndex, "commit-index": node.committedIndex };
-    transfer
-      .giveWay("this leader applies no entries; its disk may hang", fields)
-      .catch(member.onFault);
+    const reason = standsStill
+      ? "this leader applies no entries; its disk may hang"
+      : "this leader applies entries too slowly; its disk or its engine can't keep pace";
+    transfer.giveWay(reason, fields, appliedMin).catch(member.onFault);
   };
-  return new StallWatch({ node, clock: member.clock, stallMs, onStall });
+  return new StallWatch({ node, clock: member.clock, logger: member.logger, stallMs, onStall });
 }
 
 function wireAutoCompactor(options: LeaderDutiesOptions): AutoCompactor | undefined {

@@ -27,6 +27,7 @@ export class FakeNode implements RawNode {
   term = 1;
   leader = 1n;
   isLeader = true;
+  isTransferring = false;
   isLearner = false;
   confirmsReadsAlone = false;
   matchedByAll: LogIndex = 0;

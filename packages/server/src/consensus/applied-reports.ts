@@ -1,0 +1,51 @@
+import type { Clock, LogIndex, MemberId } from "@kvorum/base";
+import { type Message, MessageType, type RawNode } from "@kvorum/raft";
+
+/** A follower's last answer to a heartbeat. */
+export interface AppliedReport {
+  /** Undefined where it does not tell: etcd, and older releases. */
+  readonly applied: LogIndex | undefined;
+  /** When it came, on the clock's `nowMs`. */
+  readonly atMs: number;
+}
+
+/**
+ * Lets a leader know how far each follower has applied, which Raft does not. A follower names the next
+ * entry that it will apply in the `index` of its answers to heartbeats. etcd neither sets nor reads it.
+ */
+export class AppliedReports {
+  readonly #node: Pick<RawNode, "appliedIndex">;
+  readonly #clock: Clock;
+  readonly #reports = new Map<MemberId, AppliedReport>();
+
+  constructor(node: Pick<RawNode, "appliedIndex">, clock: Clock) {
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  /** @returns the messages as they are to be sent */
+  sending(messages: readonly Message[]): readonly Message[] {
+    if (!messages.some(isAnswer)) return messages;
+    const index = this.#node.appliedIndex + 1;
+    return messages.map((message) => (isAnswer(message) ? { ...message, index } : message));
+  }
+
+  heard(message: Message): void {
+    if (!isAnswer(message)) return;
+    const applied = message.index === 0 ? undefined : message.index - 1;
+    this.#reports.set(message.from, { applied, atMs: this.#clock.nowMs() });
+  }
+
+  of(id: MemberId): AppliedReport | undefined {
+    return this.#reports.get(id);
+  }
+
+  /** The leader has changed. */
+  reset(): void {
+    this.#reports.clear();
+  }
+}
+
+function isAnswer({ type }: Message): boolean {
+  return type === MessageType.HeartbeatResp;
+}

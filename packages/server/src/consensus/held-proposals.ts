@@ -1,0 +1,39 @@
+import { dataBytesOf, type Message, MessageType, type RawNode } from "@kvorum/raft";
+
+type Leader = Pick<RawNode, "step" | "isLeader" | "isTransferring">;
+
+/**
+ * Keeps what followers propose while this leader hands over, which the core would drop. Where that
+ * fails the term goes on, so they would never learn that it is lost. Otherwise the next term tells them
+ * (`SentProposals`).
+ */
+export class HeldProposals {
+  readonly #node: Leader;
+  readonly #bytesMax: number;
+  #held: Message[] = [];
+  #bytes = 0;
+
+  /** @param bytesMax of their entries; what comes beyond is dropped */
+  constructor(node: Leader, bytesMax: number) {
+    this.#node = node;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** @returns false for a message that the core is to have now */
+  holds(message: Message): boolean {
+    if (message.type !== MessageType.Prop || !this.#node.isTransferring) return false;
+    if (this.#bytes >= this.#bytesMax) return false;
+    this.#held.push(message);
+    this.#bytes += dataBytesOf(message);
+    return true;
+  }
+
+  /** Due after each tick of the core, in which it may give the hand-over up. */
+  tick(): void {
+    const node = this.#node;
+    if (this.#held.length === 0 || node.isTransferring) return;
+    if (node.isLeader) for (const message of this.#held) node.step(message);
+    this.#held = [];
+    this.#bytes = 0;
+  }
+}
