@@ -113,6 +113,10 @@ class RaftNode implements RawNode {
     campaign(this.#core, this.#core.options.preVote ? "pre-election" : "election");
   }
 
+  takeOver(): void {
+    campaign(this.#core, "transfer");
+  }
+
   step(message: Message): void {
     step(this.#core, message);
   }

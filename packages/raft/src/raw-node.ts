@@ -158,6 +158,8 @@ export interface RawNode {
   tick(): void;
   /** Campaigns now, without waiting for the election time-out. */
   campaign(): void;
+  /** The same as if the leader had handed over: the others vote although they have heard it lately. */
+  takeOver(): void;
   /** A message of another member (also a forwarded proposal or read). */
   step(message: Message): void;
   /**

@@ -5,6 +5,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { Config } from "./config/config.js";
 import { type ProgramOptions, readProgramOptions } from "./config/program-options.js";
 import { createLogger } from "./observe/logger.js";
+import { REMOVED } from "./serve/start-member.js";
 import { type NodeOptions, type RunningNode, startNode } from "./serve/start-node.js";
 
 export { StartError } from "./start-error.js";
@@ -63,7 +64,7 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     logger,
     onFault,
     commandLine: ["kvorum (embedded)", ...commandLine],
-    onRemoved: () => onFault(new Error("this member was removed from its cluster")),
+    onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
   });
   const node = await started;

@@ -10,6 +10,7 @@ import type { ProposalIds } from "./proposal-ids.js";
 import { Proposer } from "./proposer.js";
 import { ReadIndexQueue } from "./read-index.js";
 import { type LogWriter, ReadyLoop, type SnapshotSink } from "./ready-loop.js";
+import { Succession } from "./succession.js";
 import { TimeoutCause } from "./timeout-cause.js";
 
 export interface ConsensusOptions {
@@ -42,6 +43,7 @@ export class Consensus {
   readonly proposer: Proposer;
   readonly reads: ReadIndexQueue;
   readonly reports: AppliedReports;
+  readonly succession: Succession;
   /** How long a proposal, a read or a forwarded request may take. */
   readonly requestTimeoutMs: number;
   readonly #arriving: EarlyAppends;
@@ -61,6 +63,7 @@ export class Consensus {
     this.#arriving = new EarlyAppends(node, queuedBytesMax);
     this.#held = new HeldProposals(node, queuedBytesMax * serverLimits.proposalsKeptShare);
     this.reports = new AppliedReports(node, clock);
+    this.succession = new Succession(node);
     const requestTimeoutMs = requestTimeoutMsOf(options);
     this.requestTimeoutMs = requestTimeoutMs;
     const wake = () => this.#loop.wake();
@@ -120,6 +123,7 @@ export class Consensus {
         this.node.tick();
         this.#arriving.tick();
         this.#held.tick();
+        this.succession.tick();
         this.#loop.wake();
       }),
       clock.every(serverLimits.timeoutCheckMs, () => {
@@ -165,11 +169,16 @@ export class Consensus {
     this.#loop.wake();
   }
 
-  /** What waits fails with "server stopped"; resolves when the log is written no more. */
-  async stop(): Promise<void> {
-    for (const timer of this.#timers) timer.clear();
+  /** Proposals and reads fail with "server stopped", those that wait and all later ones. */
+  refuse(): void {
     this.proposer.stop();
     this.reads.stop();
+  }
+
+  /** Refuses; resolves when the log is written no more. */
+  async stop(): Promise<void> {
+    for (const timer of this.#timers) timer.clear();
+    this.refuse();
     await this.#loop.stop();
   }
 }

@@ -228,6 +228,13 @@ export class Member {
     this.#log.published(requestTimeoutMs);
   }
 
+  /** The others answer no more, so calls that wait for them would only hold up the stop. */
+  #removed(): void {
+    this.#parts.options.onRemoved();
+    this.#leases.stop();
+    this.consensus.refuse();
+  }
+
   async #stop(): Promise<void> {
     const { publisher, versions, changes, downgrades } = this.#membership;
     this.#log.closing();
@@ -268,7 +275,7 @@ export class Member {
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
-      onRemoved: options.onRemoved,
+      onRemoved: () => this.#removed(),
       onDamage: ({ message: error }) => {
         const reason = "this leader can't read its store to send it";
         this.#transfer.giveWay(reason, { error }).catch(options.onFault);
@@ -331,12 +338,12 @@ export class Member {
             cluster,
             opened,
             peers: this.#peers,
-            node: this.consensus.node,
+            consensus: this.consensus,
             changes: this.#membership.changes,
             learnersMax: options.learnersMax,
             clock: options.clock,
             logger: options.logger,
-            onRemoved: options.onRemoved,
+            onRemoved: () => this.#removed(),
           },
           change,
         ),

@@ -1,6 +1,7 @@
 import type { Clock, MemberId } from "@kvorum/base";
-import type { ConfChange, RawNode } from "@kvorum/raft";
+import type { ConfChange } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
+import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
 import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
@@ -16,7 +17,7 @@ export interface ApplyConfChangeOptions {
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly opened: OpenedStore;
-  readonly node: RawNode;
+  readonly consensus: Pick<Consensus, "node" | "succession">;
   readonly changes: ConfChanges;
   readonly peers: Peers;
   readonly learnersMax: number;
@@ -28,7 +29,8 @@ export interface ApplyConfChangeOptions {
 
 /** A committed conf change, applied to the members, the core, the store and the connections. */
 export function applyConfChange(options: ApplyConfChangeOptions, change: ConfChange): void {
-  const { id, cluster, opened, node, changes, peers, clock, logger, onRemoved } = options;
+  const { id, cluster, opened, consensus, changes, peers, clock, logger, onRemoved } = options;
+  const { node, succession } = consensus;
   const before = cluster.member(change.nodeId);
   const outcome = changeMembers(cluster, change, options.learnersMax);
   // A refused change is an empty one to the core, so that every member goes on alike.
@@ -39,7 +41,9 @@ export function applyConfChange(options: ApplyConfChangeOptions, change: ConfCha
   logConfChange(logger, local, { change, outcome, before, after });
   changes.applied(change.id, outcome);
   peers.membersChanged(cluster.members());
-  if (outcome.ok && outcome.kind === "remove" && change.nodeId === id) {
+  if (!outcome.ok || outcome.kind !== "remove") return;
+  succession.memberRemoved(change.nodeId, state.voters);
+  if (change.nodeId === id) {
     // The others learn of it from this member's last messages before it stops.
     logger.info("the member has been permanently removed from the cluster");
     clock.after(REMOVED_STOP_DELAY_MS, onRemoved);

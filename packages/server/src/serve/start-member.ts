@@ -2,9 +2,11 @@ import type { RequestListener } from "node:http";
 import { Member } from "../member/member.js";
 import type { MemberOptions } from "../member-options.js";
 
+export const REMOVED = "this member was removed from its cluster";
+
 /**
- * As `Member.start`, but a member that meets a fault before it serves is stopped, and its start fails
- * with that error: it would never begin to serve.
+ * As `Member.start`, but a member that meets a fault before it serves, or learns that it was removed,
+ * is stopped, and its start fails with that error: it would never begin to serve.
  * @throws that error, or those of `Member.start`; the directory is free by then
  */
 export function startMember(
@@ -21,13 +23,20 @@ export function startMember(
         const fail = () => reject(error);
         member.stop().then(fail, fail);
       });
-    const onFault = (error: unknown): void => {
-      options.onFault(error);
+    const failStart = (error: unknown): void => {
       if (isServing || fault !== undefined) return;
       fault = { error };
       if (opened !== undefined) giveUp(opened, error);
     };
-    Member.start({ ...options, onFault }, (member, peerHandler) => {
+    const onFault = (error: unknown): void => {
+      options.onFault(error);
+      failStart(error);
+    };
+    const onRemoved = (): void => {
+      options.onRemoved();
+      failStart(new Error(REMOVED));
+    };
+    Member.start({ ...options, onFault, onRemoved }, (member, peerHandler) => {
       opened = member;
       // The start stops the member then.
       if (fault !== undefined) throw fault.error;

@@ -70,6 +70,7 @@ export class FakeNode implements RawNode {
   termAt(): undefined {}
   tick(): void {}
   campaign(): void {}
+  takeOver(): void {}
   step(): void {}
   proposeConfChange(_change: ConfChange | ConfChangeV2): ProposalResult {
     return this.answer;

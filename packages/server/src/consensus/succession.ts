@@ -1,0 +1,36 @@
+import type { MemberId } from "@kvorum/base";
+import type { RawNode } from "@kvorum/raft";
+
+type Follower = Pick<RawNode, "id" | "leader" | "takeOver">;
+
+/** Between the tries of two voters: time for an election, where a tick is a round trip. */
+const TURN_TICKS = 3;
+
+/**
+ * Replaces a leader that was removed from the cluster without waiting for the election time-out. The
+ * voters try in the order of their ids, since the first may lack entries or be down.
+ */
+export class Succession {
+  readonly #node: Follower;
+  #due: { readonly removed: MemberId; ticks: number } | undefined;
+
+  constructor(node: Follower) {
+    this.#node = node;
+  }
+
+  /** @param voters those that are left */
+  memberRemoved(removed: MemberId, voters: readonly MemberId[]): void {
+    const { id, leader } = this.#node;
+    if (removed !== leader || !voters.includes(id)) return;
+    const before = voters.filter((voter) => voter < id).length;
+    this.#due = { removed, ticks: 1 + before * TURN_TICKS };
+  }
+
+  tick(): void {
+    const due = this.#due;
+    if (due === undefined || --due.ticks > 0) return;
+    this.#due = undefined;
+    const { leader } = this.#node;
+    if (leader === due.removed || leader === 0n) this.#node.takeOver();
+  }
+}
