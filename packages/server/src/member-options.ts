@@ -53,6 +53,8 @@ export interface MemberOptions {
 
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
+  /** Whether the first election time-out after a start is cut short. */
+  readonly initialElectionTickAdvance?: boolean;
   readonly preVote: boolean;
   readonly learnersMax: number;
   readonly strictReconfigCheck: boolean;

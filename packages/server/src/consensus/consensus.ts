@@ -4,6 +4,7 @@ import { serverLimits } from "../limits.js";
 import { requestTimeoutMsOf } from "../timing.js";
 import { AppliedReports } from "./applied-reports.js";
 import { EarlyAppends } from "./early-appends.js";
+import { FirstElection } from "./first-election.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HeldProposals } from "./held-proposals.js";
 import type { ProposalIds } from "./proposal-ids.js";
@@ -20,6 +21,7 @@ export interface ConsensusOptions {
   readonly ids: ProposalIds;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
+  readonly initialElectionTickAdvance?: boolean | undefined;
   readonly requestBytesMax: number;
   /** Of proposals that wait for their turn; and of a leader's entries that do. */
   readonly queuedBytesMax?: number | undefined;
@@ -117,10 +119,12 @@ export class Consensus {
 
   /** Begins to tick and to work off what the log held. */
   start(): void {
-    const { clock, heartbeatIntervalMs } = this.#options;
+    const { clock, heartbeatIntervalMs, initialElectionTickAdvance } = this.#options;
+    const first = initialElectionTickAdvance ? new FirstElection(this.#options) : undefined;
     this.#timers.push(
       clock.every(heartbeatIntervalMs, () => {
         this.node.tick();
+        first?.tick();
         this.#arriving.tick();
         this.#held.tick();
         this.succession.tick();

@@ -292,6 +292,7 @@ export class Member {
       log: disk.log.wal,
       heartbeatIntervalMs: options.heartbeatIntervalMs,
       electionTimeoutMs: options.electionTimeoutMs,
+      initialElectionTickAdvance: options.initialElectionTickAdvance,
       requestBytesMax: options.requestBytesMax,
       queuedBytesMax: options.proposalsQueuedBytesMax,
       apply: (entries) => this.applyLoop.push(entries),
