@@ -4,12 +4,14 @@ import { describe, expect, test } from "vitest";
 import { MvccError } from "./error.js";
 import {
   encodeDeleted,
+  encodeIndexedKey,
   encodeKeyValue,
   type KeyValueFields,
   KeyValueReader,
   sizeOfKeyAlone,
   writeKeyAlone,
 } from "./key-value.js";
+import { KeyLeaf } from "./packed/key-leaf.js";
 import { Slab } from "./slab.js";
 
 const generated = (fields: KeyValueFields): Buffer =>
@@ -63,6 +65,18 @@ test.each([1, 2, 127, 128, 300])("writes a key of %d bytes as one of many fields
   for (const modRevision of [1, 300, 2 ** 40]) {
     const deleted = encodeDeleted(text, modRevision);
     expect(deleted).toEqual(encodeKeyValue({ ...fields, modRevision }));
+  }
+});
+
+test.each([0, 123, 124, 20_000])("writes a key of the index with %d bytes of its own", (length) => {
+  const leaf = new KeyLeaf({ low: "/\xfca/", high: "/\xfca/\xff" });
+  const keys = ["/\xfca/".padEnd(4 + length, "\x00\xe9"), "/\xfca/z"];
+  for (const [i, key] of keys.entries()) leaf.insert(i, key, i);
+  const found = { main: Number.MAX_SAFE_INTEGER, sub: 0, created: 128, version: 1 };
+  const fields = { createRevision: 128, modRevision: found.main, version: 1, lease: 0n };
+  for (const [i, key] of keys.entries()) {
+    const whole = { ...fields, key: Buffer.from(key, "latin1"), value: Buffer.alloc(0) };
+    expect(encodeIndexedKey(leaf, i, found)).toEqual(encodeKeyValue(whole));
   }
 });
 

@@ -8,6 +8,8 @@ import {
   writeVarint64,
 } from "@kvorum/base";
 import { MvccError } from "./error.js";
+import type { FoundRevision } from "./found-revision.js";
+import type { KeyLeaf } from "./packed/key-leaf.js";
 import type { Slab } from "./slab.js";
 
 /** The fields of `mvccpb.KeyValue`; revisions and the version are safe integers, not negative. */
@@ -31,6 +33,28 @@ export function encodeKeyValue(fields: KeyValueFields, slab?: Slab): Buffer {
   const size = sizeOfKeyValue(fields);
   const bytes = slab === undefined ? Buffer.allocUnsafe(size) : slab.take(size);
   writeKeyValue(fields, bytes, 0);
+  return bytes;
+}
+
+/**
+ * As `encodeKeyValue` without value and lease, of a key in the index. Its bytes go there without
+ * becoming a string, which would take most of the time of a range with keys_only.
+ */
+export function encodeIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevision): Buffer {
+  const { created, main, version } = found;
+  const keyBytes = leaf.keyLengthAt(place);
+  const numberBytes = varintSize(created) + varintSize(main) + varintSize(version);
+  const bytes = Buffer.allocUnsafe(4 + varintSize(keyBytes) + keyBytes + numberBytes);
+  bytes[0] = TAG_KEY;
+  let at = writeVarint(bytes, 1, keyBytes);
+  leaf.writeKey(place, bytes, at);
+  at += keyBytes;
+  bytes[at] = TAG_CREATE_REVISION;
+  at = writeVarint(bytes, at + 1, created);
+  bytes[at] = TAG_MOD_REVISION;
+  at = writeVarint(bytes, at + 1, main);
+  bytes[at] = TAG_VERSION;
+  writeVarint(bytes, at + 1, version);
   return bytes;
 }
 

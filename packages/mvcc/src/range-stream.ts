@@ -1,10 +1,11 @@
 import { apiError, etcdserverpb, type RawKeyValue } from "@kvorum/api";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
+import { encodeIndexedKey } from "./key-value.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { RangeRead } from "./range.js";
-import { hasRevisionFilters, isDefaultOrdering, keyOnly } from "./range-items.js";
+import { hasRevisionFilters, isDefaultOrdering } from "./range-items.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
@@ -128,13 +129,13 @@ function readChunk(
   let lastKey = "";
   let next: string | undefined;
   const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
-  state.index.visit(range, at, found, (key) => {
+  state.index.visit(range, at, found, (key, leaf, place) => {
     if (kvs.length === keysMax) {
       next = keyAfter(lastKey);
       return false;
     }
     const kv = request.keysOnly
-      ? keyOnly({ key: key(), ...found })
+      ? encodeIndexedKey(leaf, place, found)
       : state.reader.read(found.main, found.sub, isScan);
     kvs.push(kv);
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;

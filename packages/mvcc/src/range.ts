@@ -3,8 +3,10 @@ import { bytesToLatin1 } from "@kvorum/base";
 import { BareRecords } from "./bare-records.js";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange, readAheadRevisions } from "./gathered-reads.js";
+import { encodeIndexedKey } from "./key-value.js";
 import { limits } from "./limits.js";
 import type { ListedRests } from "./listed-rests.js";
+import type { KeyLeaf } from "./packed/key-leaf.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import {
   hasRevisionFilters,
@@ -219,9 +221,9 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
         ? this.#room.bytesLeft > 0 && !this.#request.keysOnly
         : this.#byValue !== undefined;
       if (isReading) this.#readAhead(range, units);
-      this.#state.index.visit(range, this.#when.at, this.#found, (key) => {
+      this.#state.index.visit(range, this.#when.at, this.#found, (key, leaf, place) => {
         this.#count++;
-        left -= this.#note(key) ? limits.rangeFetchUnits : 1;
+        left -= this.#note(key, leaf, place) ? limits.rangeFetchUnits : 1;
         if (left > 0 && !this.#hasFetched()) return true;
         this.#next = keyAfter(key());
         return false;
@@ -256,11 +258,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   /** @returns whether the key was fetched, not only counted */
-  #note(key: () => string): boolean {
+  #note(key: () => string, leaf: KeyLeaf, place: number): boolean {
     const { main, sub, created, version } = this.#found;
     const { keysOnly } = this.#request;
     if (this.#readsDirectly) {
-      if (keysOnly) this.#listBare(keyOnly({ key: key(), main, sub, created, version }));
+      if (keysOnly) this.#listBare(encodeIndexedKey(leaf, place, this.#found));
       else this.#list(main, sub, this.#kvs.length >= limits.rangeScanKeys);
       return true;
     }

@@ -115,13 +115,14 @@ export class TreeIndex {
   /**
    * Calls `visitor` for each key of the range that existed at `at`, in order, until it returns
    * false. The tree must not be changed meanwhile. `found` belongs to the caller and is filled
-   * before each call; the key is made only for who asks for it during the call.
+   * before each call; the key is made only for who asks for it during the call, and its bytes stand
+   * at a place of a leaf.
    */
   visit(
     range: KeyRange,
     at: number,
     found: FoundRevision,
-    visitor: (key: () => string) => boolean,
+    visitor: (key: () => string, leaf: KeyLeaf, place: number) => boolean,
   ): void {
     const entries = this.#entries;
     this.#tree.walk(range, (leaf, from, to) => {
@@ -133,7 +134,7 @@ export class TreeIndex {
       for (; i < to; i++) {
         if (!entries.find(leaf.valueAt(i), at, found)) continue;
         isEmpty = false;
-        if (!visitor(key)) return false;
+        if (!visitor(key, leaf, i)) return false;
       }
       if (isEmpty) leaf.census ??= censusOf(leaf, entries);
       return true;

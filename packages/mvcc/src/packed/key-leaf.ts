@@ -66,6 +66,16 @@ export class KeyLeaf {
     into.add(this.#suffixes, this.#starts[i]! + Math.max(0, ofSuffix), this.#starts[i + 1]!);
   }
 
+  /** Copies a key to `at` of `into`, which has room for it. */
+  writeKey(i: number, into: Uint8Array, at: number): void {
+    const prefix = this.#prefix;
+    const suffixes = this.#suffixes;
+    const end = this.#starts[i + 1]!;
+    let to = at;
+    for (let from = 0; from < prefix.length; from++) into[to++] = prefix.charCodeAt(from);
+    for (let from = this.#starts[i]!; from < end; from++) into[to++] = suffixes[from]!;
+  }
+
   /** How many characters a key shares with one at an earlier place. */
   sharedLength(i: number, { earlier }: { readonly earlier: number }): number {
     const suffixes = this.#suffixes;
