@@ -1,6 +1,6 @@
 export { decodeConfChange, encodeConfChange } from "./conf-change-codec.js";
 export { createRawNode } from "./create-raw-node.js";
-export { dataBytesOf, entryBytes, isLocalType, messageName } from "./messages.js";
+export { entryBytes, isLocalType, messageName, payloadBytes } from "./messages.js";
 export type {
   Backlog,
   FollowerState,

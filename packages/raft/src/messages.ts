@@ -95,8 +95,3 @@ export function payloadBytes(entries: readonly Entry[]): number {
   for (let i = 0; i < entries.length; i++) sum += entries[i]!.data.length;
   return sum;
 }
-
-/** Of the data of its entries. */
-export function dataBytesOf({ entries }: Message): number {
-  return entries.reduce((sum, { data }) => sum + data.length, 0);
-}

@@ -1,4 +1,4 @@
-import { dataBytesOf, type Message, MessageType, type RawNode } from "@kvorum/raft";
+import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 
 type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
@@ -57,16 +57,16 @@ export class EarlyAppends {
     if (message.index < (kept.at(-1)?.index ?? Number.POSITIVE_INFINITY)) this.#ticks = 0;
     // Two may begin at one place, and both count: one with entries, one with a commit index alone.
     kept.splice(kept.findLastIndex(({ index }) => index >= message.index) + 1, 0, message);
-    this.#bytes += dataBytesOf(message);
+    this.#bytes += payloadBytes(message.entries);
     const countMax = serverLimits.earlyAppendsMax;
     while (kept.length > 1 && (this.#bytes > this.#bytesMax || kept.length > countMax)) {
-      this.#bytes -= dataBytesOf(kept.shift()!);
+      this.#bytes -= payloadBytes(kept.shift()!.entries);
     }
   }
 
   #stepNext(): void {
     const next = this.#kept.pop()!;
-    this.#bytes -= dataBytesOf(next);
+    this.#bytes -= payloadBytes(next.entries);
     this.#node.step(next);
   }
 }

@@ -1,4 +1,4 @@
-import { dataBytesOf, type Message, MessageType, type RawNode } from "@kvorum/raft";
+import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/raft";
 
 type Leader = Pick<RawNode, "step" | "isLeader" | "isTransferring">;
 
@@ -24,7 +24,7 @@ export class HeldProposals {
     if (message.type !== MessageType.Prop || !this.#node.isTransferring) return false;
     if (this.#bytes >= this.#bytesMax) return false;
     this.#held.push(message);
-    this.#bytes += dataBytesOf(message);
+    this.#bytes += payloadBytes(message.entries);
     return true;
   }
 
