@@ -12,3 +12,8 @@ it("puts the filling first, updates before other changes, and the follower last"
   expect(names("fill")).toEqual(["fill"]);
   expect(() => names("fill,backup")).toThrow("--phases backup: there are fill, restart,");
 });
+
+it("takes the updates among the names, but only with their length", () => {
+  expect(names("updates", 60)).toEqual(["fill", "updates"]);
+  expect(() => names("updates")).toThrow("as with --updates 60");
+});

@@ -32,10 +32,15 @@ export function findPhases(
   { isTimeLapse = false } = {},
 ): readonly Phase[] {
   const names = list?.split(",") ?? PHASES.map(({ name }) => name);
-  const unknown = names.find((name) => PHASES.every((phase) => phase.name !== name));
+  const unknown = names.find(
+    (name) => name !== "updates" && PHASES.every((phase) => phase.name !== name),
+  );
   if (unknown !== undefined) {
     const known = PHASES.map(({ name }) => name).join(", ");
     throw new BenchError("USAGE", `--phases ${unknown}: there are ${known}`);
+  }
+  if (names.includes("updates") && updateMinutes === 0) {
+    throw new BenchError("USAGE", "--phases updates: say how long, as with --updates 60");
   }
   const phaseOf = isTimeLapse ? timeLapseOf : updatesFor;
   const updates = updateMinutes > 0 ? [phaseOf(updateMinutes)] : [];
