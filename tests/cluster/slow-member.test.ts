@@ -9,7 +9,11 @@ import { kv, lease, maintenance, put, range } from "../support/rpc.js";
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
 const PATIENT = { timeout: 60_000 };
-const LARGE = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
+
+async function putLarge({ rpc }: ClusterMember, megabytes: number): Promise<void> {
+  const large = put({ key: Buffer.from("large"), value: Buffer.alloc(MB) });
+  for (let i = 0; i < megabytes; i++) await settled(() => rpc.call(kv.put, large));
+}
 
 const leaderKnownTo = async ({ rpc }: ClusterMember) =>
   (await rpc.call(maintenance.status, {})).leader;
@@ -114,7 +118,7 @@ test("a leader that applies nothing lets another lead, so that leases expire", a
     const stall = join(stalled.spec.dataDir, "member", "stall");
     writeFileSync(stall, "");
     // More than its write buffer takes.
-    for (let i = 0; i < 75; i++) await settled(() => other.rpc.call(kv.put, LARGE));
+    await putLarge(other, 75);
     const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
     const key = Buffer.from("lock");
     await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
@@ -135,7 +139,7 @@ test("a leader that applies too slowly lets one lead that keeps pace", async () 
     const [behind, fit] = await followersByConnection(cluster);
     for (const { spec } of [leader, behind])
       writeFileSync(join(spec.dataDir, "member", "slow"), "");
-    for (let i = 0; i < 200; i++) await settled(() => fit.rpc.call(kv.put, LARGE));
+    await putLarge(fit, 200);
     await expect
       .poll(() => leader.log, PATIENT)
       .toContain("this leader applies entries too slowly");
@@ -154,7 +158,7 @@ test("a leader that stops hands over to the member that has applied most", async
     const leader = await cluster.leader();
     const [behind, fit] = await followersByConnection(cluster);
     writeFileSync(join(behind.spec.dataDir, "member", "stall"), "");
-    for (let i = 0; i < 100; i++) await settled(() => fit.rpc.call(kv.put, LARGE));
+    await putLarge(fit, 100);
     await leader.stop();
     expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
   } finally {

@@ -39,6 +39,7 @@ export function encodeKeyValue(fields: KeyValueFields, slab?: Slab): Buffer {
 /**
  * As `encodeKeyValue` without value and lease, of a key in the index. Its bytes go there without
  * becoming a string, which would take most of the time of a range with keys_only.
+ * @returns a copy, the caller's to keep
  */
 export function encodeIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevision): Buffer {
   const { created, main, version } = found;

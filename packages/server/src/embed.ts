@@ -32,8 +32,8 @@ export interface EmbeddedServer {
 /**
  * Starts a member in this process; resolves when it serves. It touches nothing global: several may
  * run side by side, each on its own data directory.
- * @throws StartError naming what failed; Error for an option that is wrong, or no `dataDir` for
- *   an engine that needs one
+ * @throws StartError naming what failed, or that the member was removed from its cluster; Error for
+ *   an option that is wrong, or no `dataDir` for an engine that needs one
  */
 export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServer> {
   const { onLogLine } = options;

@@ -19,7 +19,7 @@ export class HeldProposals {
     this.#bytesMax = bytesMax;
   }
 
-  /** @returns false for a message that the core is to have now */
+  /** @returns whether it keeps the message, whose bytes must not change then */
   holds(message: Message): boolean {
     if (message.type !== MessageType.Prop || !this.#node.isTransferring) return false;
     if (this.#bytes >= this.#bytesMax) return false;

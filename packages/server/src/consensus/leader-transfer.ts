@@ -27,8 +27,9 @@ interface Voter {
   readonly match: LogIndex;
   /** One that does not tell is taken to have applied what it has. */
   readonly applied: LogIndex;
+  /** It has answered no heartbeat for half an election time-out. */
   readonly isSilent: boolean;
-  /** Of its connection. */
+  /** When its connection began, on the clock's `nowMs`. */
   readonly sinceMs: number;
 }
 
@@ -36,7 +37,7 @@ interface Voter {
 export class LeaderTransfer {
   readonly #options: LeaderTransferOptions;
   #givesWayFromMs = Number.NEGATIVE_INFINITY;
-  /** That there is nobody to give way to. */
+  /** From then on the log may say again that there is nobody to give way to. */
   #complainsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LeaderTransferOptions) {
@@ -92,7 +93,7 @@ export class LeaderTransfer {
     await this.#tryMoveTo(target);
   }
 
-  /** The fittest voter that has all committed entries, and has applied them up to `appliedMin`. */
+  /** The fittest voter that has all committed entries and has applied `appliedMin`, if there is one. */
   successor(appliedMin: LogIndex): MemberId | undefined {
     const { committedIndex } = this.#options.consensus.node;
     return this.#voters().find(
