@@ -65,7 +65,15 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
       repeat(60, () => frame(FrameType.PRIORITY, 0, 1, Buffer.alloc(5))),
     ],
     ["unknown frames", repeat(60, () => frame(0x77, 0, 0))],
-    ["tiny WINDOW_UPDATE (CVE-2019-9511)", repeat(60, () => windowUpdate(0, 1))],
+    [
+      "tiny WINDOW_UPDATE of closed windows (CVE-2019-9511)",
+      Buffer.concat([
+        settingsFrame([Setting.INITIAL_WINDOW_SIZE, 0]),
+        repeat(60, (i) =>
+          Buffer.concat([headersFrame(2 * i + 1, requestFields(HANG)), windowUpdate(2 * i + 1, 1)]),
+        ),
+      ]),
+    ],
     [
       "PING acknowledgements",
       repeat(60, () => frame(FrameType.PING, Flag.ACK, 0, Buffer.alloc(8))),
@@ -89,6 +97,20 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     client.send(flood);
     expect((await client.goAway()).errorCode).toBe(ErrorCode.ENHANCE_YOUR_CALM);
     await client.closed();
+  });
+
+  it("but not the tiny WINDOW_UPDATE that gRPC's C core sends with each call", async () => {
+    const { client } = await start(BURST);
+    const call = (id: number) =>
+      Buffer.concat([
+        headersFrame(id, requestFields(UNARY)),
+        windowUpdate(id, 5),
+        dataFrame(id, grpcMessage(Buffer.alloc(1)), Flag.END_STREAM),
+        windowUpdate(0, 6),
+      ]);
+    client.send(repeat(60, (i) => call(2 * i + 1)));
+    expect((await client.trailers(119)).get("grpc-status")).toBe("0");
+    client.close();
   });
 
   it("but a steady rate below the limit is borne", async () => {

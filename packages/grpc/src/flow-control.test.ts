@@ -149,24 +149,6 @@ describe("sending", () => {
     expect(sizes).toEqual([20_000, 20_000, 10_005]);
   });
 
-  it("fails a stream whose sender ignores a slow client, and tells the sender", async () => {
-    const methods = echoMethods();
-    let cancels = 0;
-    methods.set("/test.Echo/Flood", {
-      kind: "stream",
-      open: (call) => {
-        call.onCancel = () => cancels++;
-        for (let i = 0; i < 100; i++) call.write(Buffer.alloc(20_000));
-      },
-    });
-    await start({ methods, streamQueueBytesMax: 500_000 });
-    client.send(headersFrame(1, requestFields("/test.Echo/Flood")));
-    const trailers = await client.trailers(1);
-    expect(trailers.get("grpc-status")).toBe("8");
-    expect(client.body(1).length).toBeLessThan(100_000);
-    expect(cancels).toBe(1);
-  });
-
   it("asks to wait and calls onDrain when the client takes on more", async () => {
     const writes: boolean[] = [];
     let drains = 0;

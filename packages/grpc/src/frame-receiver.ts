@@ -154,12 +154,10 @@ export class FrameReceiver implements FrameSink {
 
   #onWindowUpdate(streamId: number, increment: number): void {
     const host = this.#host;
-    if (increment < host.context.limits.tinyWindowUpdateBytes) {
-      host.guard.onIdleFrame(host.nowMs);
-    }
     if (streamId === 0) {
       if (increment === 0) throw protocolError("WINDOW_UPDATE of 0");
       host.sender.growConnectionWindow(increment);
+      this.#countIfTiny(host.sender.connectionWindow);
       return;
     }
     const stream = host.streams.get(streamId);
@@ -169,7 +167,15 @@ export class FrameReceiver implements FrameSink {
       host.resetStream(streamId, ErrorCode.PROTOCOL_ERROR);
     } else if (!host.sender.growStreamWindow(stream, increment)) {
       host.resetStream(streamId, ErrorCode.FLOW_CONTROL_ERROR);
+    } else {
+      this.#countIfTiny(stream.sendWindow);
     }
+  }
+
+  /** The window counts, not its increment: gRPC's C core adds 5 bytes to a wide one with each call. */
+  #countIfTiny(windowBytes: number): void {
+    const host = this.#host;
+    if (windowBytes < host.context.limits.tinyWindowBytes) host.guard.onIdleFrame(host.nowMs);
   }
 
   #onReset(streamId: number): void {

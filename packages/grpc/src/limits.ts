@@ -55,8 +55,8 @@ export interface TransportLimits {
   /** Frames that move nothing (empty DATA, PRIORITY, unknown types...): CVE-2019-9518, -9513. */
   readonly idleFrameBurst: number;
   readonly idleFramesPerSecond: number;
-  /** A WINDOW_UPDATE below this counts as one that moves nothing: CVE-2019-9511 (data dribble). */
-  readonly tinyWindowUpdateBytes: number;
+  /** A WINDOW_UPDATE that leaves a window below this moves nothing: CVE-2019-9511 (data dribble). */
+  readonly tinyWindowBytes: number;
   /**
    * Replies outside flow control (acknowledgements, resets, trailers) that wait for a client which
    * does not read, above which it is closed: CVE-2019-9512, -9514, -9515.
@@ -140,7 +140,7 @@ export const defaultLimits: TransportLimits = {
   settingsPerSecond: 10,
   idleFrameBurst: 10_000,
   idleFramesPerSecond: 1_000,
-  tinyWindowUpdateBytes: 32,
+  tinyWindowBytes: 32,
   unreadReplyBytesMax: 4 * MIB,
   pingStrikesMax: 2,
   idlePingIntervalMs: 2 * 60 * 60 * 1000,

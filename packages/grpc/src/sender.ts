@@ -45,7 +45,8 @@ export class Sender implements StreamSender {
   readonly #host: SenderHost;
   readonly #limits: TransportLimits;
   readonly #counters: TransportCounters;
-  #connectionWindow = INITIAL_WINDOW_BYTES;
+  /** Bytes of DATA that the client takes on all streams together. */
+  connectionWindow = INITIAL_WINDOW_BYTES;
   /** What the client grants a new stream: its SETTINGS_INITIAL_WINDOW_SIZE. */
   initialWindow = INITIAL_WINDOW_BYTES;
   /** The client's SETTINGS_MAX_FRAME_SIZE. */
@@ -69,7 +70,7 @@ export class Sender implements StreamSender {
 
   /** Is there something that could be sent now? */
   get canProgress(): boolean {
-    return this.#ring.length > 0 ? this.#connectionWindow > 0 : this.#waiting.length > 0;
+    return this.#ring.length > 0 ? this.connectionWindow > 0 : this.#waiting.length > 0;
   }
 
   /** Is there so much output that streams of many messages wait for their next turn? */
@@ -154,7 +155,7 @@ export class Sender implements StreamSender {
     const { output } = this;
     const left = output.bytes.length - output.offset - FRAME_HEADER_BYTES;
     const isRoomy = left >= bytesMin && left >= ROOM_BYTES_MIN;
-    const frameMax = Math.min(this.frameBytesMax, this.#connectionWindow, stream.sendWindow);
+    const frameMax = Math.min(this.frameBytesMax, this.connectionWindow, stream.sendWindow);
     const room = Math.min(frameMax, isRoomy ? left : Math.max(bytesMin, FRAME_BYTES_MIN));
     output.reserve(FRAME_HEADER_BYTES + room);
     this.#space.bytes = output.bytes;
@@ -173,7 +174,7 @@ export class Sender implements StreamSender {
     this.output.offset += length;
     this.#counters.sentBytes += length;
     stream.sendWindow -= length;
-    this.#connectionWindow -= length;
+    this.connectionWindow -= length;
     if (this.#isPortionFull && !stream.wantsDrain && !this.#feedsOn(stream)) {
       stream.wantsDrain = true;
       this.#waiting.push(stream);
@@ -214,7 +215,7 @@ export class Sender implements StreamSender {
       // One round: every stream in the ring sends a frame; those that can go on stay in it.
       this.#ring = [];
       for (let i = 0; i < ring.length; i++) {
-        if (this.output.pendingBytes >= highBytes || this.#connectionWindow <= 0) {
+        if (this.output.pendingBytes >= highBytes || this.connectionWindow <= 0) {
           this.#ring = ring.slice(i).concat(this.#ring);
           return this.output.pendingBytes - before;
         }
@@ -227,8 +228,8 @@ export class Sender implements StreamSender {
 
   /** @throws Http2Error FLOW_CONTROL_ERROR when the window overflows */
   growConnectionWindow(bytes: number): void {
-    if (this.#connectionWindow + bytes > WINDOW_BYTES_MAX) throw windowOverflow();
-    this.#connectionWindow += bytes;
+    if (this.connectionWindow + bytes > WINDOW_BYTES_MAX) throw windowOverflow();
+    this.connectionWindow += bytes;
     if (this.#ring.length > 0) this.#host.wake();
   }
 
@@ -258,7 +259,7 @@ export class Sender implements StreamSender {
   #windowsHold(stream: Stream, bytes: number): boolean {
     return (
       this.#ring.length === 0 &&
-      bytes <= this.#connectionWindow &&
+      bytes <= this.connectionWindow &&
       bytes <= stream.sendWindow &&
       stream.queuedBytes === 0 &&
       this.output.pendingBytes < this.#limits.outputHighBytes
@@ -274,7 +275,7 @@ export class Sender implements StreamSender {
     writeFrameHeader(output, bytes, FrameType.DATA, Flag.NONE, stream.id);
     if (!isPlain) writePrefix(output, length);
     stream.sendWindow -= bytes;
-    this.#connectionWindow -= bytes;
+    this.connectionWindow -= bytes;
     this.#host.wake();
   }
 
@@ -289,7 +290,7 @@ export class Sender implements StreamSender {
     return (
       stream.isFeed &&
       stream.queuedBytes <= stream.sendWindow &&
-      queuedBytes <= this.#connectionWindow &&
+      queuedBytes <= this.connectionWindow &&
       queuedBytes + output.pendingBytes < this.#limits.feedHighBytes
     );
   }
@@ -320,7 +321,7 @@ export class Sender implements StreamSender {
     const count = Math.min(
       queue.bytes,
       stream.sendWindow,
-      this.#connectionWindow,
+      this.connectionWindow,
       this.frameBytesMax,
     );
     if (count <= 0) return;
@@ -329,7 +330,7 @@ export class Sender implements StreamSender {
     queue.moveTo(this.output, count, this.#limits.copyReplyBytesMax);
     this.queuedBytes -= count;
     stream.sendWindow -= count;
-    this.#connectionWindow -= count;
+    this.connectionWindow -= count;
     if (queue.bytes === 0 && stream.ended) {
       this.#writeEnd(stream);
       return;

@@ -201,26 +201,26 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
 
   write(message: Uint8Array): boolean {
     if (this.ended || this.cancelled) return false;
-    const queuedBefore = this.queuedBytes;
+    const hadToWait = this.wantsDrain;
     this.#host.sender.send(this, message);
     this.head.method?.observer?.sent(1);
-    return this.#mayGoOn(queuedBefore);
+    return this.#mayGoOn(hadToWait);
   }
 
   writeParts(parts: readonly MessagePart[]): boolean {
     if (this.ended || this.cancelled) return false;
-    const queuedBefore = this.queuedBytes;
+    const hadToWait = this.wantsDrain;
     this.#host.sender.sendParts(this, parts);
     this.head.method?.observer?.sent(1);
-    return this.#mayGoOn(queuedBefore);
+    return this.#mayGoOn(hadToWait);
   }
 
   writeFramed(scratch: Uint8Array, length: number, messages: number): boolean {
     if (this.ended || this.cancelled) return false;
-    const queuedBefore = this.queuedBytes;
+    const hadToWait = this.wantsDrain;
     this.#host.sender.sendFramed(this, scratch, length);
     this.head.method?.observer?.sent(messages);
-    return this.#mayGoOn(queuedBefore);
+    return this.#mayGoOn(hadToWait);
   }
 
   openFrame(bytesMin: number): FrameSpace | undefined {
@@ -286,10 +286,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.begun) this.head.method?.observer?.ended(this, this.statusCode);
   }
 
-  /** Applies the bound on one stream's queue after a write. */
-  #mayGoOn(queuedBefore: number): boolean {
+  /** Applies the bound on one stream's queue after a write. It spares a handler that waits when told. */
+  #mayGoOn(hadToWait: boolean): boolean {
     const { streamQueueBytesMax } = this.#host.context;
-    if (queuedBefore > 0 && this.queuedBytes > streamQueueBytesMax) {
+    if (hadToWait && this.queuedBytes > streamQueueBytesMax) {
       this.#host.sender.dropQueue(this);
       this.fail(
         Status.RESOURCE_EXHAUSTED,

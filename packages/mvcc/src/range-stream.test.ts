@@ -37,6 +37,14 @@ test("chunks double while they are small and halve when they are large", () => {
   expect(sizes(100).slice(0, 4)).toEqual([10, 5, 2, 2]);
 });
 
+test("a chunk that was sized by small values ends early among large ones", () => {
+  for (let i = 0; i < 30; i++) opened.store.put(putOf(`k${200 + i}`, "x".repeat(1024 ** 2)));
+  const chunks = [...opened.store.rangeChunks(rangeOf(all), 1e6)];
+  const bytes = chunks.map(({ kvs }) => kvs.reduce((sum, { length }) => sum + length, 0));
+  expect(Math.max(...bytes)).toBeLessThan(limits.replyReadBytes + 1024 ** 2);
+  expect(chunks.flatMap(({ kvs }) => kvs)).toHaveLength(130);
+});
+
 test("only the last chunk has the revision, more and the count", () => {
   const chunks = [...opened.store.rangeChunks(rangeOf(all, { limit: 30 }), 1e6)];
   expect(chunks.map(({ last }) => last)).toEqual([

@@ -95,7 +95,7 @@ function* chunksOf(
     }
     yield { kvs: chunk.kvs, last: undefined };
     from = chunk.next;
-    // It has fewer than were asked for when it has waited for the disk.
+    // It has fewer than were asked for when it has waited for the disk, or met large values.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
@@ -141,6 +141,7 @@ function readChunk(
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
     const isTimeToLook = kvs.length % limits.rangeStallRecords === 0;
     if (isTimeToLook && state.clock.nowMs() >= stallsAtMs) keysMax = kvs.length;
+    if (bytes >= limits.replyReadBytes) keysMax = kvs.length;
     if (kvs.length === keysMax) lastKey = key();
     return true;
   });
