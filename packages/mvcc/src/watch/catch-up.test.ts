@@ -283,6 +283,23 @@ describe("reset", () => {
   });
 });
 
+it("goes on after an output that was blocked has taken a full queue at once", async () => {
+  // With a watcher, the log in memory keeps these revisions.
+  create("other");
+  store.put("a", "v".repeat(100_000));
+  for (let i = 0; i < 4; i++) store.put("b", "v".repeat(600_000));
+  create("a", { startRevision: 2 });
+  create("b", { startRevision: 2 });
+  output.accepts = () => false;
+  await settle();
+  output.accepts = () => true;
+  output.isBlocked = false;
+  stream.drained();
+  await settle();
+  const events = output.take().flatMap((response) => response.events);
+  expect(events.map(({ kv }) => kv!.modRevision)).toEqual([2, 3, 4, 5, 6]);
+});
+
 describe("a client that takes one response at a time", () => {
   /** Four watchers, each three responses behind. */
   beforeEach(() => {

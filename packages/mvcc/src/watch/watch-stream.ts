@@ -166,6 +166,8 @@ export class WatchStream implements HubStream {
     const { chunk, frames } = this.#core;
     const isOpen = this.#queue.flush({ output, chunk, frames, fragmentBytes });
     if (!isOpen) this.#isBlocked = true;
+    // The catch-up leaves a stream whose queue is full, and no `drained` follows an open output.
+    else if (this.canCatchUp) this.#core.catchUpSoon(this);
   }
 
   advance(watcher: Watcher, batch: Batch | undefined, next: MainRevision): void {
