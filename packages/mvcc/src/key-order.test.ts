@@ -35,3 +35,9 @@ test("sorts random texts with long common prefixes", () => {
   const expected = texts.toSorted((left, right) => (left < right ? -1 : left > right ? 1 : 0));
   expect(sorted(texts)).toEqual(expected);
 });
+
+test("sorts texts of which each step tells only one from the others", () => {
+  const longest = `${"a".repeat(40_000)}bbbb`;
+  const texts = Array.from({ length: 10_000 }, (_, i) => longest.slice(-4 * (i + 1)));
+  expect(Array.from(orderOfTexts(texts))).toEqual(texts.map((_, i) => i).reverse());
+});

@@ -18,6 +18,8 @@ export function orderOfTexts(texts: readonly string[]): Uint32Array {
 const TEXTS_MAX = 2 ** 20;
 /** Runs up to this length are sorted by comparing. */
 const SHORT_RUN = 16;
+/** So are texts that are equal this far: each further step would take another frame of the stack. */
+const DEPTH_MAX = 1_024;
 
 /** `order` holds ascending indexes of texts that are equal before `depth`. */
 function sortRun(texts: readonly string[], order: Uint32Array, depth: number): void {
@@ -50,7 +52,7 @@ function sortRun(texts: readonly string[], order: Uint32Array, depth: number): v
 function sortEqualRun(texts: readonly string[], run: Uint32Array, start: number): void {
   let isEnding = false;
   for (const i of run) if (texts[i]!.length < start + 4) isEnding = true;
-  if (isEnding) {
+  if (isEnding || start > DEPTH_MAX) {
     const sorted = Array.from(run).sort((left, right) => compareTexts(texts, left, right));
     run.set(sorted);
   } else sortRun(texts, run, start + 4);

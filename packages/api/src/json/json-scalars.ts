@@ -22,10 +22,17 @@ export function parseInteger(text: string, { min, max }: IntegerRange): bigint |
   const match = NUMBER.exec(text);
   if (match === null) return undefined;
   const [, sign, whole = "", fraction = "", exponentText = "0"] = match;
-  const digits = shiftPoint(whole, fraction.replace(/0+$/, ""), Number(exponentText));
+  const digits = shiftPoint(whole, withoutEndZeros(fraction), Number(exponentText));
   if (digits === undefined || (sign === "-" && min === 0n)) return undefined;
   const value = BigInt(sign + digits);
   return value < min || value > max ? undefined : value;
+}
+
+/** An expression would try each zero as the first of the end, in quadratic time. */
+function withoutEndZeros(digits: string): string {
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  return digits.slice(0, end);
 }
 
 /** The digits of an integer, or undefined when some stand behind the point, or there are too many. */
@@ -39,6 +46,7 @@ function shiftPoint(whole: string, fraction: string, exponent: number): string |
   }
   if (fraction !== "") return undefined;
   const kept = Math.max(0, whole.length + exponent);
+  if (kept > DIGITS_MAX) return undefined;
   return /^0*$/.test(whole.slice(kept)) ? whole.slice(0, kept) || "0" : undefined;
 }
 

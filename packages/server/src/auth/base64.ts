@@ -1,7 +1,8 @@
-const STANDARD = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+/** Without a repeated group, for each round of which V8 keeps a frame until its stack is full. */
+const STANDARD = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Standard base64 with its padding, as Go's StdEncoding takes it; undefined for anything else. */
 export function decodeBase64(text: string): Buffer | undefined {
   const bare = text.replace(/[\r\n]/g, "");
-  return STANDARD.test(bare) ? Buffer.from(bare, "base64") : undefined;
+  return bare.length % 4 === 0 && STANDARD.test(bare) ? Buffer.from(bare, "base64") : undefined;
 }

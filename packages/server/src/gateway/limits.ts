@@ -21,6 +21,8 @@ export interface GatewayLimits {
   readonly replyBytesMax: number;
   /** JSON that a stream's client has not read, above which its call fails. */
   readonly streamQueueBytesMax: number;
+  /** Messages of a stream's client that wait for the handler, above which the call fails. */
+  readonly streamWaitingBytesMax: number;
 }
 
 export const gatewayLimits: GatewayLimits = {
@@ -30,4 +32,5 @@ export const gatewayLimits: GatewayLimits = {
   bodyTimeoutMs: 300_000,
   replyBytesMax: 16 * MIB,
   streamQueueBytesMax: 64 * MIB,
+  streamWaitingBytesMax: 8 * MIB,
 };

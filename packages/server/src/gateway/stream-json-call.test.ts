@@ -158,4 +158,16 @@ describe("a call of streams", () => {
     expect([mayGoOn, isTold]).toEqual([false, true]);
     expect(answer.body).toMatch(/\{"error":\{"code":8,"message":"too many messages wait/);
   });
+
+  it("fails when its client goes on sending to a handler that has paused", async () => {
+    let cancels = 0;
+    const stream: Open = (call) => {
+      call.onCancel = () => cancels++;
+      call.pause();
+    };
+    await serve({ [WATCH]: { stream } }, { limits: { streamWaitingBytesMax: 10_000 } });
+    const answer = await ask("/v3/watch", "{}".repeat(1_000));
+    expect(answer.body).toMatch(/"code":8,"message":"too many messages wait for the server/);
+    expect(cancels).toBe(1);
+  });
 });

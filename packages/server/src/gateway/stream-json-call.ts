@@ -13,6 +13,9 @@ import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./me
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
 
+/** What a message that waits takes beside its bytes, about. */
+const MESSAGE_OVERHEAD_BYTES = 128;
+
 /** A streaming call whose messages become lines of a response: {"result":...}, or {"error":...}. */
 export class StreamJsonCall implements StreamCall {
   readonly path: string;
@@ -28,6 +31,7 @@ export class StreamJsonCall implements StreamCall {
   state: unknown = undefined;
   readonly #context: CallContext;
   readonly #received: Buffer[] = [];
+  #receivedBytes = 0;
   /** Of a message that comes in pieces, which becomes JSON as a whole. */
   #pieces: MessagePart[] = [];
   #pieceBytesLeft = 0;
@@ -60,7 +64,12 @@ export class StreamJsonCall implements StreamCall {
 
   /** A message of the client's; it waits while the handler has paused. */
   receive(message: Buffer): void {
+    if (this.#receivedBytes > this.#context.limits.streamWaitingBytesMax) {
+      this.#overflow("too many messages wait for the server: read answers before sending more");
+      return;
+    }
     this.#received.push(message);
+    this.#receivedBytes += message.length + MESSAGE_OVERHEAD_BYTES;
     this.#deliver();
   }
 
@@ -88,8 +97,7 @@ export class StreamJsonCall implements StreamCall {
     const mayGoOn = response.write(`{"result":${json}}\n`);
     route.method.observer?.sent(1);
     if (response.writableLength > this.#context.limits.streamQueueBytesMax) {
-      this.fail(Status.RESOURCE_EXHAUSTED, "too many messages wait for the client");
-      this.onCancel?.();
+      this.#overflow("too many messages wait for the client");
     }
     return mayGoOn;
   }
@@ -142,10 +150,16 @@ export class StreamJsonCall implements StreamCall {
     if (this.callEnd.finish(code)) this.#endWith({ code, message });
   }
 
+  #overflow(message: string): void {
+    this.fail(Status.RESOURCE_EXHAUSTED, message);
+    this.onCancel?.();
+  }
+
   #deliver(): void {
     while (!this.#isPaused && !this.callEnd.isOver) {
       const message = this.#received.shift();
       if (message === undefined) break;
+      this.#receivedBytes -= message.length + MESSAGE_OVERHEAD_BYTES;
       this.#context.traffic.receivedBytes += message.length;
       this.#context.route.method.observer?.received();
       this.onMessage?.(message);
