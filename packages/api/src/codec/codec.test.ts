@@ -14,12 +14,14 @@ import {
   TxnResponse,
 } from "../gen/rpc.js";
 import type { RawResponse, RawTxnResponse } from "../raw.js";
+import { NOT_PLAIN, plainTxnPutBytes } from "./plain-txn.js";
 import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.js";
 import {
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
+  readTxn,
 } from "./requests.js";
 import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.js";
 import { WireError, WireReader } from "./wire-reader.js";
@@ -330,6 +332,19 @@ test("a number that must be exact is refused where it can't be; an id may have a
 test("field 0 is no end of a message", () => {
   const bytes = Buffer.from("000a0161", "hex");
   expect(() => new WireReader(bytes).tag()).toThrow(/illegal tag 0/);
+});
+
+test.each([
+  ["a put whose key reaches into what follows", "120412020a016b"],
+  ["a length of 33 bits", "120912070a81808080106b"],
+  ["a tag of 33 bits", "120912078a80808010016b"],
+  ["a lease of 65 bits", "1210120e0a016b18ffffffffffffffffff03"],
+  ["a revision of 65 bits", "0a0e1a016b30ffffffffffffffffff03120812060a016b120176"],
+])("%s is refused in a request as by Go, and still read from the log", (_name, hex) => {
+  const bytes = Buffer.from(hex, "hex");
+  expect(() => decodeTxnRequest(bytes)).toThrow(WireError);
+  expect(plainTxnPutBytes(bytes, 128)).toBe(NOT_PLAIN);
+  expect(readTxn(new WireReader(bytes), bytes.length).success).toHaveLength(1);
 });
 
 test("taken bytes are not written again, however long they are", () => {

@@ -61,7 +61,8 @@ function isPlainCompare(message: Uint8Array, start: number, end: number): boolea
     case 0x28: // create revision
     case 0x30: // mod revision
     case 0x40: // lease
-      return varintEnd(message, at + 1, end) === end;
+      // A varint of ten bytes may overflow.
+      return end - at <= 10 && varintEnd(message, at + 1, end) === end;
     case Tag.compare.value:
       return fieldEnd(message, at, end) === end;
     default:

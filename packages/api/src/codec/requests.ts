@@ -17,22 +17,33 @@ const EMPTY = Buffer.alloc(0);
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodePutRequest(bytes: Uint8Array): PutRequest {
-  return readPut(new WireReader(bytes), bytes.length);
+  return decode(bytes, readPut);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
-  return readRange(new WireReader(bytes), bytes.length);
+  return decode(bytes, readRange);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
-  return readDeleteRange(new WireReader(bytes), bytes.length);
+  return decode(bytes, readDeleteRange);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError also when it nests too deep */
 export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
-  return readTxn(new WireReader(bytes), bytes.length);
+  return decode(bytes, readTxn);
+}
+
+/** As strict as etcd. Entries of the log are read without this check: they may be older than it. */
+function decode<Request>(
+  bytes: Uint8Array,
+  read: (reader: WireReader, end: number) => Request,
+): Request {
+  const reader = new WireReader(bytes);
+  const request = read(reader, bytes.length);
+  if (reader.flaw !== undefined) throw new WireError(reader.flaw);
+  return request;
 }
 
 /** A nested transaction deeper than this is refused, as the generated decoder does. */
@@ -73,6 +84,7 @@ export function readPut(reader: WireReader, end: number): PutRequest {
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return request;
 }
 
@@ -139,6 +151,7 @@ function readRange(reader: WireReader, end: number): RangeRequest {
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return request;
 }
 
@@ -160,6 +173,7 @@ export function readDeleteRange(reader: WireReader, end: number): DeleteRangeReq
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return request;
 }
 
@@ -182,6 +196,7 @@ export function readTxn(reader: WireReader, end: number, depth = 0): TxnRequest 
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return request;
 }
 
@@ -209,6 +224,7 @@ function readRequestOp(reader: WireReader, end: number, depth: number): RequestO
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return op;
 }
 
@@ -254,5 +270,6 @@ function readCompare(reader: WireReader, end: number): Compare {
         reader.skipField(tag);
     }
   }
+  reader.leave(end);
   return compare;
 }

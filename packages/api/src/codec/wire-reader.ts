@@ -20,6 +20,11 @@ export class WireReader {
   readonly buffer: Buffer;
   position: number;
   readonly end: number;
+  /**
+   * Why Go's decoder refuses what was read so far, though it could be read. A client's bytes go into
+   * the log as they are, and a member of etcd ends at such an entry.
+   */
+  flaw: string | undefined = undefined;
 
   constructor(bytes: Uint8Array, position = 0, end = bytes.length) {
     this.buffer = asBuffer(bytes);
@@ -30,12 +35,12 @@ export class WireReader {
   /** Field number and wire type together, or 0 at the end. */
   tag(): number {
     if (this.position >= this.end) return 0;
-    const tag = this.varint32();
+    const tag = this.#unsigned32();
     if (tag < FIRST_TAG) throw new WireError(`illegal tag ${tag} before byte ${this.position}`);
     return tag;
   }
 
-  /** A varint whose low 32 bits matter: tags, lengths, enums, booleans. Unsigned. */
+  /** A varint whose low 32 bits matter: enums, booleans. Unsigned. */
   varint32(): number {
     const buffer = this.buffer;
     let byte = buffer[this.position++]!;
@@ -44,6 +49,7 @@ export class WireReader {
     for (let shift = 7; shift < 70; shift += 7) {
       byte = buffer[this.position++]!;
       if (shift < 32) value |= (byte & 0x7f) << shift;
+      if (shift === 63) this.#checkTenthByte();
       if (byte < 0x80) return this.#inside(value >>> 0);
     }
     throw new WireError(`varint longer than 10 bytes before byte ${this.position}`);
@@ -65,6 +71,7 @@ export class WireReader {
     for (let factor = 1; shift < 70; shift += 7, factor *= 128) {
       byte = buffer[this.position++]!;
       high += (byte & 0x7f) * factor;
+      if (shift === 63) this.#checkTenthByte();
       if (byte < 0x80) return this.#inside(saturate(low, high % TWO_36));
     }
     throw new WireError(`varint longer than 10 bytes before byte ${this.position}`);
@@ -95,7 +102,7 @@ export class WireReader {
 
   /** Start of a length-delimited field's content: returns its end; `position` is its start. */
   delimited(): number {
-    const length = this.varint32();
+    const length = this.#unsigned32();
     const end = this.position + length;
     if (end > this.end) {
       throw new WireError(
@@ -137,10 +144,33 @@ export class WireReader {
     this.#inside(0);
   }
 
+  /** The fields of a message within a larger one were read, which ends at `end`. */
+  leave(end: number): void {
+    if (this.position !== end)
+      this.flaw = `a field reaches beyond its message's end at byte ${end}`;
+  }
+
+  /** A tag or a length. */
+  #unsigned32(): number {
+    const start = this.position;
+    const value = this.varint32();
+    if (this.position - start > 4 && varintValue64(this.buffer, start, this.position) >> 32n > 0n) {
+      this.flaw = `tag or length of more than 32 bits at byte ${start}`;
+    }
+    return value;
+  }
+
   #skipVarint(): void {
-    const end = varintEnd(this.buffer, this.position, this.end);
-    if (end < 0) throw new WireError(`no varint of at most 10 bytes at byte ${this.position}`);
+    const start = this.position;
+    const end = varintEnd(this.buffer, start, this.end);
+    if (end < 0) throw new WireError(`no varint of at most 10 bytes at byte ${start}`);
     this.position = end;
+    if (end - start === 10) this.#checkTenthByte();
+  }
+
+  #checkTenthByte(): void {
+    if (this.buffer[this.position - 1]! <= 1) return;
+    this.flaw = `varint of more than 64 bits before byte ${this.position}`;
   }
 
   #inside<Value>(value: Value): Value {
