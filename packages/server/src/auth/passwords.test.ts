@@ -36,6 +36,16 @@ test("many wait their turn and all are answered", async () => {
   expect((await Promise.all(answers)).filter(Boolean)).toHaveLength(20);
 });
 
+test("nothing is worked on for a caller who has gone while it waited", async () => {
+  const hash = bytes(await passwords.hash("p"));
+  const caller = { cancelled: false };
+  const asked = Array.from({ length: 20 }, () => passwords.matches("p", hash, caller));
+  caller.cancelled = true;
+  const outcomes = await Promise.allSettled(asked);
+  expect(outcomes.filter(({ status }) => status === "fulfilled")).toHaveLength(2);
+  expect(await passwords.matches("p", hash)).toBe(true);
+});
+
 test("what is under way or waits when it is closed fails, and so does what comes later", async () => {
   const closed = new Passwords(10);
   const failures = Array.from({ length: 3 }, () => closed.hash("p").catch(String));

@@ -4,6 +4,7 @@ import { Status } from "@kvorum/grpc";
 import { bcrypt } from "./bcrypt.js";
 import { authLimits } from "./limits.js";
 import { type PasswordJob, PasswordThread } from "./password-thread.js";
+import type { Waiter } from "./tokens/tokens.js";
 
 /**
  * bcrypt, which is slow on purpose, in threads of its own. Node's thread pool writes the log: there
@@ -28,18 +29,25 @@ export class Passwords {
     this.#cost = cost;
   }
 
-  /** A hash of `password` with a salt of its own. @throws ApiError passwordTooLong */
-  async hash(password: string): Promise<string> {
+  /**
+   * A hash of `password` with a salt of its own.
+   * @throws ApiError passwordTooLong; canceled when `waiter` has gone before its turn
+   */
+  async hash(password: string, waiter?: Waiter): Promise<string> {
     if (Buffer.byteLength(password) > authLimits.passwordBytesMax)
       throw apiError("passwordTooLong");
-    return asWrittenByGo(String(await this.#inTurn({ kind: "hash", password, cost: this.#cost })));
+    const job = { kind: "hash", password, cost: this.#cost } as const;
+    return asWrittenByGo(String(await this.#inTurn(job, waiter)));
   }
 
-  /** Whether `password` is the one that `hashed` was made of; false for what is no hash. */
-  async matches(password: string, hashed: Uint8Array): Promise<boolean> {
+  /**
+   * Whether `password` is the one that `hashed` was made of; false for what is no hash.
+   * @throws ApiError canceled when `waiter` has gone before its turn
+   */
+  async matches(password: string, hashed: Uint8Array, waiter?: Waiter): Promise<boolean> {
     // The library reads a hash from a string only when it is well-formed.
     const text = Buffer.from(hashed).toString("latin1");
-    return (await this.#inTurn({ kind: "matches", password, hashed: text })) === true;
+    return (await this.#inTurn({ kind: "matches", password, hashed: text }, waiter)) === true;
   }
 
   /** Ends the threads. What is under way or waits fails. */
@@ -49,7 +57,7 @@ export class Passwords {
   }
 
   /** @throws ApiError tooManyRequests | stopped; of status UNKNOWN when there is no thread to have */
-  async #inTurn(job: PasswordJob): Promise<string | boolean> {
+  async #inTurn(job: PasswordJob, waiter: Waiter | undefined): Promise<string | boolean> {
     if (this.#waiting.length >= authLimits.passwordsWaitingMax) throw apiError("tooManyRequests");
     if (this.#running >= authLimits.passwordsAtOnceMax) {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -57,6 +65,8 @@ export class Passwords {
       this.#running++;
     }
     try {
+      // Else clients that time out and try again would keep the queue longer than their patience.
+      if (waiter?.cancelled) throw apiError("canceled");
       return await this.#work(job);
     } finally {
       // The place goes to the next in line, or is free.

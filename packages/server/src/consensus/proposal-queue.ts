@@ -40,13 +40,14 @@ export class ProposalQueue {
     this.#bytes += request.length;
   }
 
-  /** The next one that somebody waits for. */
+  /** The next one that somebody waits for; the others before it fail. */
   take(): WaitingRequest | undefined {
     for (;;) {
       const next = this.#waiting.take();
       if (next === undefined) return undefined;
       this.#bytes -= next.request.length;
       if (next.owner.isOver !== true) return next;
+      next.owner.failed(apiError("canceled"));
     }
   }
 

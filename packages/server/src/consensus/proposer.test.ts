@@ -54,6 +54,20 @@ test("proposals of one turn go to the core together, in order, and wake the loop
   expect(proposer.stat()).toEqual({ pending: 3, failed: 0 });
 });
 
+test("what was given up while there was no leader is not proposed when one comes", () => {
+  node.leader = 0n;
+  const owner = { isOver: false, applied: () => {}, failed: () => void outcomes.push("told") };
+  propose("a");
+  proposer.proposeEncoded(ids.nextLow(), Buffer.from("given up"), owner);
+  propose("b");
+  proposer.flush();
+  owner.isOver = true;
+  node.leader = 2n;
+  proposer.flush();
+  expect(node.proposed).toEqual([["a", "b"]]);
+  expect([outcomes, proposer.queuedBytes, proposer.stat().pending]).toEqual([["told"], 0, 2]);
+});
+
 test("an applied proposal finds its owner by both halves of the id", () => {
   const low = propose("a");
   expect(proposer.take(ids.high + 1, low)).toBe(undefined);
@@ -107,7 +121,7 @@ describe("with many proposals under way", () => {
     expect(proposedNames()).toEqual(["calm", "busy 4"]);
     applySome(2);
     expect(proposedNames().slice(2)).toEqual(["busy 5"]);
-    expect(outcomes).toEqual([]);
+    expect(outcomes).toEqual([0, 1, 2, 3].map((i) => `busy ${i}: etcdserver: request canceled`));
   });
 
   test("they time out, and fail when the node stops", () => {

@@ -127,6 +127,7 @@ export class Proposer {
     if (node.term !== this.#term && node.leader !== 0n) this.#beginTerm(node.term);
     if (this.#waiting.size > 0) this.#proposeWaiting();
     this.#sent.trim();
+    if (this.#queuedIds.some(this.#isAbandoned)) this.#dropAbandoned();
     if (node.leader === 0n) return;
     if (this.#lost.length > 0) this.#repeatLost();
     const ids = this.#queuedIds;
@@ -226,17 +227,34 @@ export class Proposer {
     return "taken";
   }
 
-  #repeatLost(): void {
-    const again = { ids: [] as number[], data: [] as Uint8Array[], bytes: 0 };
-    for (const { ids, data } of this.#lost) {
+  readonly #isAbandoned = (id: number): boolean => this.#pending.ownerOf(id)?.isOver === true;
+
+  /** A write that its client has given up must not overwrite what that client did next. */
+  #dropAbandoned(): void {
+    const queued = { ids: this.#queuedIds, data: this.#queuedData, bytes: this.#queuedBytes };
+    const { ids, data, bytes } = this.#stillWanted([queued]);
+    this.#queuedIds = ids;
+    this.#queuedData = data;
+    this.#queuedBytes = bytes;
+  }
+
+  /** Those that somebody waits for; the others are dropped. */
+  #stillWanted(lists: readonly Proposals[]) {
+    const wanted = { ids: [] as number[], data: [] as Uint8Array[], bytes: 0 };
+    for (const { ids, data } of lists) {
       for (const [i, id] of ids.entries()) {
-        if (this.#pending.ownerOf(id)?.isOver) this.#drop(id);
+        if (this.#isAbandoned(id)) this.#drop(id);
         if (this.#pending.ownerOf(id) === undefined) continue;
-        again.ids.push(id);
-        again.data.push(data[i]!);
-        again.bytes += data[i]!.length;
+        wanted.ids.push(id);
+        wanted.data.push(data[i]!);
+        wanted.bytes += data[i]!.length;
       }
     }
+    return wanted;
+  }
+
+  #repeatLost(): void {
+    const again = this.#stillWanted(this.#lost);
     const outcome = again.ids.length === 0 ? "taken" : this.#offer(again);
     this.#lost = outcome === "later" ? [again] : [];
     if (outcome === "refused") for (const id of again.ids) this.#drop(id);

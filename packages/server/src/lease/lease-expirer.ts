@@ -54,8 +54,13 @@ export class LeaseExpirer {
     const done = () => {
       this.#revoking.delete(id);
     };
+    const isLeader = this.#isLeader;
     try {
       const owner: ProposalOwner = {
+        // The next leader gives every lease its full time again.
+        get isOver() {
+          return !isLeader();
+        },
         applied: () => {
           this.expired++;
           done();

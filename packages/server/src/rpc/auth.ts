@@ -8,7 +8,6 @@ import {
 } from "@kvorum/api";
 import { assert, messageOf } from "@kvorum/base";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
-import type { ProposalOwner } from "../apply/pending-proposals.js";
 import type { AuthApplied } from "../auth/auth-applier.js";
 import type { AuthInfo } from "../auth/auth-info.js";
 import type { AuthStore } from "../auth/auth-store.js";
@@ -21,6 +20,7 @@ import type { ReadIndexQueue } from "../consensus/read-index.js";
 import type { Logger } from "../observe/logger.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
+import { ownerOfCall } from "./owner-of-call.js";
 import { fail, type Replier } from "./reply.js";
 
 const {
@@ -60,21 +60,21 @@ export class AuthService {
     const pb = etcdserverpb;
     const method = (
       name: string,
-      request: (message: Buffer) => Request | Promise<Request>,
+      request: (message: Buffer, call: UnaryCall) => Request | Promise<Request>,
     ): [string, Method] => [
       `/etcdserverpb.Auth/${name}`,
-      { kind: "unary", handle: (call, message) => this.#serve(call, request(message)) },
+      { kind: "unary", handle: (call, message) => this.#serve(call, request(message, call)) },
     ];
     return [
       method("AuthEnable", () => ({ authEnable: {} })),
       method("AuthDisable", () => ({ authDisable: {} })),
       method("AuthStatus", () => ({ authStatus: {} })),
       ["/etcdserverpb.Auth/Authenticate", { kind: "unary", handle: this.#authenticate }],
-      method("UserAdd", (message) => this.#userAdd(message)),
+      method("UserAdd", (message, call) => this.#userAdd(message, call)),
       method("UserGet", (m) => ({ authUserGet: decodeMessage(pb.AuthUserGetRequest, m) })),
       method("UserList", () => ({ authUserList: {} })),
       method("UserDelete", (m) => ({ authUserDelete: decodeMessage(pb.AuthUserDeleteRequest, m) })),
-      method("UserChangePassword", (message) => this.#changePassword(message)),
+      method("UserChangePassword", (message, call) => this.#changePassword(message, call)),
       method("UserGrantRole", (m) => ({
         authUserGrantRole: decodeMessage(pb.AuthUserGrantRoleRequest, m),
       })),
@@ -110,13 +110,12 @@ export class AuthService {
     { request, who }: { readonly request: Request; readonly who: AuthInfo | undefined },
     onApplied: (applied: AuthApplied) => void,
   ): void {
-    const owner: ProposalOwner = {
+    const owner = ownerOfCall(call, {
       applied(response) {
         assert(response.kind === "auth", `a call about users answers itself, not ${response.kind}`);
         onApplied(response);
       },
-      failed: (error) => fail(call, error),
-    };
+    });
     proposeRequest(this.#options, request, owner, who);
   }
 
@@ -125,23 +124,23 @@ export class AuthService {
     call.respond(replier.withHeader(bodyOf(applied)));
   }
 
-  async #userAdd(message: Buffer): Promise<Request> {
+  async #userAdd(message: Buffer, call: UnaryCall): Promise<Request> {
     const request = fitting(decodeMessage(etcdserverpb.AuthUserAddRequest, message));
     if (request.options?.noPassword) return { authUserAdd: request };
-    const hashedPassword = await this.#hash(request.password);
+    const hashedPassword = await this.#hash(request.password, call);
     return { authUserAdd: { ...request, password: "", hashedPassword } };
   }
 
   /** An empty password leaves what the client hashed itself. */
-  async #changePassword(message: Buffer): Promise<Request> {
+  async #changePassword(message: Buffer, call: UnaryCall): Promise<Request> {
     const request = decodeMessage(etcdserverpb.AuthUserChangePasswordRequest, message);
     if (request.password === "") return { authUserChangePassword: request };
-    const hashedPassword = await this.#hash(request.password);
+    const hashedPassword = await this.#hash(request.password, call);
     return { authUserChangePassword: { ...request, password: "", hashedPassword } };
   }
 
-  async #hash(password: string): Promise<string> {
-    const hash = await this.#options.passwords.hash(password);
+  async #hash(password: string, call: UnaryCall): Promise<string> {
+    const hash = await this.#options.passwords.hash(password, call);
     return Buffer.from(hash, "latin1").toString("base64");
   }
 
@@ -161,7 +160,7 @@ export class AuthService {
     if (call.cancelled) return;
     const { auth } = this.#options;
     const login = { name: request.name, password: "", simpleToken: auth.tokens.newPrefix() };
-    this.#check(request)
+    this.#check(request, call)
       .then((checkedRevision) =>
         this.#propose(call, { request: { authenticate: login }, who: undefined }, (applied) => {
           if (auth.revision === checkedRevision) this.#respondToken(call, applied);
@@ -169,20 +168,23 @@ export class AuthService {
         }),
       )
       .catch((error: unknown) => {
-        this.#logRefusal(request.name, error);
+        if (!call.cancelled) this.#logRefusal(request.name, error);
         failWith(call, error);
       });
   }
 
   /** Resolves to the revision of the auth store at which the password was right. @throws ApiError */
-  async #check({ name, password }: etcdserverpb.AuthenticateRequest): Promise<number> {
+  async #check(
+    { name, password }: etcdserverpb.AuthenticateRequest,
+    call: UnaryCall,
+  ): Promise<number> {
     const { auth, passwords } = this.#options;
     if (!auth.isEnabled) throw apiError("authNotEnabled");
     const user = auth.records.user(name);
     const { revision } = auth;
     if (user === undefined) throw apiError("authFailed");
     if (user.options?.noPassword) throw apiError("noPasswordUser");
-    if (!(await passwords.matches(password, user.password))) throw apiError("authFailed");
+    if (!(await passwords.matches(password, user.password, call))) throw apiError("authFailed");
     return revision;
   }
 

@@ -193,6 +193,10 @@ class CompactionOwner implements ProposalOwner {
     this.#options = options;
   }
 
+  get isOver(): boolean {
+    return this.#call.cancelled;
+  }
+
   applied(response: AppliedResponse): void {
     assert(response.kind === "compaction", `a compaction answers itself, not ${response.kind}`);
     if (!this.#physical) {

@@ -1,7 +1,6 @@
 import { apiError, decodeMessage, etcdserverpb, limits, ProposalField } from "@kvorum/api";
 import { assert, type LeaseId } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
-import type { ProposalOwner } from "../apply/pending-proposals.js";
 import { refuse } from "../auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { Access } from "../auth/range-permissions.js";
@@ -14,6 +13,7 @@ import type { OpenedStore } from "../state/open-store.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { KeepAlive, type Renewed } from "./keep-alive.js";
+import { type Answer, ownerOfCall } from "./owner-of-call.js";
 import { fail, type Replier } from "./reply.js";
 import { unary } from "./unary.js";
 
@@ -77,7 +77,6 @@ export class LeaseService {
         const body = { header: undefined, ID: response.id, TTL: response.ttl, error: "" };
         call.respond(replier.withHeader(LeaseGrantResponse.encode(body).finish()));
       },
-      failed: (error) => fail(call, error),
     });
   }
 
@@ -88,16 +87,15 @@ export class LeaseService {
     const request = LeaseRevokeRequest.encode(decodeMessage(LeaseRevokeRequest, message)).finish();
     this.#propose(call, ProposalField.leaseRevoke, request, {
       applied: () => call.respond(replier.withHeader(NO_BYTES)),
-      failed: (error) => fail(call, error),
     });
   }
 
   /** Any user may ask; whether the keys of a lease stand against it is seen when it is applied. */
-  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, owner: ProposalOwner): void {
+  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, answer: Answer): void {
     const { proposer, opened } = this.#options;
     this.#identified(call, (who) => {
       refuse(opened.auth.anonymousRefusal(who));
-      proposer.propose(field, request, owner, who);
+      proposer.propose(field, request, ownerOfCall(call, answer), who);
     });
   }
 

@@ -6,6 +6,7 @@ import type { Proposer } from "../consensus/proposer.js";
 import type { Downgrades } from "../membership/downgrades.js";
 import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
+import { ownerOfCall } from "./owner-of-call.js";
 import { fail, type Replier } from "./reply.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
 import { unary } from "./unary.js";
@@ -75,14 +76,14 @@ export class MaintenanceService {
     // Encoded anew, so that nothing behind an end-group tag gets into the entry.
     const request = AlarmRequest.encode(decodeMessage(AlarmRequest, message)).finish();
     const { proposer, replier } = this.#options;
-    proposer.propose(ProposalField.alarm, request, {
+    const owner = ownerOfCall(call, {
       applied(response) {
         assert(response.kind === "alarm", `an alarm answers itself, not ${response.kind}`);
         const body = { header: undefined, alarms: [...response.alarms] };
         call.respond(replier.withHeader(AlarmResponse.encode(body).finish()));
       },
-      failed: (error) => fail(call, error),
     });
+    proposer.propose(ProposalField.alarm, request, owner);
   }
 
   #status(call: UnaryCall): void {
