@@ -8,6 +8,11 @@ export const authLimits = {
   /** Time between two looks whether the entry that made a token is applied here. */
   appliedIndexPollMs: 10,
   /**
+   * After this wait the token is refused, and its client logs in again. A token from before a restore
+   * names an entry that may never come. Source: the time-out of a request with the default flags.
+   */
+  tokenWaitMs: 7_000,
+  /**
    * Passwords that are hashed or compared at once, each in a thread of its own, which takes a whole
    * processor meanwhile.
    */

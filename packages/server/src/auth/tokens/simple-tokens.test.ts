@@ -1,5 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
+import { authLimits } from "../limits.js";
 import { SimpleTokens } from "./simple-tokens.js";
 
 const TTL_MS = 1_000;
@@ -42,14 +43,20 @@ test("what is no token is refused at once", () => {
   }
 });
 
-test("a token of an entry that isn't applied here yet waits for it", async () => {
-  const found = tokens.holder("abc.12", revision, waiter);
-  expect(found).toBeInstanceOf(Promise);
-  clock.advance(50);
-  appliedIndex = 12;
-  tokens.issue(login(12));
+test.each([10, 12])("a token waits for its login, the entry behind its index %i", async (index) => {
+  const found = tokens.holder(`abc.${index}`, revision, waiter);
+  appliedIndex = index;
+  await clock.run(50);
+  appliedIndex = index + 1;
+  tokens.issue(login(index));
   clock.advance(50);
   expect(await found).toEqual(ann);
+});
+
+test("a token of an entry that never comes, as after a restore, is refused in the end", async () => {
+  const found = tokens.holder("abc.999999", revision, waiter);
+  clock.advance(authLimits.tokenWaitMs + 50);
+  expect(await found).toBeUndefined();
 });
 
 test("nobody waits for a client that is gone", async () => {

@@ -11,6 +11,7 @@ interface Held {
 
 interface Waiting {
   readonly index: LogIndex;
+  readonly untilMs: number;
   readonly waiter: Waiter;
   readonly resolve: () => void;
 }
@@ -69,8 +70,8 @@ export class SimpleTokens implements Tokens {
     // A token that is held is of an entry that was applied here.
     if (this.#held.has(token)) return this.#use(token, revision());
     const index = indexOf(token);
-    if (index === undefined || this.#appliedIndex() >= index) return undefined;
-    return this.#applied(index, waiter).then(() => this.#use(token, revision()));
+    if (index === undefined || this.#appliedIndex() > index) return undefined;
+    return this.#applied(index + 1, waiter).then(() => this.#use(token, revision()));
   }
 
   forget(username: string): void {
@@ -102,17 +103,20 @@ export class SimpleTokens implements Tokens {
     }
   }
 
-  /** Resolves when the index is applied, or when nobody waits for it any more. */
+  /** Resolves when the index is applied, nobody waits for it any more, or it takes too long. */
   #applied(index: LogIndex, waiter: Waiter): Promise<void> {
     return new Promise((resolve) => {
-      this.#waiting.push({ index, waiter, resolve });
+      const untilMs = this.#clock.nowMs() + authLimits.tokenWaitMs;
+      this.#waiting.push({ index, untilMs, waiter, resolve });
       this.#timer ??= this.#clock.every(authLimits.appliedIndexPollMs, () => this.#look());
     });
   }
 
   #look(): void {
     const appliedIndex = this.#appliedIndex();
-    const isOver = ({ index, waiter }: Waiting) => index <= appliedIndex || waiter.cancelled;
+    const nowMs = this.#clock.nowMs();
+    const isOver = ({ index, untilMs, waiter }: Waiting) =>
+      index <= appliedIndex || waiter.cancelled || nowMs >= untilMs;
     const over = this.#waiting.filter(isOver);
     this.#waiting = this.#waiting.filter((waiting) => !isOver(waiting));
     if (this.#waiting.length === 0) {
