@@ -23,6 +23,14 @@ async function reloaded(): Promise<Cluster> {
   return again;
 }
 
+test("the members stay known while another store's are being read", async () => {
+  cluster.put(member(5n));
+  const loading = cluster.load((await openContent(nodeClock)).buffered);
+  expect(cluster.members()).toHaveLength(1);
+  await loading;
+  expect(cluster.members()).toEqual([]);
+});
+
 test("members are sorted by id, apart as voters and learners, and found after a restart", async () => {
   for (const id of [9n, 2n ** 63n + 1n, 5n]) cluster.put(member(id));
   cluster.put(member(7n, true));

@@ -30,18 +30,19 @@ export class Cluster {
     this.#store = options.store;
   }
 
-  /** Reads all that `store` holds, and writes changes to it from now on. */
+  /** Reads all that `store` holds, in place of what it had in one step, and writes changes to it. */
   async load(store: BufferedStore = this.#store): Promise<void> {
     this.#store = store;
-    this.#version = "";
+    const members = await store.entries("members");
+    const removed = await store.entries("members_removed");
     this.#downgrade = { enabled: false, targetVersion: "" };
     this.#members.clear();
     this.#removed.clear();
-    for (const [, value] of await this.#store.entries("members")) {
+    for (const [, value] of members) {
       const member = memberFromJson(Buffer.from(value).toString("utf8"));
       this.#members.set(member.id, member);
     }
-    for (const [key] of await this.#store.entries("members_removed")) {
+    for (const [key] of removed) {
       this.#removed.add(BigInt(`0x${Buffer.from(key).toString("latin1")}`));
     }
     const version = this.#store.get("cluster", CLUSTER_VERSION_KEY);

@@ -123,6 +123,13 @@ test("a proposal that got lost on its way is made again after the time-out", asy
   expect(proposedIds()).toEqual([5n, 5n]);
 });
 
+test("a change that may still happen times out where a new one would be refused", async () => {
+  const change = remove(5n);
+  refusal = "unhealthy";
+  await clock.run(TIMEOUT_MS + 200);
+  expect([change.outcome, proposedIds()]).toEqual(["etcdserver: request timed out", [5n]]);
+});
+
 test("without a leader a change waits, unless its caller goes", async () => {
   node.leader = 0n;
   const kept = remove(5n);

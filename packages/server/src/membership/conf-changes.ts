@@ -30,6 +30,8 @@ interface Waiting {
   readonly reject: (error: Error) => void;
   /** It is in this member's own log, as the leader's. */
   isInLog: boolean;
+  /** The core took it, and nothing says that it is lost: it may still happen. */
+  isUnderWay: boolean;
   /** When it is proposed again, on the clock's `nowMs`; 0 before the core took it. */
   againMs: number;
 }
@@ -70,8 +72,8 @@ export class ConfChanges {
   /**
    * Resolves when the change is applied.
    * @param check why the change must not be made now, if so; asked before each proposal
-   * @throws ApiError what `check` said, why the change was refused when applied, "stopped", or
-   *   "tooManyRequests"
+   * @throws ApiError what `check` said, why the change was refused when applied, "stopped",
+   *   "tooManyRequests"; "timeout" when it was proposed, is silent, and must not be proposed again
    */
   propose(
     change: Omit<ConfChange, "id">,
@@ -91,6 +93,7 @@ export class ConfChanges {
         resolve,
         reject,
         isInLog: false,
+        isUnderWay: false,
         againMs: 0,
       };
       this.#waiting.set(id, waiting);
@@ -126,6 +129,7 @@ export class ConfChanges {
     for (const waiting of this.#waiting.values()) {
       if (waiting.isInLog && !opensTerm) continue;
       waiting.isInLog = false;
+      waiting.isUnderWay = false;
       waiting.againMs = Math.min(waiting.againMs, againMs);
     }
   }
@@ -143,13 +147,15 @@ export class ConfChanges {
   #offerAgain(id: bigint, waiting: Waiting): void {
     const refusal = waiting.check();
     if (refusal === undefined) this.#offer(waiting);
-    else this.#settle(id, refusal);
+    // A refusal says that nothing will happen. But "not leader" sends a promotion on to the next.
+    else this.#settle(id, waiting.isUnderWay && refusal !== "notLeader" ? "timeout" : refusal);
   }
 
   #offer(waiting: Waiting): void {
     const { node, clock, timeoutMs, wake } = this.#options;
     if (node.leader === 0n || !node.proposeConfChange(waiting.change).ok) return;
     waiting.isInLog = node.isLeader;
+    waiting.isUnderWay = true;
     waiting.againMs = clock.nowMs() + timeoutMs;
     wake();
   }

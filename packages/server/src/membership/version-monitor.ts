@@ -18,8 +18,11 @@ export interface VersionMonitorOptions {
   readonly setStorageVersion: (version: string) => void;
 }
 
-/** What a new cluster has while some member doesn't tell its version. Source: etcd MinClusterVersion. */
-const LOWEST_VERSION = "3.0.0";
+/**
+ * What a new cluster has while some member doesn't tell its version. It is no version of a store: etcd
+ * refuses a snapshot that names it. Source: etcd MinClusterVersion.
+ */
+export const LOWEST_VERSION = "3.0.0";
 
 /**
  * Decides the cluster version, on the leader: the lowest server version among the members, which is
