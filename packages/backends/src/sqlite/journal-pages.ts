@@ -1,5 +1,4 @@
-/** Where SQLite locks a file; the page with this byte is never written. Source: SQLite's os.h. */
-const PENDING_BYTE = 0x4000_0000;
+import { lockPageOf } from "./page-format.js";
 
 /** The pages that the commits of a journal hold. */
 export class JournalPages {
@@ -10,7 +9,7 @@ export class JournalPages {
   #pageCount = 0;
 
   constructor(readonly pageBytes: number) {
-    this.#lockPage = Math.floor(PENDING_BYTE / pageBytes) + 1;
+    this.#lockPage = lockPageOf(pageBytes);
   }
 
   /**

@@ -43,6 +43,8 @@ test("a journal that grew while a view was open gives its space back under load"
     view = await store.view();
     for (let i = 0; i < 3; i++) await commit(SQLITE_JOURNAL_BYTES / 2);
   } while (statSync(journal).size <= SQLITE_JOURNAL_BYTES);
+  const { sizeBytes, sizeInUseBytes } = store.stat();
+  expect(sizeBytes).toBeLessThan(sizeInUseBytes + statSync(journal).size);
   await view.close();
   // The first of them moves the journal into the file, the second begins it anew.
   for (let i = 0; i < 2; i++) await commit(10);

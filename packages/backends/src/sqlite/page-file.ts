@@ -2,7 +2,7 @@ import { readSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
 import { SQLITE_NEAR_PAGES } from "../limits.js";
-import { RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
+import { lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
 import type { WalFrames } from "./wal-frames.js";
 
 export interface PageFileOptions {
@@ -66,9 +66,11 @@ export class PageFile {
     for (let i = 0; i < count; i++) {
       const isRead = (i + 1) * pageBytes <= length;
       if (isRead && frames.empty) continue;
-      if (!frames.read(target, i * pageBytes, page + i) && !isRead) {
-        throw this.damaged(page + i, OUTSIDE);
-      }
+      if (frames.read(target, i * pageBytes, page + i) || isRead) continue;
+      // A run may pass over the page that nothing refers to.
+      const isPassed = count > 1 && page + i === lockPageOf(pageBytes);
+      if (!isPassed) throw this.damaged(page + i, OUTSIDE);
+      target.fill(0, i * pageBytes, (i + 1) * pageBytes);
     }
   }
 

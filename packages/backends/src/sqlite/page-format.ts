@@ -92,3 +92,11 @@ export function readUint32(bytes: Uint8Array, at: number): number {
     ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
   );
 }
+
+/** Where SQLite locks a file. Source: SQLite's os.h. */
+const PENDING_BYTE = 0x4000_0000;
+
+/** The page with that byte is never written, neither to the file nor to the journal. */
+export function lockPageOf(pageBytes: number): number {
+  return Math.floor(PENDING_BYTE / pageBytes) + 1;
+}

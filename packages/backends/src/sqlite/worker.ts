@@ -166,7 +166,8 @@ function statOf({ pageCount, freeCount, pageBytes }: Writer): BackendStat {
   const free = freeCount.get() as number;
   const journalBytes = statSync(`${file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   return {
-    sizeBytes: pages * pageBytes + journalBytes,
+    // What a long view makes it grow by goes with the view, and must not raise the alarm of the quota.
+    sizeBytes: pages * pageBytes + Math.min(journalBytes, SQLITE_JOURNAL_BYTES),
     sizeInUseBytes: (pages - free) * pageBytes,
   };
 }
