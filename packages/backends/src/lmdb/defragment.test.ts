@@ -135,6 +135,21 @@ test("without space for a copy the store goes on with its file", async (context)
   }
 });
 
+test("space for one copy is enough, also where values fill half of their pages", async (context) => {
+  const disk = mountDisk("tight", context);
+  try {
+    const store = await engine.open({ directory: join(disk, "store") });
+    const half = (i: number): Op => ({ ...put(i), value: noise(2_100, i) });
+    await store.commit(Array.from({ length: 2_500 }, (_, i) => half(i)));
+    fill(disk, Math.round(1.2 * store.stat().sizeInUseBytes));
+    await store.defragment(() => {});
+    expect(await collectNow(store, "key")).toHaveLength(2_500);
+    await store.close();
+  } finally {
+    execFileSync("umount", ["-l", disk]);
+  }
+});
+
 test("a step that finds the disk full says so", async (context) => {
   const disk = mountDisk("full", context);
   const directory = join(parent, "source");

@@ -112,7 +112,8 @@ async function copyInSteps(
       syncedBytes = copied!.bytes;
     }
     const tookMs = performance.now() - startMs;
-    doneBytes = Math.min(totalBytes, copied!.bytes);
+    // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
+    doneBytes = Math.min(totalBytes, (await file.stat()).size);
     if (!isComplete) {
       await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_REST_RATIO, resolve));
     }

@@ -13,6 +13,7 @@ import {
   TREE_BYTES,
   type Tree,
 } from "./page-format.js";
+import { PageSet } from "./page-set.js";
 import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
 
 /** A table that a record of the main tree names. */
@@ -49,7 +50,8 @@ interface Child extends Bounds {
 export class TreeWalk {
   readonly #options: TreeWalkOptions;
   readonly #file: PageFile;
-  readonly #seen: Uint8Array;
+  readonly #pages: number;
+  readonly #seen = new PageSet();
   #found = { branchPages: 0, leafPages: 0, overflowPages: 0, entries: 0 };
   #tables: Table[] = [];
   #depth = 0;
@@ -64,9 +66,8 @@ export class TreeWalk {
     const { descriptor, pageBytes, lastPage } = options;
     this.#file = new PageFile(descriptor, pageBytes);
     // A file may be shorter than its last page says, when its last pages are free.
-    const pages = Math.floor(this.#file.sizeBytes / pageBytes);
+    this.#pages = Math.floor(this.#file.sizeBytes / pageBytes);
     if (lastPage > 2 ** 40) throw this.#damaged(0, "the number of pages");
-    this.#seen = new Uint8Array(pages);
   }
 
   /** Checks one tree and returns the tables that its records name. */
@@ -250,12 +251,11 @@ export class TreeWalk {
   }
 
   #visit(first: number, pages: number): void {
-    if (first < 2 || first + pages > this.#seen.length) {
+    if (first < 2 || first + pages > this.#pages) {
       throw this.#damaged(first, "a reference to a page outside the file");
     }
     for (let page = first; page < first + pages; page++) {
-      if (this.#seen[page] === 1) throw this.#damaged(page, "a second reference to a page");
-      this.#seen[page] = 1;
+      if (!this.#seen.add(page)) throw this.#damaged(page, "a second reference to a page");
     }
   }
 
