@@ -32,6 +32,9 @@ export interface StoredRange {
   readonly lt: Buffer;
 }
 
+/** What is passed over between two pauses: as much as a batch of a scan has. */
+const PASSED_BYTES_MAX = 1 << 20;
+
 /** Bytewise order of the key at the cursor and another one. */
 export function compareKey(cursor: RecordCursor, key: Buffer, keyLength: number): number {
   const mine = cursor.key;
@@ -61,6 +64,7 @@ export class RecordMerge {
   #following: RecordCursor | undefined;
   #lastKey: Buffer = Buffer.alloc(64);
   #lastLength = -1;
+  #passedBytes = 0;
 
   /**
    * @param directory what to name in errors
@@ -92,6 +96,14 @@ export class RecordMerge {
    */
   next(): RecordCursor | undefined {
     for (;;) {
+      const found = this.nextOrPause();
+      if (found !== "pause") return found;
+    }
+  }
+
+  /** As `next`, but "pause" now and then among deleted records: there may be gigabytes of them. */
+  nextOrPause(): RecordCursor | "pause" | undefined {
+    for (;;) {
       if (this.#lastLength >= 0) this.#step();
       const run = this.#current;
       if (run === undefined) return undefined;
@@ -105,6 +117,10 @@ export class RecordMerge {
       if (order > 0) this.#remember(run);
       if (order > 0 && run.isPut) return run;
       run.check();
+      this.#passedBytes += run.keyLength + (run.isPut ? run.valueEnd - run.valueStart : 0);
+      if (this.#passedBytes < PASSED_BYTES_MAX) continue;
+      this.#passedBytes = 0;
+      return "pause";
     }
   }
 

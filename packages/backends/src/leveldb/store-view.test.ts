@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { ClassicLevel } from "classic-level";
-import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import { BatchMemory } from "../common/batch-memory.js";
 import { writeSealed } from "../common/record-checksum.js";
 import { noise } from "../conformance/model.js";
@@ -78,8 +78,23 @@ test("a damaged block is found by the scan and named", async () => {
     writeFileSync(join(directory, name), bytes);
   }
   const view = await openView();
+  const verify = vi.spyOn(StoreFiles.prototype, "verify");
   await expect(contents(view, {})).rejects.toThrow(/\d\.ldb: the block at byte \d+ is damaged/);
+  expect(verify).not.toHaveBeenCalled();
+  verify.mockRestore();
   await view.close();
+});
+
+test("a scan over deleted records lets others work, and ends with its view", async () => {
+  const keys = Array.from({ length: 150 }, (_, i) => storedKey("key", Buffer.of(i)));
+  for (const each of keys) await store.put(each, material);
+  await store.compactRange(Buffer.of(6), Buffer.of(7));
+  for (const each of keys) await store.del(each);
+  const view = await openView();
+  expect(await contents(view, {})).toEqual([]);
+  const scanned = contents(view, {});
+  setImmediate(() => void view.close());
+  await expect(scanned).rejects.toMatchObject({ code: "CLOSED" });
 });
 
 test("no damage to a block goes unseen: it is found and named, or changes nothing", async () => {
@@ -232,7 +247,7 @@ function sorted({ start, end }: Range): [string, string][] {
 
 async function contents(view: StoreView, range: Range): Promise<[string, string][]> {
   const found: [string, string][] = [];
-  for (const { count, bytes, bounds } of view.scan("key", range, new BatchMemory())) {
+  for await (const { count, bytes, bounds } of view.scan("key", range, new BatchMemory())) {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let i = 0; i < 3 * count; i += 3) {
       const [keyStart, valueStart, valueEnd] = bounds.subarray(i, i + 3);

@@ -1,14 +1,18 @@
+import { messageOf } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import type { BatchMemory } from "../common/batch-memory.js";
 import { CheckedBuilder } from "../common/checked-builder.js";
 import type { ServedView } from "../common/serve-scans.js";
 import type { ServedVerification } from "../common/serve-verification.js";
 import type { PackedRecords } from "../fast-paths.js";
 import type { SentFile } from "../filestream/write-pieces.js";
-import type { Bucket, ScanRange } from "../port.js";
+import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { storedRange } from "./key-codec.js";
 import { RecordMerge } from "./record-cursor.js";
 import type { StoreFiles } from "./store-files.js";
 import type { UnverifiedTables } from "./unverified-tables.js";
+
+const NAMES_TABLE = /\d{6}\.ldb\b/;
 
 /** The verification of the tables, in the thread that scans. */
 export interface TableVerification extends ServedVerification {
@@ -27,6 +31,7 @@ export class StoreView implements ServedView {
   readonly #verification: TableVerification | undefined;
   /** Scans that hold the verification up. */
   #pauses = 0;
+  #isClosed = false;
 
   /**
    * @param files become the view's, which closes them
@@ -38,7 +43,11 @@ export class StoreView implements ServedView {
     this.#verification = verification;
   }
 
-  *scan(bucket: Bucket, range: ScanRange, memory: BatchMemory): Generator<PackedRecords, void> {
+  async *scan(
+    bucket: Bucket,
+    range: ScanRange,
+    memory: BatchMemory,
+  ): AsyncGenerator<PackedRecords, void> {
     const stored = storedRange(bucket, range);
     this.#pause();
     try {
@@ -50,15 +59,17 @@ export class StoreView implements ServedView {
         memory,
         inOrder: true,
       });
-      for (let record = records.next(); record !== undefined; record = records.next()) {
-        builder.addStored(record);
+      for (let found = records.nextOrPause(); found !== undefined; found = records.nextOrPause()) {
+        if (found === "pause") await this.#giveWay();
+        else builder.addStored(found);
         if (builder.full) yield builder.take();
       }
       // What the files of the view hold of tables that were replaced since the start.
       this.#verification?.tables.check(stored, (number) => this.#files.has(number));
       if (!builder.empty) yield builder.take();
     } catch (error) {
-      this.#files.verify();
+      // Finding the table may take minutes, in which nothing is committed.
+      if (!this.#isClosed && !NAMES_TABLE.test(messageOf(error))) this.#files.verify();
       throw error;
     } finally {
       this.#resume();
@@ -67,6 +78,12 @@ export class StoreView implements ServedView {
 
   files(): Iterable<SentFile> {
     return this.#files.toSend();
+  }
+
+  /** This thread also makes the commits. */
+  async #giveWay(): Promise<void> {
+    await new Promise<void>((resolve) => nodeClock.soon(resolve));
+    if (this.#isClosed) throw new BackendError("CLOSED", `${this.#directory}: the view is closed`);
   }
 
   #pause(): void {
@@ -81,6 +98,7 @@ export class StoreView implements ServedView {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     // Of scans that nobody has read to their end.
     while (this.#pauses > 0) this.#resume();
     await this.#files.close();

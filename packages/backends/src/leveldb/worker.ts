@@ -79,7 +79,12 @@ function startVerification(to: MessagePort, linked: LinkedTables): TableVerifica
 }
 
 function* verifySteps(tables: UnverifiedTables): Generator<string | undefined, void> {
-  yield* tables.steps((number) => manifest!.read().tables.has(number));
+  // Each step may ask for thousands of tables, so the manifest is read once for all of them.
+  let live = manifest!.read();
+  for (const step of tables.steps((number) => live.tables.has(number))) {
+    yield step;
+    live = manifest!.read();
+  }
   verification = undefined;
   yield "key" satisfies Bucket;
 }

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import { createMemoryEngine } from "../memory/engine.js";
@@ -9,6 +10,7 @@ import type { Backend, Op, View } from "../port.js";
 import { readBlocks } from "./read-blocks.js";
 import { recordStream } from "./record-stream.js";
 import { bytesOf, sourceOf } from "./test-stream.js";
+import { writeBlocks } from "./write-blocks.js";
 
 const directories: string[] = [];
 const stores: Backend[] = [];
@@ -78,4 +80,16 @@ test("a stream that was changed, cut or put together anew is refused", async () 
   await expect(recordsOf(Buffer.concat([bytes, bytes]))).rejects.toThrow("more than expected");
   const firstBytes = 20 + bytes.readUInt32LE(0);
   await expect(recordsOf(bytes.subarray(firstBytes))).rejects.toMatchObject({ code: "FORMAT" });
+});
+
+test("values that shrink to nothing still let chunks leave", async () => {
+  let batches = 0;
+  const value = Buffer.alloc(1 << 20);
+  async function* scan(bucket: string) {
+    if (bucket !== "key") return;
+    for (; batches < 200; batches++) yield { keys: [revisionKey(batches, 0)], values: [value] };
+  }
+  const leftAt = [0];
+  for await (const _ of writeBlocks({ scan }, new ChunkMemory(), "brotli")) leftAt.push(batches);
+  expect(Math.max(...leftAt.slice(1).map((at, i) => at - leftAt[i]!))).toBeLessThanOrEqual(64);
 });

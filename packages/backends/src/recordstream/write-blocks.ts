@@ -48,6 +48,11 @@ export async function* writeBlocks(
 const CONTENT_BYTES = (1 << 20) + (1 << 17);
 /** What saves less than a tenth isn't worth the time of decompressing it. */
 const WORTHWHILE_RATIO = 0.9;
+/**
+ * Of the blocks that shrink by more than this factor, one in as many travels as it is. Both ends take
+ * silence for a failure, and one chunk could stand for 10 GB of values that repeat one byte.
+ */
+const SHRINK_FACTOR_MAX = 32;
 
 class BlockWriter {
   readonly #output: ChunkOutput;
@@ -56,6 +61,7 @@ class BlockWriter {
   #checksum = 0;
   #records = 0;
   #bytes = 0;
+  #tinyBlocks = 0;
 
   constructor(output: ChunkOutput, codec: Codec) {
     this.#output = output;
@@ -65,7 +71,10 @@ class BlockWriter {
   add(bucketId: number, records: PackedRecords): void {
     const content = this.#contentOf(records);
     const compressed = this.#codec.compress(content);
-    const isSmaller = compressed.length < content.length * WORTHWHILE_RATIO;
+    const isTiny = compressed.length * SHRINK_FACTOR_MAX < content.length;
+    const isSmaller = isTiny
+      ? ++this.#tinyBlocks % SHRINK_FACTOR_MAX !== 0
+      : compressed.length < content.length * WORTHWHILE_RATIO;
     const payload = isSmaller ? compressed : content;
     this.#write(payload, {
       payloadBytes: payload.length,
