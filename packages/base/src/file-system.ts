@@ -13,6 +13,8 @@ export interface File {
   /** Resolves once data and the metadata needed to read it back survive power loss. */
   sync(): Promise<void>;
   sizeBytes(): Promise<number>;
+  /** How many names it has in the file system. Absent: there are no links. */
+  nameCount?(): Promise<number>;
   close(): Promise<void>;
 }
 

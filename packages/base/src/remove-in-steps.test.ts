@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { linkSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -118,6 +118,22 @@ test("the machine's file system does it, too", async () => {
     await fileOf(nodeFileSystem, directory, SIZE_BYTES);
     await removeInSteps({ fs: nodeFileSystem, directory, name: "large" });
     expect(readdirSync(directory)).toEqual([]);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test.each([
+  ["hard", linkSync],
+  ["symbolic", symlinkSync],
+])("what a %s link shares with another name stays whole", async (_kind, link) => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-links-"));
+  try {
+    await fileOf(nodeFileSystem, directory, SIZE_BYTES);
+    link(join(directory, "large"), join(directory, "link"));
+    await removeInSteps({ fs: nodeFileSystem, directory, name: "link" });
+    expect(readdirSync(directory)).toEqual(["large"]);
+    expect(statSync(join(directory, "large")).size).toBe(SIZE_BYTES);
   } finally {
     rmSync(directory, { recursive: true });
   }

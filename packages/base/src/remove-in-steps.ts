@@ -31,7 +31,7 @@ export interface RemoveInStepsOptions {
  *
  * The name goes first, and durably, so a crash at any moment leaves the whole file or none, never a
  * shortened one; what was not freed yet goes with the last handle, or when the file system is
- * mounted again.
+ * mounted again. A file that has another name, as in a copy made by `cp -al`, stays whole.
  * @throws the file system's errors, ENOENT among them; after the name is gone only the space is late
  */
 export async function removeInSteps(options: RemoveInStepsOptions): Promise<void> {
@@ -43,6 +43,7 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   try {
     await fs.remove(path);
     await fs.syncDirectory(directory);
+    if (((await file.nameCount?.()) ?? 0) > 0) return;
     for (let left = sizeBytes; left > 0 && !isHurried?.(); ) {
       const startMs = clock?.nowMs() ?? 0;
       left = Math.max(0, left - FREE_STEP_BYTES);

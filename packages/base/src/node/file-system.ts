@@ -58,6 +58,10 @@ class NodeFile implements File {
     return this.#handle.datasync();
   }
 
+  async nameCount(): Promise<number> {
+    return (await this.#handle.stat()).nlink;
+  }
+
   async sizeBytes(): Promise<number> {
     return (await this.#handle.stat()).size;
   }
