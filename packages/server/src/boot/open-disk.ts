@@ -139,6 +139,24 @@ function refuseLostLog({ path, walDirectory }: DataDir, position: Position): voi
   );
 }
 
+/**
+ * The log of a restore begins at index 1, like any other, but has none of the data. It is known by a
+ * snapshot in term 1, which ends before the first election.
+ */
+function refuseLostRestore(
+  { engineDirectory }: Pick<DataDir, "engineDirectory">,
+  found: { readonly snapshots: readonly WalSnapshot[]; readonly position: Position },
+): void {
+  if (!found.snapshots.some(({ term, index }) => term === 1 && index > found.position.index))
+    return;
+  throw new StorageError(
+    "NOT_FOUND",
+    `${engineDirectory} has lost the data that were restored into it, and the log does not have them. ` +
+      "Put its files back, restore the snapshot again, or remove this member and add it again.",
+    { path: engineDirectory },
+  );
+}
+
 /** A new member founds a cluster with the others it is told of, or joins one that runs. */
 async function beginLog(
   options: MemberOptions,
@@ -179,6 +197,7 @@ async function receivedToTakeUp(
   const index = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
   if (index <= position.index) return undefined;
   if (await hasReceived(place, index)) return index;
+  refuseLostRestore(dataDir, found);
   const { index: from, term } = startFor(snapshots, position) ?? { index: 0, term: 0 };
   const snapshot = { index: from, term };
   let cause: unknown;

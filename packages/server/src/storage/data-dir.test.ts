@@ -160,6 +160,26 @@ describe("openDataDir", () => {
     expect((await open("lmdb")).engineDirectory).toBe("/data/member/db-5");
   });
 
+  test("an engine file that names no store costs none, and the remedy is told", async () => {
+    const name = "db-00000000000000c81";
+    await (await open("lmdb")).useEngineDirectory(name);
+    await (await createWal(fs)).close();
+    await fs.rename("/data/member/db", `/data/member/${name}`);
+    await fs.writeFile(`/data/member/${name}/data`, Buffer.from("all"));
+    await fs.writeFile(ENGINE_FILE, Buffer.from('{"engine":"lmdb","version":1}'));
+    await expect(open("lmdb")).rejects.toThrow(`give it "directory":"${name}"`);
+    expect(await fs.list(`/data/member/${name}`)).toEqual(["data"]);
+  });
+
+  test("leftovers of snapshots go, somebody's copies stay", async () => {
+    await open("lmdb");
+    const copies = ["db-20261229", "db-backup"];
+    for (const name of [...copies, "db-00000000000000c8"])
+      await fs.makeDirectory(`/data/member/${name}`);
+    await open("lmdb");
+    expect(await fs.list("/data/member")).toEqual(["db", ...copies, "engine.json", "snap"]);
+  });
+
   test("a start cut short by power loss is simply made again", async () => {
     let opened = 0;
     for (let seed = 1; seed <= 60; seed++) {

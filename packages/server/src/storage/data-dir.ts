@@ -47,6 +47,8 @@ const FORMAT_VERSIONS: readonly number[] = [1, 2];
 const DEFAULT_ENGINE = "lmdb";
 
 const ENGINE_DIRECTORY = /^db(-[0-9a-f]+)?$/;
+/** The names that a member gives. Others, such as "db-backup", are somebody's copies. */
+const MADE_DIRECTORY = /^db(-[0-9a-f]{16,})?$/;
 
 /**
  * Takes the data directory for this process: makes the directories that are missing (0700), makes
@@ -110,6 +112,7 @@ async function prepare(
   const isRestart = await hasWal(fs, paths.walDirectory);
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);
+  if (isRestart) await refuseWrongDirectory(fs, paths, directory);
   await fs.makeDirectory(paths.snapDirectory);
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.
@@ -122,6 +125,23 @@ async function prepare(
     await writeEngineFile(fs, paths, { engine, version, directory });
   await syncNames(fs, paths.memberDirectory);
   return { isRestart, engine, version, directory };
+}
+
+/** An engine.json that was written by hand may name no store; the real one would go as a leftover. */
+async function refuseWrongDirectory(
+  fs: FileSystem,
+  { memberDirectory, engineFile }: DataDirPaths,
+  named: string,
+): Promise<void> {
+  const names = await fs.list(memberDirectory);
+  if (names.includes(named)) return;
+  for (const name of names.filter((each) => MADE_DIRECTORY.test(each))) {
+    if ((await fs.list(join(memberDirectory, name))).length === 0) continue;
+    const message =
+      `${join(memberDirectory, named)} is missing, but ${name} stands beside it. If ${engineFile} ` +
+      `was written again, give it "directory":"${name}". Nothing was changed.`;
+    throw new StorageError("CORRUPT", message, { path: engineFile });
+  }
 }
 
 /**
@@ -138,8 +158,7 @@ async function removeUnusedEngineDirectories(
   const kept = [used, ...received.map(({ name }) => name)];
   const keptCheckpoints = kept.map((name) => `${basename(checkpointPath(name))}.`);
   for (const name of await fs.list(memberDirectory)) {
-    const isEngineDirectory =
-      name === FIRST_ENGINE_DIRECTORY || name.startsWith(`${FIRST_ENGINE_DIRECTORY}-`);
+    const isEngineDirectory = MADE_DIRECTORY.test(name);
     const isCheckpoint = name.startsWith(CHECKPOINT_PREFIX);
     const isKept = kept.includes(name) || keptCheckpoints.some((start) => name.startsWith(start));
     if ((isEngineDirectory || isCheckpoint) && !isKept) {

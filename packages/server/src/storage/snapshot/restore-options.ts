@@ -90,7 +90,8 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
   return { members, self: self.id, id: clusterId(members.map((member) => member.id)) };
 }
 
-async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions): Promise<void> {
+/** @throws StorageError "EXISTS" */
+export async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions): Promise<void> {
   const found = await fs.stat(dataDir);
   const isFree =
     found === undefined || (found.isDirectory && (await fs.list(dataDir)).length === 0);

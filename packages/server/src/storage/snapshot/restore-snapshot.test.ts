@@ -2,7 +2,7 @@ import type { Engine } from "@kvorum/backends";
 import { createMemoryEngine } from "@kvorum/backends";
 import { createPrng, hexId, MemoryFileSystem } from "@kvorum/base";
 import { decodeConfChange } from "@kvorum/raft";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { openDataDir } from "../data-dir.js";
 import { decodeMembership } from "../snap-files/membership-json.js";
 import { readSnap } from "../snap-files/snap-store.js";
@@ -146,6 +146,26 @@ describe("a restored data dir", () => {
   test("is in its place after a power loss", async () => {
     await restoreSnapshot(options);
     expect(await fs.crash("drop").list("/data")).toEqual(["member"]);
+  });
+
+  test.each(["/data/member/wal", "/data/log", "/disk/wal/"])(
+    "has its log in %s",
+    async (walDir) => {
+      await restoreSnapshot({ ...options, walDir });
+      expect(await fs.list(walDir)).toContain(SEGMENT);
+      expect(await fs.list("/data")).not.toContain("restoring");
+    },
+  );
+
+  test("is left alone by a restore that was checking its snapshot meanwhile", async () => {
+    const open = fs.open.bind(fs);
+    vi.spyOn(fs, "open").mockImplementationOnce(async (path, mode) => {
+      await restoreSnapshot({ ...options, walDir: "/wal" });
+      return open(path, mode);
+    });
+    const late = restoreSnapshot({ ...options, walDir: "/wal" });
+    await expect(late).rejects.toMatchObject({ code: "EXISTS" });
+    expect(await fs.list("/wal")).toContain(SEGMENT);
   });
 
   test("may be an empty directory before", async () => {

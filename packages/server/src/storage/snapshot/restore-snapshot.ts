@@ -1,3 +1,4 @@
+import { isAbsolute, join, relative, sep } from "node:path";
 import type { Op } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { bigintToBytes, type File, hexId, type LogIndex, syncNames, utf8 } from "@kvorum/base";
@@ -11,7 +12,12 @@ import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
 import { fillStore, withCheckpoint } from "./fill-store.js";
 import { type ImportReport, importBolt } from "./import-bolt.js";
-import { checkRestoreOptions, type NewCluster, type RestoreOptions } from "./restore-options.js";
+import {
+  checkRestoreOptions,
+  type NewCluster,
+  type RestoreOptions,
+  requireFreePlaces,
+} from "./restore-options.js";
 
 export interface RestoreReport extends ImportReport {
   /** The cluster that the data dir belongs to now. */
@@ -39,6 +45,8 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreR
   const source = await openSource(options);
   try {
     await verifySnapshotFile(source, { skipHashCheck: options.skipHashCheck });
+    // That may take minutes, in which a member or another restore may have begun there.
+    await requireFreePlaces(options);
     return { ...(await restoreVerified(options, source, cluster)), cluster };
   } finally {
     await source.close();
@@ -58,8 +66,9 @@ async function restoreVerified(
   source: File,
   cluster: NewCluster,
 ): Promise<ImportReport> {
-  const { fs, dataDir, walDir, engine, lock } = options;
+  const { fs, dataDir, engine, lock } = options;
   const building = restoringPath(dataDir);
+  const walDir = logPlaceWhileBuilding(options);
   try {
     const place = {
       fs,
@@ -85,6 +94,14 @@ async function restoreVerified(
     for (const path of made) await fs.remove(path, { recursive: true }).catch(() => undefined);
     throw asStorageError(cause, "restore into", dataDir);
   }
+}
+
+/** A --wal-dir within `member` is built with it, and moves with it. */
+function logPlaceWhileBuilding({ dataDir, walDir }: RestoreOptions): string | undefined {
+  if (walDir === undefined) return undefined;
+  const within = relative(dataDirPaths(dataDir).memberDirectory, walDir);
+  if (within.split(sep)[0] === ".." || isAbsolute(within)) return walDir;
+  return join(dataDirPaths(restoringPath(dataDir)).memberDirectory, within);
 }
 
 async function restoreContent(

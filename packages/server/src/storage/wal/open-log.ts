@@ -1,4 +1,4 @@
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
@@ -93,7 +93,8 @@ async function requireNoLog(fs: FileSystem, directory: string): Promise<void> {
 
 async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
-  const temporary = `${directory}.tmp`;
+  // Beside it, also where its name ends with a slash.
+  const temporary = join(dirname(directory), `${basename(directory)}.tmp`);
   if ((await fs.stat(temporary)) !== undefined) await fs.remove(temporary, { recursive: true });
   await fs.makeDirectory(temporary);
   const first = segmentName(0, 0);
