@@ -18,6 +18,8 @@ export const peerLimits = {
   streamQueueMessagesMax: 4_096,
   /** Bytes of them; above it messages are dropped, as by etcd when its channel is full. */
   streamQueueBytesMax: 64 * 1024 * 1024,
+  /** A socket has at most twice this to write: within the time-out of 5 s a link of 0.5 MB/s takes it. */
+  streamPieceBytes: 1024 * 1024,
   /** Posts to one peer at the same time. Source: etcd connPerPipeline. */
   pipelinePostsMax: 4,
   /** Messages that wait for a post. Source: etcd pipelineBufSize. */

@@ -6,11 +6,11 @@ import type { Logger } from "../observe/logger.js";
 import { createStreamEncoder } from "./create-stream-codec.js";
 import type { EntriesEncoder } from "./entries-encoder.js";
 import { peerLimits } from "./limits.js";
+import { PacedChunks } from "./paced-chunks.js";
 import type { PeerCells } from "./peer-metrics.js";
 import type { PeerStatus } from "./peer-status.js";
 import { STREAM_NAMES, type StreamEncoder, type StreamKind } from "./stream-codec.js";
 import type { StreamTimeouts } from "./stream-timeouts.js";
-import { writeChunk } from "./write-chunk.js";
 
 export interface StreamWriterOptions {
   readonly kind: StreamKind;
@@ -29,6 +29,7 @@ export interface StreamWriterOptions {
 /** An accepted stream. */
 interface Connection {
   readonly socket: Socket;
+  readonly chunks: PacedChunks;
   readonly encoder: StreamEncoder;
   /** Messages encoded and not yet written. */
   parts: Buffer[];
@@ -45,7 +46,7 @@ const LAST_CHUNK = Buffer.from("0\r\n\r\n");
 
 /**
  * Sends on the stream that a peer has asked for; a newer one takes the place of an older one. All
- * messages of a turn leave in one HTTP chunk with one write.
+ * messages of a turn leave in one HTTP chunk with one write, unless they are very long.
  */
 export class StreamWriter {
   readonly #options: StreamWriterOptions;
@@ -77,6 +78,11 @@ export class StreamWriter {
     const replaced = this.#connection;
     const connection: Connection = {
       socket,
+      chunks: new PacedChunks(socket, ({ messages, bytes }) => {
+        connection.messagesPending -= messages;
+        connection.bytesPending -= bytes;
+        connection.progressMs = clock.nowMs();
+      }),
       encoder: createStreamEncoder(kind, entries),
       parts: [],
       messages: 0,
@@ -148,7 +154,7 @@ export class StreamWriter {
   }
 
   #write(connection: Connection): void {
-    const { socket, parts, messages, bytes } = connection;
+    const { chunks, parts, messages, bytes } = connection;
     const { clock, cells } = this.#options;
     if (connection.messagesPending === 0) connection.progressMs = clock.nowMs();
     connection.parts = [];
@@ -157,11 +163,7 @@ export class StreamWriter {
     connection.messagesPending += messages;
     connection.bytesPending += bytes;
     cells.sentBytes.value += bytes;
-    writeChunk(socket, { parts, bytes }, () => {
-      connection.messagesPending -= messages;
-      connection.bytesPending -= bytes;
-      connection.progressMs = clock.nowMs();
-    });
+    chunks.write({ parts, bytes, messages });
   }
 
   #lose(connection: Connection, action: "write" | "heartbeat", reason: string): void {
@@ -186,8 +188,9 @@ export class StreamWriter {
 }
 
 /** Ends the body in order: what was written still goes out, if the far end takes it in time. */
-function end({ socket }: Connection, { clock, timeouts }: StreamWriterOptions): void {
+function end({ socket, chunks }: Connection, { clock, timeouts }: StreamWriterOptions): void {
   if (socket.destroyed) return;
+  chunks.handOverAll();
   socket.write(LAST_CHUNK);
   socket.destroySoon();
   const timer = clock.after(timeouts.writeMs, () => socket.destroy());
