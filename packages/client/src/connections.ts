@@ -1,6 +1,6 @@
 import { ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
 import { type Clock, decodePem, messageOf } from "@kvorum/base";
-import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
+import { asTrustAnchors, nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions, TlsOptions } from "./client-options.js";
 import { isDialing } from "./dialing.js";
@@ -172,10 +172,11 @@ function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): ChannelCr
   }
 }
 
-function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
+/** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
+export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
   const given = tls?.[name];
   if (given === undefined) return null;
   const decoded = decodePem(given, name === "key" ? "private key" : "certificate");
-  if (decoded.kind === "pem") return decoded.bytes;
+  if (decoded.kind === "pem") return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
   throw new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${decoded.message}`);
 }

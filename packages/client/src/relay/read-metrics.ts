@@ -3,6 +3,7 @@ import { request as requestSecure } from "node:https";
 import type { Clock } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
+import { pemOf } from "../connections.js";
 import { parseEndpoint } from "../endpoint.js";
 
 /** A page of metrics has a tenth of this. */
@@ -62,9 +63,9 @@ function open(text: string, tls: TlsOptions | undefined, signal: AbortSignal) {
   const serverName = tls?.serverName ?? endpoint.serverName;
   return requestSecure(url, {
     ...common,
-    ca: tls?.ca,
-    cert: tls?.cert,
-    key: tls?.key,
+    ca: pemOf(tls, "ca") ?? undefined,
+    cert: pemOf(tls, "cert") ?? undefined,
+    key: pemOf(tls, "key") ?? undefined,
     rejectUnauthorized: !(tls?.insecureSkipVerify ?? false),
     ...(serverName === undefined ? {} : { servername: serverName }),
   });

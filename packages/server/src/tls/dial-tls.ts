@@ -8,7 +8,7 @@ import type { TlsConfig } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { nodeVersion } from "./server-tls.js";
-import { readPemFile, WatchedFiles } from "./watched-files.js";
+import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a member needs to call others over TLS. */
 export interface DialTls {
@@ -48,7 +48,7 @@ export function createDialTls(config: TlsConfig): DialTls {
     ...fixed,
     ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
     ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
-    ...(trustedCaFile === undefined ? {} : { ca: readPemFile(trustedCaFile, "certificate") }),
+    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
   });
   let current = read();
   files.haveChanged();

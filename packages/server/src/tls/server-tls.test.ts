@@ -15,6 +15,7 @@ import type { TlsConfig } from "../config/config.js";
 import { parseListenUrl } from "../config/listen-url.js";
 import type { LogFields, Logger } from "../observe/logger.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { createDialTls } from "./dial-tls.js";
 import { usesClientTls, usesMetricsTls } from "./listener-scheme.js";
 import { parseRevokedSerials } from "./revocation-list.js";
 import { createServerTls } from "./server-tls.js";
@@ -128,6 +129,15 @@ describe("a TLS listener", () => {
   ] as const)("decides on a client, case %#", async (client, config, text) => {
     const port = await serve(config);
     expect((await visit(port, { ...client })).text).toBe(text);
+  });
+
+  it("trusts an authority that is no root, as does a member that calls it", async () => {
+    const files = { certFile: tlsFile("branch.pem"), keyFile: tlsFile("branch.key") };
+    const config = { ...MUTUAL_TLS, ...files, trustedCaFile: tlsFile("intermediate.pem") };
+    const port = await serve(config);
+    expect((await visit(port, createDialTls(config).options())).text).toBe("welcome");
+    const other = { ...asClient("client"), rejectUnauthorized: false };
+    expect((await visit(port, other)).text).toBe("refused");
   });
 
   it("says in the log why it refused", async () => {

@@ -14,7 +14,7 @@ import { ClientIdentityCheck } from "./client-identity.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import { LateHandshakes } from "./late-handshakes.js";
 import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.js";
-import { readPemFile, WatchedFiles } from "./watched-files.js";
+import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a TLS listener needs, read and checked once at the start. */
 export interface ServerTls {
@@ -158,7 +158,7 @@ function readContext(config: TlsConfig): SecureContextOptions {
     key: readPemFile(config.keyFile!, "private key"),
     minVersion: nodeVersion(config.minVersion) ?? "TLSv1.2",
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
-    ...(trustedCaFile === undefined ? {} : { ca: readPemFile(trustedCaFile, "certificate") }),
+    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
     ...(ciphers === undefined ? {} : { ciphers }),
   };
   try {

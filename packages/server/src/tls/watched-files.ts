@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { decodePem, type PemContent } from "@kvorum/base";
+import { asTrustAnchors } from "@kvorum/base/node";
 
 /**
  * Files that are read again when they change, which is seen from time, size and inode. Synchronous,
@@ -48,4 +49,9 @@ export function readPemFile(path: string, wanted: PemContent): Buffer {
   const decoded = decodePem(readConfiguredFile(path), wanted);
   if (decoded.kind === "pem") return decoded.bytes;
   throw new Error(`${path} ${decoded.message}`);
+}
+
+/** The certificates that vouch for others, roots or not. @throws as `readPemFile` */
+export function readAuthorities(path: string): Buffer {
+  return asTrustAnchors(readPemFile(path, "certificate"));
 }

@@ -1,0 +1,48 @@
+import { X509Certificate } from "node:crypto";
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** For servers and for clients: each identifier as text and in DER. Source: RFC 5280, 4.2.1.12. */
+const PURPOSES = [
+  ["1.3.6.1.5.5.7.3.1", "06082b06010505070301"],
+  ["1.3.6.1.5.5.7.3.2", "06082b06010505070302"],
+] as const;
+
+/**
+ * Makes each certificate of a CA file an end of chains, as it is for Go. OpenSSL ends a chain only at a
+ * root, or at a certificate that is marked as trusted (`openssl x509 -addtrust`).
+ *
+ * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers pass over.
+ * @param pem as `decodePem` gives it
+ */
+export function asTrustAnchors(pem: Buffer): Buffer {
+  return Buffer.from(pem.toString("latin1").replace(CERTIFICATE, marked), "latin1");
+}
+
+function marked(text: string): string {
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(text);
+  } catch {
+    // What can't be read is OpenSSL's to judge, as in a file without marks.
+    return text;
+  }
+  // The mark takes the place of the certificate's own purposes, so it names no others.
+  const own: readonly string[] | undefined = certificate.keyUsage;
+  const purposes = PURPOSES.filter(([id]) => own?.includes(id) ?? true);
+  if (certificate.subject === certificate.issuer || purposes.length === 0) return text;
+  const trust = sequence(sequence(Buffer.from(purposes.map(([, der]) => der).join(""), "hex")));
+  const lines = Buffer.concat([certificate.raw, trust])
+    .toString("base64")
+    .match(/.{1,64}/g)!;
+  return [
+    "-----BEGIN TRUSTED CERTIFICATE-----",
+    ...lines,
+    "-----END TRUSTED CERTIFICATE-----",
+  ].join("\n");
+}
+
+/** Of less than 128 bytes, in DER. */
+function sequence(content: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(0x30, content.length), content]);
+}
