@@ -16,6 +16,7 @@ export function readAutoCompaction(
   mode: string,
   retention: string,
 ): { readonly kind: "ok"; readonly value: AutoCompaction } | ConfigProblem {
+  if (retention === "") return { kind: "ok", value: { mode: "off" } };
   if (/^\+?\d+$/.test(retention)) {
     const number = Number(retention);
     return { kind: "ok", value: settle(mode, number, number * HOUR_MS) };

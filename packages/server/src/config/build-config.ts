@@ -33,7 +33,8 @@ export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
     compaction: {
       autoCompaction: auto.value,
       compactionBatchKeys:
-        values.number("compaction-batch-limit") || configLimits.compactionBatchRevisionsDefault,
+        Math.max(0, values.number("compaction-batch-limit")) ||
+        configLimits.compactionBatchRevisionsDefault,
       compactionSleepMs:
         values.durationMs("compaction-sleep-interval") || configLimits.compactionSleepMsDefault,
     },
@@ -63,8 +64,9 @@ function clusterParts(values: FlagValues, settled: Settled) {
       electionTimeoutMs,
       initialElectionTickAdvance: values.bool("initial-election-tick-advance"),
       preVote: values.bool("pre-vote"),
-      snapshotCountEntries: values.number("snapshot-count"),
-      snapshotCatchUpEntries: values.number("snapshot-catchup-entries"),
+      snapshotCountEntries: values.number("snapshot-count") || configLimits.snapshotEntriesDefault,
+      snapshotCatchUpEntries:
+        values.number("snapshot-catchup-entries") || configLimits.catchUpEntriesDefault,
       peerReadTimeoutMs: raftTimeoutMs("raft-read-timeout"),
       peerWriteTimeoutMs: raftTimeoutMs("raft-write-timeout"),
       requestTimeoutMs: requestTimeoutMsOf({ heartbeatIntervalMs, electionTimeoutMs }),

@@ -22,6 +22,10 @@ describe("a configuration file", () => {
     expect(parse("")).toMatchObject({ kind: "run", config: { member: { name: "default" } } });
   });
 
+  it.each(["e1", ".", "2024-01-01", "1:30"])("has the text %s where a text is wanted", (name) => {
+    expect(parse(`name: ${name}`)).toMatchObject({ kind: "run", config: { member: { name } } });
+  });
+
   it("is told of keys that mean nothing, wherever they stand", () => {
     const text = "Name: m\nnmae: x\nclient-transport-security: {cert-file: c, cert: {a: b}}\n1: 2";
     const result = parse(text);

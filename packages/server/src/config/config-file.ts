@@ -62,10 +62,13 @@ function toDocument(text: string): Json {
     throw new FileProblem(`line ${line} has a no-break space (U+00A0): write a plain one`);
   }
   // Loaded where there is a file to read: a start without one is 40 ms shorter.
-  const { parse } = require("yaml") as typeof import("yaml");
+  const { parseDocument, visit } = require("yaml") as typeof import("yaml");
   let document: unknown;
   try {
-    document = parse(text, { version: "1.1", uniqueKeys: false, logLevel: "error" });
+    const parsed = parseDocument(text, { version: "1.1", uniqueKeys: false, logLevel: "error" });
+    if (parsed.errors.length > 0) throw parsed.errors[0];
+    visit(parsed, { Scalar: (_key, scalar) => keepText(scalar) });
+    document = parsed.toJS();
   } catch (error) {
     const [reason] = (error as Error).message.split("\n", 1);
     throw new FileProblem(`error converting YAML to JSON: yaml: ${reason}`);
@@ -73,6 +76,12 @@ function toDocument(text: string): Json {
   if (document === null || document === undefined) return {};
   if (typeOf(document) !== "object") throw mismatch(document, "the configuration", "object");
   return document as Json;
+}
+
+/** "e1", ".", "2024-01-01" and "1:30" are texts for etcd, and numbers or dates for the library. */
+function keepText(scalar: import("yaml").Scalar): void {
+  const { value, format, source } = scalar;
+  if (Number.isNaN(value) || value instanceof Date || format === "TIME") scalar.value = source;
 }
 
 function readValues(document: Json): FlagValues {

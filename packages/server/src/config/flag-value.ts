@@ -115,9 +115,19 @@ function parseUrls(flag: Flag, text: string): FlagValueResult {
 
 function parseOrigins(text: string): FlagValueResult {
   if (text === "" || text === "*") return ok(["*"]);
-  const parsed = parseListenUrls(text.split(","));
+  const parsed = parseListenUrls(text.split(",").map(withPort));
   if (parsed.kind === "error") return fail(parsed.message);
-  return ok([...new Set(parsed.value.map((url) => url.href))]);
+  return ok([...new Set(parsed.value.map(({ href }) => href.replace(USUAL_PORT, "$1$2")))]);
+}
+
+/** A browser leaves these ports out of the origin that it names. */
+const USUAL_PORT = /^(http:\/\/.*):80$|^(https:\/\/.*):443$/;
+
+function withPort(origin: string): string {
+  const portless = /^(https?):\/\/([^:/]+|\[[^\]]+\])\/?$/.exec(origin.trim());
+  if (portless === null) return origin;
+  const [, scheme, host] = portless;
+  return `${scheme}://${host}:${scheme === "https" ? 443 : 80}`;
 }
 
 /** The values of all flags: those that were given over the defaults of the table. */

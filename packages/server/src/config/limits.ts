@@ -8,6 +8,10 @@ export const configLimits = {
   electionHeartbeatsMin: 5,
   /** Lower bound of --raft-read-timeout and --raft-write-timeout. */
   raftTimeoutMsMin: 5_000,
+  /** --snapshot-count 0 */
+  snapshotEntriesDefault: 10_000,
+  /** --snapshot-catchup-entries 0 */
+  catchUpEntriesDefault: 5_000,
   /** --backend-batch-interval 0 */
   batchIntervalMsDefault: 100,
   /** The same while writes keep coming. Source: Kvorum's own; more would spare next to nothing. */
@@ -18,7 +22,7 @@ export const configLimits = {
   quotaBytesDefault: limits.quotaBytesDefault,
   /** Above this --max-request-bytes is warned about. */
   requestBytesRecommendedMax: 10 * 1024 * 1024,
-  /** --compaction-batch-limit 0 */
+  /** --compaction-batch-limit 0; and less, with which a compaction of etcd never ends */
   compactionBatchRevisionsDefault: 1_000,
   /** --compaction-sleep-interval 0 */
   compactionSleepMsDefault: 10,

@@ -17,6 +17,12 @@ export const defaultLogging: LoggingConfig = {
 };
 
 const LEVELS = new Set<string>(["debug", "info", "warn", "error", "panic", "fatal"]);
+/** Other names that zap takes. */
+const LEVEL_OF_NAME = new Map([
+  ["", "info"],
+  ["warning", "warn"],
+  ["dpanic", "panic"],
+]);
 const STREAMS = new Set(["default", "stderr", "stdout"]);
 const DAY_MS = 86_400_000;
 const MEGABYTE = 1024 * 1024;
@@ -41,9 +47,10 @@ export function readLogConfig(values: FlagValues): LogConfigResult {
     if (typeof read === "string") return fail(read);
     rotation = read;
   }
-  const level = values.text("log-level");
+  const given = values.text("log-level");
+  const level = LEVEL_OF_NAME.get(given.toLowerCase()) ?? given.toLowerCase();
   if (!LEVELS.has(level)) {
-    return { kind: "panic", message: `unrecognized level: ${goQuote(level)}` };
+    return { kind: "panic", message: `unrecognized level: ${goQuote(given)}` };
   }
   const format = values.text("log-format");
   if (format !== "json" && format !== "console" && format !== "") {

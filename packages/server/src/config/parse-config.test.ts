@@ -260,3 +260,32 @@ describe("help and version", () => {
     });
   });
 });
+
+it.each([
+  [
+    ["--snapshot-count=0", "--snapshot-catchup-entries=0"],
+    { raft: { snapshotCountEntries: 10_000, snapshotCatchUpEntries: 5_000 } },
+  ],
+  [["--log-level=WARN"], { logging: { level: "warn" } }],
+  [["--log-level="], { logging: { level: "info" } }],
+  [["--auto-compaction-retention="], { compaction: { autoCompaction: { mode: "off" } } }],
+  [
+    ["--feature-gates=InitialCorruptCheck=true", "--feature-gates=CompactHashCheck=true"],
+    { featureGates: { InitialCorruptCheck: true, CompactHashCheck: true } },
+  ],
+])("%j means what it does for etcd", (argv, config) => {
+  expect(configOf(argv)).toMatchObject(config);
+});
+
+it("a negative --compaction-batch-limit is the default", () => {
+  expect(configOf(["--compaction-batch-limit=-1"]).compaction.compactionBatchKeys).toBe(1_000);
+});
+
+it("--cors has each origin as a browser names it", () => {
+  const { http } = configOf(["--cors=http://a.example,https://b.example:443,http://c.example:443"]);
+  expect(http.corsOrigins?.toSorted()).toEqual([
+    "http://a.example",
+    "http://c.example:443",
+    "https://b.example",
+  ]);
+});

@@ -21,6 +21,8 @@ const usageError = (message: string) => ({ kind: "usage-error", message }) as co
  */
 export function scanArguments(argv: readonly string[]): ScanResult {
   const values = new FlagValues();
+  /** Of several --feature-gates all count, unlike other flags. */
+  const gates: string[] = [];
   let at = 0;
   while (at < argv.length) {
     const argument = argv[at]!;
@@ -42,7 +44,8 @@ export function scanArguments(argv: readonly string[]): ScanResult {
     if (text === undefined && flag.type === "bool") text = "true";
     text ??= argv[at++];
     if (text === undefined) return usageError(`flag needs an argument: -${name}`);
-    const problem = setFromArgument(values, flag, text);
+    if (flag.type === "gates") gates.push(text);
+    const problem = setFromArgument(values, flag, flag.type === "gates" ? gates.join(",") : text);
     if (problem !== undefined) return usageError(problem);
   }
   return { kind: "values", values, rest: argv.slice(at) };
