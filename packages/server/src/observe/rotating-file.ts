@@ -1,6 +1,7 @@
 import {
   closeSync,
   createWriteStream,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -42,8 +43,7 @@ export class RotatingFile implements LogSink {
    */
   constructor(options: RotatingFileOptions) {
     this.#options = options;
-    mkdirSync(dirname(options.path), { recursive: true, mode: 0o755 });
-    this.#descriptor = openSync(options.path, "a", FILE_MODE);
+    this.#descriptor = openToAppend(options.path);
     this.#sizeBytes = fstatSync(this.#descriptor).size;
   }
 
@@ -54,7 +54,7 @@ export class RotatingFile implements LogSink {
       if (this.#sizeBytes > 0 && this.#sizeBytes + bytes.length > maxSizeBytes) this.#rotate();
       this.#sizeBytes += writeSync(this.#descriptor, bytes);
     } catch {
-      // The disk is full or the directory gone: the line is lost, the node goes on.
+      // The disk is full, say: the line is lost, the node goes on.
     }
   }
 
@@ -66,12 +66,14 @@ export class RotatingFile implements LogSink {
     const { path, rotation, clock } = this.#options;
     const { dir, name, ext } = parse(path);
     const backup = join(dir, `${name}-${stamp(clock.wallMs(), rotation.localTime)}${ext}`);
-    renameSync(path, backup);
+    // Somebody may have removed it, or the last try ended behind this step.
+    const isThere = existsSync(path);
+    if (isThere) renameSync(path, backup);
     const old = this.#descriptor;
-    this.#descriptor = openSync(path, "a", FILE_MODE);
+    this.#descriptor = openToAppend(path);
     this.#sizeBytes = 0;
     closeSync(old);
-    if (rotation.compress) void pack(backup);
+    if (isThere && rotation.compress) void pack(backup);
     this.#removeOld();
   }
 
@@ -89,6 +91,11 @@ export class RotatingFile implements LogSink {
       if (!kept.includes(backup.stamp)) rmSync(join(dir, backup.file));
     }
   }
+}
+
+function openToAppend(path: string): number {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
+  return openSync(path, "a", FILE_MODE);
 }
 
 /** The rotated files of `path`, oldest first; packed ones too. */
