@@ -99,7 +99,11 @@ export class Replica {
 
   /** @param current what the store says, some time after this replica was at `index` */
   async catchUp(index: number, current: number): Promise<void> {
-    if (current >= index) return this.reached(current);
+    if (current >= index) {
+      await this.reached(current);
+      // That may have been the end of a reading that began before `current`.
+      return this.reached(current);
+    }
     // Somebody has deleted or restored the records by the v3 API.
     this.#watch.abort(new ApiError(OUT_OF_RANGE, "the index went back"));
     return this.reached(Number.POSITIVE_INFINITY);

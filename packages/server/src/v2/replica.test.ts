@@ -1,0 +1,27 @@
+import { SimulatedClock, utf8 } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
+import type { PutWatch, V2Access } from "./access.js";
+import { INDEX } from "./records.js";
+import { Replica } from "./replica.js";
+
+test("a reading of the content that began before a change does not confirm it", async () => {
+  const clock = new SimulatedClock();
+  let index = 8;
+  const access = {
+    standing: () => ({ isAuthEnabled: false }),
+    async range({ serializable }: { serializable?: boolean }) {
+      const kvs = [{ key: utf8(INDEX), value: utf8(`${index}`) }];
+      if (serializable) await new Promise<void>((resolve) => clock.after(100, resolve));
+      return { header: { revision: 1 }, kvs, more: false };
+    },
+    watchPuts: ({ signal }: PutWatch) =>
+      new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason))),
+  } as unknown as V2Access;
+  const replica = new Replica({ access, clock, logger: recordingLogger(() => {}) });
+  index = 9;
+  const seen = replica.confirm(0).then(() => replica.basis.index);
+  await clock.run(60_000);
+  expect(await seen).toBe(9);
+  replica.stop();
+});
