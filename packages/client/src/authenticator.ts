@@ -6,6 +6,12 @@ import { type Method, method } from "./method.js";
 const { AuthDefinition } = etcdserverpb;
 const AUTHENTICATE = method(AuthDefinition, AuthDefinition.methods.authenticate);
 
+const STALE = [
+  "etcdserver: invalid auth token",
+  "etcdserver: revision of auth store is old",
+  "etcdserver: user name is empty",
+];
+
 type Send = <Request, Response>(
   method: Method<Request, Response>,
   request: Request,
@@ -15,6 +21,8 @@ type Send = <Request, Response>(
 export class Authenticator {
   readonly #auth: AuthOptions | undefined;
   #token: Promise<string | undefined> | undefined;
+  /** What `#token` has brought; undefined while it is being fetched. */
+  #fetched: { readonly token: string | undefined } | undefined;
 
   constructor(auth: AuthOptions | undefined) {
     this.#auth = auth;
@@ -33,24 +41,33 @@ export class Authenticator {
     }
     const fetched = this.#fetch(auth.username, auth.password, send);
     this.#token = fetched;
-    fetched.catch(() => {
-      if (this.#token === fetched) this.#token = undefined;
-    });
+    fetched.then(
+      (token) => {
+        if (this.#token === fetched) this.#fetched = { token };
+      },
+      () => {
+        if (this.#token === fetched) this.forget();
+      },
+    );
     return fetched;
   }
 
   /** The next request fetches a new token. */
   forget(): void {
     this.#token = undefined;
+    this.#fetched = undefined;
   }
 
-  /** Whether a new token may help: it expired, or the users were changed since. */
+  /** The same unless `used` was replaced already: many calls that it failed share one login. */
+  forgetIf(used: string | undefined): void {
+    if (this.#fetched !== undefined && this.#fetched.token === used) this.forget();
+  }
+
+  /** Whether a new token may help: it expired, or users were changed or enabled since. */
   isStale(error: ClientError): boolean {
     if (this.#auth === undefined || "token" in this.#auth) return false;
-    return (
-      error.message === "etcdserver: invalid auth token" ||
-      error.message === "etcdserver: revision of auth store is old"
-    );
+    // A watch is told in the form of Go's errors, with the code before the text.
+    return STALE.some((text) => error.message.endsWith(text));
   }
 
   async #fetch(name: string, password: string, send: Send): Promise<string | undefined> {

@@ -57,7 +57,7 @@ test("requests go to the endpoints in turn", async () => {
 });
 
 test("a read is sent again after an unavailable answer, a write is not", async () => {
-  const error = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };
+  const error = { code: status.UNAVAILABLE, details: "etcdserver: request timed out" };
   let puts = 0;
   const failing = await server({
     range: (_call, done) => done(error),
@@ -70,7 +70,7 @@ test("a read is sent again after an unavailable answer, a write is not", async (
   expect((await kv.get("a")).count).toBe(1);
   await expect(kv.put("a", "b")).rejects.toMatchObject({
     code: "UNAVAILABLE",
-    message: "etcdserver: no leader",
+    message: "etcdserver: request timed out",
     isUnsent: false,
   });
   expect(puts).toBe(1);
@@ -109,6 +109,62 @@ test("a stale token is renewed once and the request sent again", async () => {
   expect((await kv.get("a")).count).toBe(1);
   expect((await kv.get("a")).count).toBe(1);
   expect(tokens).toEqual(["token-1", "token-2", "token-2"]);
+});
+
+test("after users were enabled, all calls under way share one login", async () => {
+  let isEnabled = false;
+  let logins = 0;
+  const endpoint = await server({
+    authenticate: (_call, done) => {
+      const details = "etcdserver: authentication is not enabled";
+      if (!isEnabled) done({ code: status.FAILED_PRECONDITION, details });
+      else done(null, etcdserverpb.AuthenticateResponse.create({ token: `token-${++logins}` }));
+    },
+    range: (call, done) => {
+      const details = "etcdserver: user name is empty";
+      if (!isEnabled || call.metadata.get("token").length > 0) answering.range!(call, done);
+      else done({ code: status.INVALID_ARGUMENT, details });
+    },
+  });
+  const { kv } = client({ endpoints: [endpoint], auth: { username: "u", password: "p" } });
+  await kv.get("a");
+  isEnabled = true;
+  await Promise.all(Array.from({ length: 20 }, () => kv.get("a")));
+  expect(logins).toBe(1);
+});
+
+test("a write that a member without a leader refuses goes to the next", async () => {
+  const refusal = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };
+  const leaderless = await server({ put: (_call, done) => done(refusal) });
+  const { kv } = client({ endpoints: [leaderless, await server(answering)] });
+  for (let i = 0; i < 4; i++) expect((await kv.put("a", "b")).header.revision).toBe(6);
+});
+
+test("a range may have more pairs than a function takes arguments", async () => {
+  const {
+    kvs: [pair],
+    ...rest
+  } = RangeResponse.create({ header: headerAt(1), kvs: [{}] });
+  const kvs = Array(200_000).fill({ ...pair, key: Buffer.from("n/k") });
+  const endpoint = await server({ range: (_call, done) => done(null, { ...rest, kvs }) });
+  const found = await client({ endpoints: [endpoint] })
+    .namespace("n/")
+    .kv.get("k");
+  expect([found.kvs.length, String(found.kvs.at(-1)?.key)]).toEqual([200_000, "k"]);
+});
+
+test("a stream of a range that is left early ends its call", async () => {
+  let isCancelled = false;
+  const endpoint = await server({
+    rangeStream: (call) => {
+      call.on("cancelled", () => {
+        isCancelled = true;
+      });
+      call.write({ rangeResponse: RangeResponse.create({ header: headerAt(1) }) });
+    },
+  });
+  for await (const _ of client({ endpoints: [endpoint] }).kv.getStream("a")) break;
+  await expect.poll(() => isCancelled).toBe(true);
 });
 
 test("a signal ends a call under way", async () => {

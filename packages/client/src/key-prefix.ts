@@ -48,7 +48,7 @@ export class KeyPrefix {
   }
 
   /** Takes the prefix off the keys of pairs that were received, in place. */
-  strip(...pairs: readonly Pair[]): void {
+  strip(pairs: readonly Pair[]): void {
     if (this.#prefix.length === 0) return;
     for (const pair of pairs) {
       if (pair !== undefined) pair.key = this.stripped(pair.key);
@@ -63,9 +63,9 @@ export class KeyPrefix {
   stripTxn({ responses }: Pick<etcdserverpb.TxnResponse, "responses">): void {
     if (this.#prefix.length === 0) return;
     for (const { response } of responses) {
-      if (response?.$case === "responseRange") this.strip(...response.value.kvs);
-      else if (response?.$case === "responsePut") this.strip(response.value.prevKv);
-      else if (response?.$case === "responseDeleteRange") this.strip(...response.value.prevKvs);
+      if (response?.$case === "responseRange") this.strip(response.value.kvs);
+      else if (response?.$case === "responsePut") this.strip([response.value.prevKv]);
+      else if (response?.$case === "responseDeleteRange") this.strip(response.value.prevKvs);
       else if (response?.$case === "responseTxn") this.stripTxn(response.value);
     }
   }

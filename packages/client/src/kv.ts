@@ -94,7 +94,7 @@ export class Kv {
     const request = putRequest(key, value, options);
     const placed = { ...request, key: this.#keys.key(request.key) };
     const response = received(await this.#transport.unary(PUT, placed, "write", options));
-    this.#keys.strip(response.prevKv);
+    this.#keys.strip([response.prevKv]);
     return response;
   }
 
@@ -111,7 +111,7 @@ export class Kv {
   async delete(key: Bytes, options: DeleteOptions & CallOptions = {}): Promise<DeleteResponse> {
     const request = this.#keys.range(deleteRequest(key, options));
     const response = received(await this.#transport.unary(DELETE_RANGE, request, "write", options));
-    this.#keys.strip(...response.prevKvs);
+    this.#keys.strip(response.prevKvs);
     return response;
   }
 
@@ -144,7 +144,7 @@ export class Kv {
 
   #found(response: etcdserverpb.RangeResponse): GetResponse {
     const found = received(response);
-    this.#keys.strip(...found.kvs);
+    this.#keys.strip(found.kvs);
     return found;
   }
 }

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import {
   type handleBidiStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   Server,
   ServerCredentials,
@@ -22,6 +23,10 @@ type Bidi<Request, Response> = handleBidiStreamingCall<Request, Response>;
 
 export interface FakeHandlers {
   readonly range?: Unary<etcdserverpb.RangeRequest, etcdserverpb.RangeResponse>;
+  readonly rangeStream?: handleServerStreamingCall<
+    etcdserverpb.RangeRequest,
+    etcdserverpb.RangeStreamResponse
+  >;
   readonly put?: Unary<etcdserverpb.PutRequest, etcdserverpb.PutResponse>;
   readonly watch?: Bidi<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
   readonly leaseKeepAlive?: Bidi<

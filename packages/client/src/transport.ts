@@ -22,10 +22,12 @@ import { Connections, type Use } from "./connections.js";
 import { isDialing, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import type { Method } from "./method.js";
+import { needsLeader } from "./needs-leader.js";
 
 /**
  * Whether a request may be sent again after it failed. A "read" may whenever its server was
- * unavailable; a "write" only when it surely never left this process.
+ * unavailable; a "write" only when it surely never left this process, or was refused for want of a
+ * leader.
  */
 export type Safety = "read" | "write";
 
@@ -38,10 +40,8 @@ export interface RelayedOptions extends EndpointCallOptions {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
-const OWN_METADATA: Readonly<Record<string, string>> = {
-  "client-api-version": "3.7",
-  hasleader: "true",
-};
+const OWN_METADATA = { "client-api-version": "3.7" } as const;
+const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
 
 /**
  * Sends requests to the endpoints in turn, with deadline, token and failover. Everything above it
@@ -82,12 +82,14 @@ export class Transport {
     safety: Safety,
     options: RelayedOptions = {},
   ): Promise<Response> {
-    const call = this.#begin(options);
+    const call = this.#begin(options, () => needsLeader(method.path, request));
+    let token: string | undefined;
     let tokenRenewals = 0;
     let refusal: ClientError | undefined;
     for (let attempt = 1; ; attempt++) {
       try {
         const metadata = await this.#metadata(call);
+        token = metadata.get("token")[0]?.toString();
         return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
         // What grpc-js says of a call that was cancelled here depends on how far it had come.
@@ -96,7 +98,7 @@ export class Transport {
         const error = asClientError(cause);
         const isOwn = call.metadata.token === undefined;
         if (isOwn && this.#authenticator.isStale(error) && tokenRenewals++ === 0) {
-          this.#authenticator.forget();
+          this.#authenticator.forgetIf(token);
           continue;
         }
         if (!mayRetry(error, safety)) throw whyLate(error, refusal);
@@ -131,7 +133,7 @@ export class Transport {
     request: Request,
     options: EndpointCallOptions = {},
   ): Promise<ClientReadableStream<Response>> {
-    const call = this.#begin(options);
+    const call = this.#begin(options, () => needsLeader(method.path, request));
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
@@ -146,6 +148,8 @@ export class Transport {
       grpcOptions(call),
     );
     stream.once("status", ({ code }) => this.#note(channel, code));
+    // A reader that leaves early destroys the stream, which alone would not end the call.
+    stream.once("close", () => stream.on("error", () => undefined).cancel());
     this.#watchOver(stream, options.signal);
     return stream;
   }
@@ -189,14 +193,15 @@ export class Transport {
     this.#connections.close();
   }
 
-  #begin(options: RelayedOptions): Call {
+  /** @param wantsLeader not asked for a call that is passed on, which brings its own metadata */
+  #begin(options: RelayedOptions, wantsLeader = () => true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
     const timeoutMs = options.timeoutMs ?? this.#requestTimeoutMs;
     const now = this.clock.nowMs();
     return {
       endpoint: options.endpoint,
-      metadata: options.metadata ?? OWN_METADATA,
+      metadata: options.metadata ?? (wantsLeader() ? WITH_LEADER : OWN_METADATA),
       signal: options.signal,
       deadlineMs: timeoutMs === undefined ? undefined : now + timeoutMs,
       grpcDeadlineMs: timeoutMs === undefined ? undefined : this.clock.wallMs() + timeoutMs,
@@ -324,7 +329,7 @@ function grpcOptions(call: Call): GrpcCallOptions {
 
 function mayRetry(error: ClientError, safety: Safety): boolean {
   if (error.code !== "UNAVAILABLE") return false;
-  return error.isUnsent || safety === "read";
+  return error.isUnsent || safety === "read" || error.refusal === "noLeader";
 }
 
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */

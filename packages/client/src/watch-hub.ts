@@ -34,6 +34,8 @@ export class WatchHub implements WatcherHost {
   readonly #behind = new Set<Watcher>();
   /** Waiting for a stream. */
   readonly #idle = new Set<Watcher>();
+  /** Refused for the token, and asking again with a new one. */
+  readonly #renewing = new WeakSet<Watcher>();
   /** Events of responses that came in pieces. */
   readonly #fragments = new Map<bigint, WatchResponse>();
 
@@ -124,10 +126,10 @@ export class WatchHub implements WatcherHost {
     if (next === undefined) return;
     const { watcher, id } = next;
     if (response.canceled) {
-      watcher.fail(reasonOf(response));
-      this.#endIfUnused();
+      this.#refused(watcher, reasonOf(response));
       return;
     }
+    this.#renewing.delete(watcher);
     this.#live.set(id, watcher);
     // "From now on" has to mean the same now after a reconnection.
     if (watcher.request.startRevision === 0) {
@@ -135,6 +137,20 @@ export class WatchHub implements WatcherHost {
     }
     if (watcher.isEnded) this.#takeOff(watcher);
     this.#endIfUnused();
+  }
+
+  /** A stream keeps the token that it began with, so a new token takes a new stream for all. */
+  #refused(watcher: Watcher, reason: ClientError): void {
+    if (watcher.isEnded || this.#renewing.has(watcher) || !this.#transport.forgetTokenOf(reason)) {
+      watcher.fail(reason);
+      this.#endIfUnused();
+      return;
+    }
+    this.#renewing.add(watcher);
+    this.#idle.add(watcher);
+    this.#stream.end();
+    this.#broken(reason, false);
+    void this.#stream.open();
   }
 
   #canceled(response: WatchResponse): void {

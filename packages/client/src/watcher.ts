@@ -82,7 +82,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   /** For the hub. @returns how many responses wait to be read */
   push(response: WatchResponse): number {
     if (this.#end !== undefined) return 0;
-    for (const { kv, prevKv } of response.events) this.#keys.strip(kv, prevKv);
+    for (const { kv, prevKv } of response.events) this.#keys.strip([kv, prevKv]);
     if (this.#waiting === undefined) return this.#queue.push(response);
     this.#waiting.resolve(response);
     this.#waiting = undefined;

@@ -1,0 +1,28 @@
+import type { etcdserverpb } from "@kvorum/api";
+
+const OF_ONE_MEMBER = /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$/;
+
+/**
+ * Whether a member without a leader is to refuse a request at once, so that the next endpoint gets it.
+ * False for what a member answers by itself: that is how a cluster without a quorum is looked at and saved.
+ */
+export function needsLeader(path: string, request: unknown): boolean {
+  switch (path) {
+    case "/etcdserverpb.KV/Range":
+    case "/etcdserverpb.KV/RangeStream":
+      return !(request as etcdserverpb.RangeRequest).serializable;
+    case "/etcdserverpb.KV/Txn":
+      return !isSerializable(request as etcdserverpb.TxnRequest);
+    case "/etcdserverpb.Cluster/MemberList":
+      return (request as etcdserverpb.MemberListRequest).linearizable;
+    default:
+      return !OF_ONE_MEMBER.test(path);
+  }
+}
+
+/** Source: etcd, IsTxnSerializable. */
+function isSerializable({ success, failure }: etcdserverpb.TxnRequest): boolean {
+  return [...success, ...failure].every(
+    ({ request }) => request?.$case === "requestRange" && request.value.serializable,
+  );
+}

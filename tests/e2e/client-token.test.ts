@@ -1,0 +1,28 @@
+import { Client } from "@kvorum/client";
+import { expect, onTestFinished, test } from "vitest";
+import { startKvorum } from "../support/processes.js";
+
+test("watchers get a new token where theirs has ended, and lose no event", async () => {
+  const node = await startKvorum("memory", { args: ["--bcrypt-cost=4"] });
+  onTestFinished(() => node.stop().then(() => {}));
+  const auth = { username: "root", password: "pw" };
+  await using client = new Client({ endpoints: [node.endpoint], auth });
+  await client.auth.userAdd("root", "pw");
+  await client.auth.userGrantRole("root", "root");
+  await client.auth.enable();
+  const nextKey = async (watcher: ReturnType<Client["watch"]>) => {
+    for await (const { events } of watcher)
+      if (events.length > 0) return String(events[0]!.kv?.key);
+    return undefined;
+  };
+  const { header } = await client.kv.put("first", "");
+  const watch = (key: string) => nextKey(client.watch(key, { startRevision: header.revision }));
+  const earlier = watch("a");
+  expect(await watch("first")).toBe("first");
+  // That ends the user's tokens, also that of the stream.
+  await client.auth.userChangePassword("root", "pw");
+  const later = watch("b");
+  await client.kv.put("a", "");
+  await client.kv.put("b", "");
+  expect(await Promise.all([earlier, later])).toEqual(["a", "b"]);
+});
