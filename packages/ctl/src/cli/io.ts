@@ -7,6 +7,8 @@ export interface Sink {
   write(bytes: string | Uint8Array): void;
   readonly isTerminal: boolean;
   readonly columns: number;
+  /** Of the process, for a command to write to by itself. */
+  readonly descriptor?: number;
 }
 
 /** All that a command sees of the process, so that tests can run it inside their own. */
@@ -15,7 +17,7 @@ export interface Io {
   readonly stderr: Sink;
   readonly stdin: AsyncIterable<Uint8Array>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Prints `prompt` and reads a line without showing it. */
+  /** Prints `prompt` and reads a line without showing it. @throws CtlError when the input ends */
   askSecret(prompt: string): Promise<string>;
   /** Fires at SIGINT and SIGTERM, which end the process when nobody asks for this. */
   readonly interrupted: AbortSignal;

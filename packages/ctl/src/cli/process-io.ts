@@ -1,12 +1,12 @@
 import { writeSync } from "node:fs";
-import { createInterface } from "node:readline/promises";
+import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
+import { CtlError, ExitCode } from "./ctl-error.js";
 import type { Io, Sink } from "./io.js";
 
 /** The process's own standard streams, environment and signals. */
 export function processIo(): Io {
-  // A reader that went away, as `head` does, ends the command without a word.
-  process.stdout.on("error", () => process.exit(0));
+  process.stdout.on("error", endWithOutput);
   // Set by the executables when SIGHUP was ignored at the start, as nohup has it: so it stays.
   if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
   return {
@@ -21,6 +21,13 @@ export function processIo(): Io {
   };
 }
 
+/** A reader that went away, as `head` does, ends the command without a word; a full disk is a failure. */
+function endWithOutput(error: NodeJS.ErrnoException): never {
+  if (error.code === "EPIPE") process.exit(0);
+  writeSync(2, `Error: cannot write to standard output: ${error.message}\n`);
+  process.exit(ExitCode.error);
+}
+
 /** From the first call on, the first SIGINT or SIGTERM is the command's to answer. */
 function onInterrupt(): AbortSignal {
   const interrupted = new AbortController();
@@ -30,8 +37,9 @@ function onInterrupt(): AbortSignal {
   return interrupted.signal;
 }
 
-function sink(stream: NodeJS.WriteStream): Sink {
+function sink(stream: NodeJS.WriteStream & { readonly fd: number }): Sink {
   return {
+    descriptor: stream.fd,
     write: (bytes) => {
       stream.write(bytes);
     },
@@ -44,18 +52,27 @@ function sink(stream: NodeJS.WriteStream): Sink {
   };
 }
 
+/** From a pipe several lines come at once. */
+const typedAhead: string[] = [];
+
 async function askSecret(prompt: string): Promise<string> {
   writeSync(2, prompt);
+  if (typedAhead.length === 0 && !process.stdin.readableEnded) await readUnseen();
+  writeSync(2, "\n");
+  const line = typedAhead.shift();
+  if (line !== undefined) return line;
+  throw new CtlError("error", "failed to ask password: the input has ended");
+}
+
+/** Resolves with a line, or at the end of the input. */
+async function readUnseen(): Promise<void> {
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({
     input: process.stdin,
     output: silent,
     terminal: process.stdin.isTTY === true,
   });
-  try {
-    return await lines.question("");
-  } finally {
-    lines.close();
-    writeSync(2, "\n");
-  }
+  lines.on("line", (line) => typedAhead.push(line));
+  await new Promise((resolve) => lines.once("line", resolve).once("close", resolve));
+  lines.close();
 }

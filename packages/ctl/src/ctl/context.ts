@@ -48,7 +48,11 @@ export class CtlContext {
     return this.#display;
   }
 
+  /** @throws CtlError "badArguments" */
   get endpoints(): readonly string[] {
+    if (this.flags["discovery-srv"] !== "" && !this.isSet("endpoints")) {
+      throw badArguments("--discovery-srv is not supported: name the members with --endpoints");
+    }
     return this.flags.endpoints.map((endpoint) => endpoint.trim());
   }
 

@@ -21,9 +21,11 @@ export function runCommand(
   const [file, ...args] = command;
   const env = { ...io.env, ...variables };
   return new Promise((resolve) => {
-    const child = spawn(file!, args, { env, stdio: ["ignore", "pipe", "pipe"] });
-    child.stdout.on("data", (chunk: Buffer) => io.stdout.write(chunk));
-    child.stderr.on("data", (chunk: Buffer) => io.stderr.write(chunk));
+    // A pipe would stay open, and a lock held, as long as anything runs that the command has started.
+    const outputs = [io.stdout, io.stderr].map(({ descriptor }) => descriptor ?? ("pipe" as const));
+    const child = spawn(file!, args, { env, stdio: ["ignore", ...outputs] });
+    child.stdout?.on("data", (chunk: Buffer) => io.stdout.write(chunk));
+    child.stderr?.on("data", (chunk: Buffer) => io.stderr.write(chunk));
     child.once("error", (error) => resolve({ text: startFault(file!, error), exitCode: 1 }));
     child.once("close", (code, signal) => {
       if (signal !== null) resolve({ text: `signal: ${signal}`, exitCode: -1 });

@@ -109,6 +109,9 @@ async function readOp(line: string, io: Io): Promise<Op> {
     const { key, value, options } = await readPut(args, flags, io);
     return op.put(key, value, options);
   }
+  if (scanned.verb !== del) {
+    throw new CtlError("invalidInput", `invalid txn request: ${readable(line)}`);
+  }
   const flags = orInvalid(line, () => readFlags(deleteFlags, scanned.flags));
   const { key, options } = await readDelete(args, flags, io);
   return op.delete(key, options);

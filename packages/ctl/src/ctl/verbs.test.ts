@@ -86,10 +86,16 @@ test.each([
   ["mod(“ü”) > “1”", "typographic quotation marks in mod(“ü”) > “1”: write plain ones"],
   ["\nput ü “b c”", "typographic quotation marks in put ü “b c”: write plain ones"],
   ["\nput –lease=1 ü v", "invalid txn request: put –lease=1 ü v"],
+  ["\n-- note", "invalid txn request: -- note"],
 ])("txn refuses %j, and shows it as it was written", async (stdin, message) => {
   const { code, err } = await ctl(["txn"], { stdin: `${stdin}\n\n\n\n` });
   expect(code).toBe(3);
   expect(err).toContain(`Error: ${message}`);
+});
+
+test("--discovery-srv alone is refused, and no default endpoint is asked in its place", async () => {
+  const { code, err } = await run(kvorumctl, ["-d", "cluster.example", "get", "k"]);
+  expect([code, err]).toEqual([128, expect.stringContaining("--discovery-srv is not supported")]);
 });
 
 test("txn takes any quotation marks between plain ones", async () => {

@@ -62,7 +62,10 @@ function readWatch(words: readonly string[], fromEnvironment: readonly string[])
   try {
     const scanned = scanArguments({ name: "watch", globals: watchFlags }, words.slice(1));
     const flags = readFlags(watchFlags, scanned.flags);
-    return { ...splitWatch(scanned, fromEnvironment), flags };
+    const { keys, command } = splitWatch(scanned, fromEnvironment);
+    // The words of a line are bytes, one a character.
+    const bytes = fromEnvironment.length > 0 ? keys : keys.map((key) => Buffer.from(key, "latin1"));
+    return { keys: bytes, command: command.map(readable), flags };
   } catch (error) {
     if (error instanceof CtlError) throw badArguments(error.message);
     throw error;

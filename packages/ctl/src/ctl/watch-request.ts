@@ -1,4 +1,4 @@
-import type { Client, Watcher } from "@kvorum/client";
+import type { Bytes, Client, Watcher } from "@kvorum/client";
 import { badArguments, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
 
@@ -38,7 +38,7 @@ export function splitWatch(
 }
 
 /** @throws CtlError "badArguments" */
-export function startWatch(client: Client, keys: readonly string[], flags: WatchFlags): Watcher {
+export function startWatch(client: Client, keys: readonly Bytes[], flags: WatchFlags): Watcher {
   const [key, rangeEnd] = keys;
   if (rangeEnd !== undefined && flags.prefix) {
     throw badArguments("`range_end` and `--prefix` are mutually exclusive");

@@ -1,0 +1,83 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.js";
+import { testUnless } from "../support/skip.js";
+
+/** kvorumctl and kvorumutl in scripts: their input, their output and their exit status. */
+
+const tool = (name: string) =>
+  fileURLToPath(new URL(`../../packages/ctl/bin/${name}.js`, import.meta.url));
+let node: ServerProcess;
+
+beforeAll(async () => {
+  node = await startKvorum("lmdb");
+});
+afterAll(() => node?.stop());
+
+/** Runs a line of a shell in which `ctl` and `utl` are the tools. */
+async function shell(line: string) {
+  const script = `
+    ctl() { "$NODE" "$CTL" --endpoints ${node.endpoint} "$@"; }
+    utl() { "$NODE" "$UTL" "$@"; }
+    ${line}`;
+  const tools = { NODE: process.execPath, CTL: tool("kvorumctl"), UTL: tool("kvorumutl") };
+  const env = { ...process.env, ...tools };
+  const child = spawn("sh", ["-c", script], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const [out, err, [code]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, "close"),
+  ]);
+  return { code, out, err };
+}
+
+testUnless(existsSync("/dev/full") ? undefined : "no /dev/full")(
+  "an output that can't be written is a failure",
+  async () => {
+    const { code, err } = await shell("ctl put k v && ctl get k >/dev/full");
+    expect([code, err]).toEqual([1, expect.stringContaining("ENOSPC")]);
+  },
+);
+
+test("a password that never comes is a failure", async () => {
+  const { code, err } = await shell("ctl --user root get k </dev/null");
+  expect([code, err]).toEqual([1, expect.stringContaining("the input has ended")]);
+});
+
+test("a password and its confirmation come through one pipe", async () => {
+  const { out } = await shell("printf 'pw\\npw\\n' | ctl user add ann");
+  expect(out).toBe("User ann created\n");
+});
+
+test("a lock ends with its command, not with what that has left running", async () => {
+  const hold = join(scratchDirectory("ctl-lock"), "hold");
+  onTestFinished(() => rmSync(hold, { force: true }));
+  const waiter = `(while [ -e ${hold} ]; do sleep 0.1; done) &`;
+  const { out } = await shell(
+    `touch ${hold}; ctl lock l -- sh -c '${waiter}' >/dev/null 2>&1; ctl get l --prefix; echo free`,
+  );
+  expect(out).toBe("free\n");
+});
+
+test("an interactive watch has the bytes of its key", async () => {
+  const seen = join(scratchDirectory("ctl-watch"), "seen");
+  const untilSeen = `for i in $(seq 100); do grep -qs PUT ${seen} && break; sleep 0.1; done`;
+  const { out } = await shell(
+    `ctl put é v >/dev/null; (echo 'watch é --rev 1'; ${untilSeen}) | ctl watch -i >${seen}; cat ${seen}`,
+  );
+  expect(out).toBe("PUT\né\nv\n");
+}, 60_000);
+
+test("a restored member whose engine's files are lost does not start empty", async () => {
+  const directory = scratchDirectory("lost-restore");
+  const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored")];
+  await shell(`ctl snapshot save ${file} && utl snapshot restore ${file} --data-dir ${dataDir}`);
+  rmSync(join(dataDir, "member/db"), { recursive: true });
+  const started = startKvorum("lmdb", { dataDir }).then((empty) => empty.stop());
+  await expect(started).rejects.toThrow("has lost the data that were restored into it");
+});
