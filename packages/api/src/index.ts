@@ -29,6 +29,7 @@ export {
 export { type Gap, HeaderEncoder, writeRangeChunk, writeResponse } from "./codec/responses.js";
 export { WireError, WireReader } from "./codec/wire-reader.js";
 export { WireWriter } from "./codec/wire-writer.js";
+export { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./codec/writes.js";
 export { ApiError, type ApiErrorName, apiError, apiErrorName, apiErrorText } from "./errors.js";
 export * as authpb from "./gen/auth.js";
 export * as healthpb from "./gen/health.js";

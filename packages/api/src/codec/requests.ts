@@ -17,31 +17,30 @@ const EMPTY = Buffer.alloc(0);
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodePutRequest(bytes: Uint8Array): PutRequest {
-  return decode(bytes, readPut);
+  return readRequest(new WireReader(bytes), readPut);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
-  return decode(bytes, readRange);
+  return readRequest(new WireReader(bytes), readRange);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError */
 export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
-  return decode(bytes, readDeleteRange);
+  return readRequest(new WireReader(bytes), readDeleteRange);
 }
 
 /** The result refers to the memory of `bytes`. @throws WireError also when it nests too deep */
 export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
-  return decode(bytes, readTxn);
+  return readRequest(new WireReader(bytes), readTxn);
 }
 
 /** As strict as etcd. Entries of the log are read without this check: they may be older than it. */
-function decode<Request>(
-  bytes: Uint8Array,
+export function readRequest<Request>(
+  reader: WireReader,
   read: (reader: WireReader, end: number) => Request,
 ): Request {
-  const reader = new WireReader(bytes);
-  const request = read(reader, bytes.length);
+  const request = read(reader, reader.end);
   if (reader.flaw !== undefined) throw new WireError(reader.flaw);
   return request;
 }
@@ -204,6 +203,8 @@ function readRequestOp(reader: WireReader, end: number, depth: number): RequestO
   const op: RequestOp = { request: undefined };
   while (reader.position < end) {
     const tag = reader.tag();
+    // Go would merge the two.
+    if (op.request !== undefined) reader.isCanonical = false;
     switch (tag) {
       case 0x0a:
         op.request = { $case: "requestRange", value: readRange(reader, reader.delimited()) };

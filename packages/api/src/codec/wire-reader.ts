@@ -25,6 +25,8 @@ export class WireReader {
    * the log as they are, and a member of etcd ends at such an entry.
    */
   flaw: string | undefined = undefined;
+  /** False once it has met what etcd's encoder never writes, and its releases may read otherwise. */
+  isCanonical = true;
 
   constructor(bytes: Uint8Array, position = 0, end = bytes.length) {
     this.buffer = asBuffer(bytes);
@@ -114,6 +116,7 @@ export class WireReader {
 
   bytes(): Buffer {
     const end = this.delimited();
+    if (end === this.position) this.isCanonical = false;
     const bytes = this.buffer.subarray(this.position, end);
     this.position = end;
     return bytes;
@@ -125,6 +128,7 @@ export class WireReader {
 
   /** Steps over a field that the reader doesn't know. */
   skipField(tag: number): void {
+    this.isCanonical = false;
     switch (tag & 7) {
       case 0:
         this.#skipVarint();

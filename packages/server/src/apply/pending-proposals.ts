@@ -10,6 +10,8 @@ export interface ProposalOwner {
   readonly client?: object;
   /** Nobody waits for the answer any more: what is not proposed yet need not be. */
   readonly isOver?: boolean;
+  /** It must not be proposed any more. If it was, it is answered in full, unlike one that `isOver`. */
+  readonly isWithdrawn?: boolean;
   /**
    * True for what the member proposes of its own accord and would propose again: it fails as soon as
    * another term has a leader, since it may have been lost with the one before.
@@ -17,6 +19,11 @@ export interface ProposalOwner {
   readonly endsWithTerm?: boolean;
   applied(response: AppliedResponse): void;
   failed(error: ApiError): void;
+}
+
+/** Whether a proposal that no leader has is to be dropped. */
+export function isUnwanted(owner: ProposalOwner | undefined): boolean {
+  return owner?.isOver === true || owner?.isWithdrawn === true;
 }
 
 /** Slots before the oldest proposal are given back in pieces of this many. */

@@ -1,5 +1,5 @@
 import { type ApiErrorName, apiError, type ProposalField, type ProposalUser } from "@kvorum/api";
-import type { ProposalOwner } from "../apply/pending-proposals.js";
+import { isUnwanted, type ProposalOwner } from "../apply/pending-proposals.js";
 import { FairQueue } from "../fair-queue.js";
 import { serverLimits } from "../limits.js";
 
@@ -46,7 +46,7 @@ export class ProposalQueue {
       const next = this.#waiting.take();
       if (next === undefined) return undefined;
       this.#bytes -= next.request.length;
-      if (next.owner.isOver !== true) return next;
+      if (!isUnwanted(next.owner)) return next;
       next.owner.failed(apiError("canceled"));
     }
   }
@@ -64,12 +64,12 @@ export class ProposalQueue {
   #fail(error: ApiErrorName, isChosen: (waiting: WaitingRequest) => boolean): number {
     let failed = 0;
     this.#waiting.dropStale(
-      (waiting) => waiting.owner.isOver === true || isChosen(waiting),
+      (waiting) => isUnwanted(waiting.owner) || isChosen(waiting),
       ({ owner, request }) => {
         this.#bytes -= request.length;
-        if (owner.isOver === true) return;
-        failed++;
-        owner.failed(apiError(error));
+        const isOver = isUnwanted(owner);
+        if (!isOver) failed++;
+        owner.failed(apiError(isOver ? "canceled" : error));
       },
     );
     return failed;

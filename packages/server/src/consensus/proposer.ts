@@ -10,7 +10,7 @@ import {
 import type { Clock, Term } from "@kvorum/base";
 import { Slab } from "@kvorum/mvcc";
 import type { RawNode } from "@kvorum/raft";
-import { PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
+import { isUnwanted, PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
 import { serverLimits } from "../limits.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { ProposalQueue } from "./proposal-queue.js";
@@ -227,7 +227,7 @@ export class Proposer {
     return "taken";
   }
 
-  readonly #isAbandoned = (id: number): boolean => this.#pending.ownerOf(id)?.isOver === true;
+  readonly #isAbandoned = (id: number): boolean => isUnwanted(this.#pending.ownerOf(id));
 
   /** A write that its client has given up must not overwrite what that client did next. */
   #dropAbandoned(): void {

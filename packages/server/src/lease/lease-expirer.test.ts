@@ -7,10 +7,14 @@ import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { LeaseExpirer } from "./lease-expirer.js";
 
-test("a revocation that waited during a hand-over is not given to the next leader", () => {
+test.each([
+  ["for a hand-over", 0],
+  ["for room", serverLimits.proposalsUnderWayMax],
+])("a revocation that waited %s ends with the leadership, and is made anew", (_why, underWay) => {
   const [node, clock] = [new FakeNode(), new SimulatedClock()];
+  const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
   const proposer = new Proposer({
-    ...{ node, clock, ids: new ProposalIds({ memberId: 1n, wallMs: 0 }) },
+    ...{ node, clock, ids },
     ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000, wake: () => {} },
   });
   const opened = {
@@ -21,14 +25,20 @@ test("a revocation that waited during a hand-over is not given to the next leade
   new LeaseExpirer({ opened, proposer, clock, isLeader: () => node.isLeader });
   const look = () => {
     clock.advance(serverLimits.leaseExpiryCheckMs);
+    proposer.expire();
     proposer.flush();
   };
+  const others = Array.from({ length: underWay }, () => ids.nextLow());
+  for (const id of others) proposer.proposeEncoded(id, Buffer.of(1), { applied() {}, failed() {} });
+  proposer.flush();
+  node.proposed.length = 0;
   node.answer = { ok: false, reason: "transferring" };
   look();
   node.isLeader = false;
   node.answer = { ok: true };
   look();
   expect(node.proposed).toEqual([]);
+  for (const id of others) proposer.take(ids.high, id);
   node.isLeader = true;
   look();
   expect(node.proposed).toHaveLength(1);

@@ -58,7 +58,7 @@ export class LeaseExpirer {
     try {
       const owner: ProposalOwner = {
         // The next leader gives every lease its full time again.
-        get isOver() {
+        get isWithdrawn() {
           return !isLeader();
         },
         applied: () => {

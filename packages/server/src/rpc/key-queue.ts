@@ -102,9 +102,11 @@ export async function leaseOf(
  */
 export async function leaveQueue(
   client: LocalClient,
-  caller: Caller,
+  { metadata, peer }: Caller,
   own: { readonly key: Uint8Array; readonly createRevision: MainRevision },
 ): Promise<void> {
+  // Without the signal, by which the request would be dropped.
+  const caller = { metadata, peer };
   try {
     await client.txn(caller, {
       compare: [wasCreatedAt(own.key, own.createRevision)],

@@ -2,11 +2,11 @@
 import {
   ApiError,
   apiError,
-  decodeDeleteRangeRequest,
+  decodeDeleteRangeWrite,
   decodeMessage,
-  decodePutRequest,
+  decodePutWrite,
   decodeRangeRequest,
-  decodeTxnRequest,
+  decodeTxnWrite,
   etcdserverpb,
   isPlainRangeSerializable,
   NOT_PLAIN,
@@ -31,6 +31,7 @@ import type { ReadOwner } from "../consensus/read-index.js";
 import { plainPutCost, putCost, type Quota, txnCost } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { WorkTurns } from "../work-turns.js";
+import { hasCallerGone } from "./local-client.js";
 import { answerPermitted } from "./permitted-read.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
 import { fail, failRead, type Replier } from "./reply.js";
@@ -95,17 +96,19 @@ export class KvService {
     const bytes = plainPutBytes(message);
     if (bytes !== 0) {
       this.#checkQuota(plainPutCost(bytes));
-    } else {
-      const request = decodePutRequest(message);
-      this.#checkQuota(putCost(request));
-      validatePut(request);
+      this.#propose(ProposalField.put, message, call);
+      return;
     }
-    this.#propose(ProposalField.put, message, call);
+    const { request, entryBytes } = decodePutWrite(message);
+    this.#checkQuota(putCost(request));
+    validatePut(request);
+    this.#propose(ProposalField.put, entryBytes(), call);
   }
 
   #deleteRange(call: UnaryCall, message: Buffer): void {
-    if (decodeDeleteRangeRequest(message).key.length === 0) throw apiError("emptyKey");
-    this.#propose(ProposalField.deleteRange, message, call);
+    const { request, entryBytes } = decodeDeleteRangeWrite(message);
+    if (request.key.length === 0) throw apiError("emptyKey");
+    this.#propose(ProposalField.deleteRange, entryBytes(), call);
   }
 
   #txn(call: UnaryCall, message: Buffer): void {
@@ -115,11 +118,11 @@ export class KvService {
       this.#propose(ProposalField.txn, message, call);
       return;
     }
-    const request = decodeTxnRequest(message);
+    const { request, entryBytes } = decodeTxnWrite(message);
     this.#checkQuota(txnCost(request));
     validateTxn(request, this.#options.txnOpsMax);
     if (!isReadOnlyTxn(request)) {
-      this.#propose(ProposalField.txn, message, call);
+      this.#propose(ProposalField.txn, entryBytes(), call);
       return;
     }
     const read = new StoreRead(call, { query: TXN, request }, this.#options);
@@ -142,7 +145,7 @@ export class KvService {
     throw apiError("noSpace");
   }
 
-  #propose(field: ProposalField, message: Buffer, call: UnaryCall): void {
+  #propose(field: ProposalField, message: Uint8Array, call: UnaryCall): void {
     const { proposer, replier, identities } = this.#options;
     const owner = new WriteOwner(call, replier);
     if (!identities.areNeeded) proposer.propose(field, message, owner);
@@ -170,6 +173,10 @@ class WriteOwner implements ProposalOwner {
 
   get isOver(): boolean {
     return this.#call.cancelled;
+  }
+
+  get isWithdrawn(): boolean {
+    return hasCallerGone(this.#call);
   }
 
   applied(response: AppliedResponse): void {

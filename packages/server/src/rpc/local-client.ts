@@ -21,6 +21,8 @@ import { failWith } from "./guard.js";
 export interface Caller {
   readonly metadata: Metadata;
   readonly peer: Peer;
+  /** Aborted, with an ApiError, when nobody waits for the answer any more. */
+  readonly signal?: AbortSignal;
 }
 
 export interface LocalClientOptions {
@@ -35,8 +37,8 @@ export interface LocalClientOptions {
  * request itself. The guard before the handlers is passed once, by the caller's own call. The
  * counterpart of etcd's v3client.
  *
- * A request runs to its end even if its caller has gone, so that what it did is known and can be
- * undone. Every method rejects with an ApiError.
+ * A write that was proposed runs to its end even if its caller has gone, so that what it did is known and
+ * can be undone. One that still waits is dropped: it could undo what the caller did next. Every method rejects with an ApiError.
  */
 export class LocalClient {
   readonly #options: LocalClientOptions;
@@ -93,6 +95,11 @@ export class LocalClient {
   }
 }
 
+/** Whether the member makes this call for a client that no longer waits. */
+export function hasCallerGone(call: UnaryCall): boolean {
+  return call instanceof LocalCall && call.hasCallerGone;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 const EMPTY_RANGE = pb.RangeRequest.decode(NO_BYTES);
@@ -125,6 +132,10 @@ class LocalCall implements UnaryCall {
     this.startMs = options.startMs;
   }
 
+  get hasCallerGone(): boolean {
+    return this.#options.caller.signal?.aborted === true;
+  }
+
   respond(message: Uint8Array): void {
     this.#options.resolve(message);
   }
@@ -150,6 +161,7 @@ class LocalCall implements UnaryCall {
   }
 
   fail(code: StatusCode, message: string): void {
-    this.#options.reject(new ApiError(code, message));
+    const { caller, reject } = this.#options;
+    reject(this.hasCallerGone ? caller.signal?.reason : new ApiError(code, message));
   }
 }
