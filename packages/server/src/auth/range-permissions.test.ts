@@ -19,6 +19,10 @@ function mayRead(permissions: readonly authpb.Permission[], key: string, end = "
   return new RangePermissions(permissions).allows("read", Buffer.from(key), Buffer.from(end));
 }
 
+test("a stored permission with an empty key allows nothing", () => {
+  expect(mayRead([permission("", "\0"), permission("", "z")], "b")).toBe(false);
+});
+
 test("a single key is allowed alone", () => {
   const held = [permission("b")];
   expect(mayRead(held, "b")).toBe(true);

@@ -20,6 +20,8 @@ export class RangePermissions {
       new GrantedRanges(
         permissions
           .filter(({ permType }) => permType === type || permType === PermissionType.READWRITE)
+          // Older etcds took an empty key, which is the last of all to them: such a range holds none.
+          .filter(({ key }) => key.length > 0)
           .map(intervalOf),
       );
     this.#read = granting(PermissionType.READ);

@@ -59,6 +59,12 @@ test("a token of an entry that never comes, as after a restore, is refused in th
   expect(await found).toBeUndefined();
 });
 
+test("it is refused before the deadline of its call", async () => {
+  const found = tokens.holder("abc.999999", revision, { ...waiter, deadlineMs: 2_000 });
+  clock.advance(1_100);
+  expect(await found).toBeUndefined();
+});
+
 test("nobody waits for a client that is gone", async () => {
   const caller = { cancelled: false };
   const found = tokens.holder("abc.999999", revision, caller);

@@ -106,7 +106,10 @@ export class SimpleTokens implements Tokens {
   /** Resolves when the index is applied, nobody waits for it any more, or it takes too long. */
   #applied(index: LogIndex, waiter: Waiter): Promise<void> {
     return new Promise((resolve) => {
-      const untilMs = this.#clock.nowMs() + authLimits.tokenWaitMs;
+      const nowMs = this.#clock.nowMs();
+      // A caller who is never told goes on with its token.
+      const patienceMs = ((waiter.deadlineMs ?? Number.POSITIVE_INFINITY) - nowMs) / 2;
+      const untilMs = nowMs + Math.min(authLimits.tokenWaitMs, patienceMs);
       this.#waiting.push({ index, untilMs, waiter, resolve });
       this.#timer ??= this.#clock.every(authLimits.appliedIndexPollMs, () => this.#look());
     });

@@ -6,6 +6,8 @@ export type IssuedToken = string | (() => Promise<string>);
 /** Someone who waits for an answer, and may go. */
 export interface Waiter {
   readonly cancelled: boolean;
+  /** When it will go at the latest, on the clock's `nowMs`. */
+  readonly deadlineMs?: number;
 }
 
 /**
