@@ -43,6 +43,7 @@ export class Connection implements Reader {
   readonly closedStreams = new ClosedStreams();
   readonly guard: FloodGuard;
   readonly sender: Sender;
+  readonly isShared: boolean;
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
   readonly #socket: Socket;
@@ -81,6 +82,7 @@ export class Connection implements Reader {
       new FrameReceiver(this, this.#requests),
       limits.receiveFrameBytesMax,
     );
+    this.isShared = onHttp2Request !== undefined;
     this.keepalive = new Keepalive(context.keepalive, limits, clock, {
       sendPing: () => this.#ping(KEEPALIVE_PING),
       onSilence: () => this.destroy(),

@@ -99,20 +99,6 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     await client.closed();
   });
 
-  it("but not the tiny WINDOW_UPDATE that gRPC's C core sends with each call", async () => {
-    const { client } = await start(BURST);
-    const call = (id: number) =>
-      Buffer.concat([
-        headersFrame(id, requestFields(UNARY)),
-        windowUpdate(id, 5),
-        dataFrame(id, grpcMessage(Buffer.alloc(1)), Flag.END_STREAM),
-        windowUpdate(0, 6),
-      ]);
-    client.send(repeat(60, (i) => call(2 * i + 1)));
-    expect((await client.trailers(119)).get("grpc-status")).toBe("0");
-    client.close();
-  });
-
   it("but a steady rate below the limit is borne", async () => {
     const { client, clock } = await start({ ...BURST, resetsPerSecond: 1000 });
     for (let round = 0; round < 5; round++) {

@@ -14,6 +14,8 @@ import type { Stream } from "./stream.js";
 /** What the frames of a connection do beyond opening requests. */
 export interface FrameHost extends RequestHost {
   readonly sender: Sender;
+  /** It carries other requests than gRPC's, too. */
+  readonly isShared: boolean;
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
   readonly window: ConnectionWindow;
@@ -149,7 +151,9 @@ export class FrameReceiver implements FrameSink {
     sender.hasSentSincePing = false;
     host.pings.answer(data, host.nowMs);
     if (sender.queuedBytes > 0) host.wake();
-    host.keepalive.onPing(host.nowMs, { hasSent, hasStreams: host.streams.size > 0 });
+    // etcd serves such a connection by Go's HTTP server, which has no policy for pings.
+    if (host.isShared && !hasSent) host.guard.onIdleFrame(host.nowMs);
+    else host.keepalive.onPing(host.nowMs, { hasSent, hasStreams: host.streams.size > 0 });
   }
 
   #onWindowUpdate(streamId: number, increment: number): void {
@@ -182,8 +186,9 @@ export class FrameReceiver implements FrameSink {
     const host = this.#host;
     const stream = host.streams.get(streamId);
     if (stream === undefined) {
-      // Mostly of a call whose deadline passed here a moment earlier.
-      this.#requireNotIdle(streamId, "RST_STREAM");
+      // Mostly of a call whose deadline passed here a moment earlier. gRPC's C core may also reset one
+      // whose HEADERS it never sent: RFC 9113 ends the connection for that, grpc-go does not.
+      if ((streamId & 1) === 0) this.#requireNotIdle(streamId, "RST_STREAM");
       host.guard.onReset(host.nowMs);
       return;
     }

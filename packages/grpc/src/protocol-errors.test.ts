@@ -129,9 +129,9 @@ describe("an error of the connection ends it with GOAWAY", () => {
       [frame(FrameType.RST_STREAM, 0, 0, uint32(8))],
     ],
     [
-      "RST_STREAM on an idle stream",
+      "RST_STREAM on a stream of the server's",
       ErrorCode.PROTOCOL_ERROR,
-      [frame(FrameType.RST_STREAM, 0, 7, uint32(8))],
+      [frame(FrameType.RST_STREAM, 0, 8, uint32(8))],
     ],
     [
       "RST_STREAM of 3 bytes",

@@ -41,6 +41,8 @@ export class JsonGateway {
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
+  /** How many of them give streams. */
+  #streams = 0;
   #onDrained: (() => void) | undefined;
   #isDraining = false;
 
@@ -92,7 +94,7 @@ export class JsonGateway {
       respondRefusal(response, refusalOf(apiError("stopped")));
       return;
     }
-    if (this.#calls.size >= this.#limits.openCallsMax) {
+    if (!this.#hasRoom(route.json.givesStream)) {
       respondRefusal(response, { code: Status.RESOURCE_EXHAUSTED, message: "too many open calls" });
       return;
     }
@@ -119,7 +121,7 @@ export class JsonGateway {
     const call = route.json.givesStream
       ? new StreamJsonCall({ ...context, onOver })
       : new UnaryJsonCall({ ...context, onOver });
-    this.#calls.add(call);
+    this.#add(call);
     const end = call.callEnd;
     const bodyTimer = waitForSign(clock, this.#limits.bodyTimeoutMs, () => {
       if (end.cancel(Status.CANCELLED)) response.destroy();
@@ -161,7 +163,7 @@ export class JsonGateway {
       this.#over(call);
     };
     const call = new StreamJsonCall({ ...context, onOver });
-    this.#calls.add(call);
+    this.#add(call);
     const stopReading = readMessages(request, route.json, {
       ...this.#reading(),
       onMessage: (message) => call.receive(message),
@@ -177,8 +179,20 @@ export class JsonGateway {
     return { held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
+  #hasRoom(isStream: boolean): boolean {
+    const { openCallsMax, openStreamsMax } = this.#limits;
+    return isStream
+      ? this.#streams < openStreamsMax
+      : this.#calls.size - this.#streams < openCallsMax;
+  }
+
+  #add(call: UnaryJsonCall | StreamJsonCall): void {
+    this.#calls.add(call);
+    if (call instanceof StreamJsonCall) this.#streams++;
+  }
+
   #over(call: UnaryJsonCall | StreamJsonCall): void {
-    this.#calls.delete(call);
+    if (this.#calls.delete(call) && call instanceof StreamJsonCall) this.#streams--;
     if (this.#calls.size === 0) this.#onDrained?.();
   }
 }

@@ -3,8 +3,10 @@ const MIB = 1024 * KIB;
 
 /** Bounds of the JSON gateway. Etcd's has none of its own: its gRPC client and server have some. */
 export interface GatewayLimits {
-  /** Calls under way on this member; more are refused. */
+  /** Calls with one answer under way on this member; more are refused. */
   readonly openCallsMax: number;
+  /** The same for streams of answers: a client of JSON has one for each watch. */
+  readonly openStreamsMax: number;
   /** Bytes of requests that are not whole yet, of all calls; more are refused. */
   readonly heldBodyBytesMax: number;
   /**
@@ -27,6 +29,7 @@ export interface GatewayLimits {
 
 export const gatewayLimits: GatewayLimits = {
   openCallsMax: 4_096,
+  openStreamsMax: 65_536,
   heldBodyBytesMax: 256 * MIB,
   valueExtraBytes: 64 * KIB,
   bodyTimeoutMs: 300_000,

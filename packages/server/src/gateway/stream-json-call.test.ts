@@ -6,6 +6,7 @@ import {
   begin,
   ended,
   type Open,
+  RANGE,
   SNAPSHOT,
   serve,
   stopServing,
@@ -157,6 +158,24 @@ describe("a call of streams", () => {
     const answer = await ask("/v3/maintenance/snapshot", "");
     expect([mayGoOn, isTold]).toEqual([false, true]);
     expect(answer.body).toMatch(/\{"error":\{"code":8,"message":"too many messages wait/);
+  });
+
+  it("has a bound of its own, and leaves that of single calls alone", async () => {
+    const limits = { openCallsMax: 1, openStreamsMax: 1 };
+    await serve(
+      {
+        [WATCH]: { stream: (call) => void answersWatch(call, 1) },
+        [RANGE]: { unary: (call) => call.respond(Buffer.alloc(0)) },
+      },
+      { limits },
+    );
+    const { sent, answer, parts } = begin("/v3/watch");
+    answer.catch(() => {});
+    sent.write("{}");
+    await expect.poll(() => parts.length).toBeGreaterThan(0);
+    expect((await ask("/v3/kv/range", "{}")).status).toBe(200);
+    expect((await ask("/v3/watch", "{}")).status).toBe(429);
+    sent.destroy();
   });
 
   it("fails when its client goes on sending to a handler that has paused", async () => {

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { Writable } from "node:stream";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { peerLimits } from "./limits.js";
 import { type Chunk, PacedChunks } from "./paced-chunks.js";
 
@@ -19,7 +19,7 @@ test("a slow socket tells of its progress piece by piece, and gets all in order"
   );
   for (const parts of sent) paced.write({ parts, bytes: Buffer.concat(parts).length, messages: 2 });
   const messages = () => taken.reduce((sum, chunk) => sum + chunk.messages, 0);
-  await vi.waitFor(() => expect(messages()).toBe(2 * sent.length));
+  await expect.poll(messages).toBe(2 * sent.length);
   const longest = Math.max(...writes.map(({ length }) => length));
   expect(longest).toBeLessThan(2 * peerLimits.streamPieceBytes + 100);
   const body = Buffer.concat(taken.flatMap(({ parts }) => parts));
