@@ -341,3 +341,24 @@ describe("a client that takes one response at a time", () => {
     expect(first.map(({ prevKv }) => prevKv !== undefined)).toEqual([true, false, false, false]);
   });
 });
+
+describe("a stream that its output closes", () => {
+  it("during a cancel takes no other stream's watcher along", async () => {
+    create("k");
+    const closing = new FakeOutput();
+    const other = harness.open(closing);
+    other.create(createRequest("k"));
+    store.put("k", "1");
+    closing.onResponse = () => other.close();
+    other.cancel(0n);
+    store.put("k", "2");
+    expect((await sent()).join()).toContain("k=2");
+  });
+
+  it("during a create leaves no watcher behind", () => {
+    store.put("k", "1");
+    output.onResponse = () => stream.close();
+    stream.create(createRequest("k", { startRevision: 1 }));
+    expect(hub.counters).toMatchObject({ watchers: 0, slowWatchers: 0 });
+  });
+});

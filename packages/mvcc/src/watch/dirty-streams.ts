@@ -6,6 +6,8 @@ import type { HubStream } from "./watcher.js";
  */
 export class DirtyStreams {
   readonly #groups = new Map<object, HubStream[]>();
+  /** Kept while it has more: a new one would pass over all deleted entries again. */
+  #order: Iterator<[object, HubStream[]]> | undefined;
   /** The group under way. */
   #serving: HubStream[] = [];
   #next = 0;
@@ -25,10 +27,11 @@ export class DirtyStreams {
 
   take(): HubStream | undefined {
     if (this.#next === this.#serving.length) {
-      const first = this.#groups.entries().next();
-      if (first.done === true) return undefined;
-      const [key, streams] = first.value;
+      if (this.#groups.size === 0) return undefined;
+      this.#order ??= this.#groups.entries();
+      const [key, streams] = this.#order.next().value as [object, HubStream[]];
       this.#groups.delete(key);
+      if (this.#groups.size === 0) this.#order = undefined;
       this.#serving = streams;
       this.#next = 0;
     }

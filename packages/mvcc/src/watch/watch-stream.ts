@@ -77,14 +77,15 @@ export class WatchStream implements HubStream {
     this.#core.onCreate();
     const watcher = this.#register(request, asked);
     this.#respond({ idField: watcher.idField, created: true });
-    this.place(watcher);
+    if (!this.#isClosed) this.place(watcher);
   }
 
   /** Answers with a canceled response; a no-op for an unknown id. */
   cancel(id: bigint): void {
+    // The output may close the stream at any write, and with it forget its watchers.
+    if (this.#watchers.has(id)) this.flush();
     const watcher = this.#watchers.get(id);
-    if (watcher === undefined || this.#isClosed) return;
-    this.flush();
+    if (watcher === undefined) return;
     // What is still queued must not follow the canceled response.
     if (!this.#queue.isEmpty) this.#fallBehind();
     this.#watchers.delete(id);
