@@ -210,7 +210,7 @@ export class Compactor {
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);
-        dead.visit(from, to, forget);
+        dead.take(to - from, forget);
         counters.compactedRecords += to - from;
         const sliceMs = clock.nowMs() - startMs;
         timings?.compactionSlice(sliceMs);

@@ -1,48 +1,95 @@
 import type { DeadRevisionSink } from "./ended-generation.js";
-import { SteppedSort } from "./stepped-sort.js";
+import { lastAtOrBelow } from "./last-at-or-below.js";
+
+/** Main revisions of a group, within which a dead revision is one number that sorts as it does. */
+const GROUP_MAINS = 2 ** 12;
+/** Above twice any sub, and 1 more for a tombstone. */
+const PLACES = 2 ** 34;
+/** A part with as many is split, so that sorting one takes a fraction of a millisecond. */
+const PART_ITEMS_MAX = 2 ** 13;
+
+interface Part {
+  readonly firstMain: number;
+  items: Float64Array;
+  count: number;
+}
+
+/** Ascending: `parts[i]` has the numbers from `leasts[i]` on. */
+interface Group {
+  readonly leasts: number[];
+  readonly parts: Part[];
+}
 
 /**
  * What a compaction deletes: gathered by key, then given back in revision order, in which an engine
  * deletes with the fewest pages changed. So of each key the oldest records go first, and a
  * compaction that is cut short never leaves a put behind whose tombstone is gone.
+ *
+ * They take 8 to 16 bytes each, outside the heap: a first compaction may find a hundred million.
  */
 export class DeadRevisions implements DeadRevisionSink {
-  readonly #mains: number[] = [];
-  /** Twice the sub, and 1 more for a tombstone. */
-  readonly #places: number[] = [];
-  readonly #order: number[] = [];
-  #sort: SteppedSort<number> | undefined;
+  readonly #groups = new Map<number, Group>();
+  #ordered: Part[] | undefined;
+  #count = 0;
+  #sortedParts = 0;
+  /** Where `take` goes on. */
+  readonly #next = { part: 0, item: 0 };
 
   get count(): number {
-    return this.#mains.length;
+    return this.#count;
   }
 
   add(main: number, sub: number, isTombstone: boolean): void {
-    this.#order.push(this.#mains.length);
-    this.#mains.push(main);
-    this.#places.push(2 * sub + Number(isTombstone));
+    const firstMain = main - (main % GROUP_MAINS);
+    let group = this.#groups.get(firstMain);
+    if (group === undefined) {
+      group = { leasts: [0], parts: [{ firstMain, items: new Float64Array(8), count: 0 }] };
+      this.#groups.set(firstMain, group);
+    }
+    const item = (main - firstMain) * PLACES + 2 * sub + Number(isTombstone);
+    const place = lastAtOrBelow(group.leasts, group.leasts.length, item);
+    const part = group.parts[place]!;
+    if (part.count === part.items.length) {
+      const items = new Float64Array(2 * part.count);
+      items.set(part.items);
+      part.items = items;
+    }
+    part.items[part.count++] = item;
+    this.#count++;
+    if (part.count === PART_ITEMS_MAX) split(group, place);
   }
 
   /** Sorts about `most` of them; nothing may be added any more. @returns whether that was all */
   sortSome(most: number): boolean {
-    this.#sort ??= new SteppedSort(
-      this.#order,
-      (left, right) =>
-        this.#mains[left]! - this.#mains[right]! || this.#places[left]! - this.#places[right]!,
-    );
-    return this.#sort.step(most);
+    this.#ordered ??= [...this.#groups].sort(([a], [b]) => a - b).flatMap(([, { parts }]) => parts);
+    for (let left = most; left > 0 && this.#sortedParts < this.#ordered.length; ) {
+      const { items, count } = this.#ordered[this.#sortedParts++]!;
+      items.subarray(0, count).sort();
+      left -= count;
+    }
+    return this.#sortedParts === this.#ordered.length;
   }
 
-  /** Tells `visitor` those from the one at `from` up to `to`, once all are sorted. */
-  visit(
-    from: number,
-    to: number,
-    visitor: (main: number, sub: number, isTombstone: boolean) => void,
-  ): void {
-    const { items } = this.#sort!;
-    for (let i = from; i < to; i++) {
-      const place = this.#places[items[i]!]!;
-      visitor(this.#mains[items[i]!]!, Math.floor(place / 2), place % 2 === 1);
+  /** Tells `visitor` the next `count` of them, once all are sorted. */
+  take(count: number, visitor: (main: number, sub: number, isTombstone: boolean) => void): void {
+    const next = this.#next;
+    for (let i = 0; i < count; i++) {
+      const part = this.#ordered![next.part]!;
+      const item = part.items[next.item++]!;
+      const mains = Math.floor(item / PLACES);
+      const place = item - mains * PLACES;
+      visitor(part.firstMain + mains, Math.floor(place / 2), place % 2 === 1);
+      if (next.item < part.count) continue;
+      next.part++;
+      next.item = 0;
     }
   }
+}
+
+function split({ leasts, parts }: Group, place: number): void {
+  const part = parts[place]!;
+  part.count = PART_ITEMS_MAX / 2;
+  const items = part.items.sort().slice(part.count);
+  leasts.splice(place + 1, 0, items[0]!);
+  parts.splice(place + 1, 0, { ...part, items });
 }

@@ -121,7 +121,7 @@ export const limits = {
   indexSearchKeys: 2_000,
   /** Keys and dead revisions that one step of an index compaction looks at. */
   indexCompactionUnits: 125,
-  /** Dead revisions that one step of sorting them moves. */
+  /** Dead revisions that one step sorts, about. */
   compactionSortStep: 1_000,
   /**
    * A compaction makes such steps for so long in one go, and so many at most. Source: a write waits
