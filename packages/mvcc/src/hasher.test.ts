@@ -1,5 +1,6 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { crc32c } from "@node-rs/crc32";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { CrcGatherer } from "./revision-hasher.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
@@ -112,4 +113,18 @@ test("the hash of everything leaves out what belongs to the member", async () =>
   expect((await store.hash()).hash).toBe(hash);
   buffered.put("meta", Buffer.from("confState"), Buffer.from("{}"));
   expect((await store.hash()).hash).not.toBe(hash);
+});
+
+test("a compaction does not overtake a hash whose view comes late", async () => {
+  const late = await openStore({ store: { compactionHashBytes: 0 } });
+  onTestFinished(() => late.close());
+  for (let i = 0; i < 6; i++) late.store.put(putOf("k", `${i}`));
+  await late.buffered.flush();
+  const undisturbed = await late.store.hashKv(7);
+  const view = late.backend.view.bind(late.backend);
+  vi.spyOn(late.backend, "view").mockImplementationOnce(() => delay(200).then(view));
+  const hashed = late.store.hashKv(7);
+  late.store.compact(5);
+  expect(await hashed).toEqual(undisturbed);
+  await late.store.compactionsDone();
 });

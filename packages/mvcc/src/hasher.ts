@@ -115,7 +115,8 @@ export class Hasher {
     // A negative revision counts no record at all, so it needs nothing to stay.
     const release = revision < 0 ? undefined : pins.hold(revision);
     try {
-      const view = await records.view();
+      // An engine may make the view later, in its thread; no newer compaction must delete before that.
+      const view = await records.view().finally(pins.hold(compactRevision));
       try {
         const keepsNothing = await this.#keepsNothing(revision);
         const hasher = new RevisionHasher({ compactRevision, revision, keepsNothing, keeps });

@@ -20,6 +20,8 @@ export interface CorruptionMonitorOptions {
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
+  /** Ends a hash under way, for which the store would wait before it closes. */
+  readonly #caller = { cancelled: false };
 
   constructor(options: CorruptionMonitorOptions) {
     this.#options = options;
@@ -38,7 +40,7 @@ export class CorruptionMonitor {
           askPeers,
           raiseAlarm,
           logger,
-          hashKv: (revision) => opened.store.hashKv(revision),
+          hashKv: (revision) => opened.store.hashKv(revision, this.#caller),
           catchUp: () => this.#catchUp(),
         });
       this.#every(checks.periodicMs, check);
@@ -57,6 +59,7 @@ export class CorruptionMonitor {
   }
 
   stop(): void {
+    this.#caller.cancelled = true;
     for (const timer of this.#timers) timer.clear();
   }
 
@@ -69,6 +72,7 @@ export class CorruptionMonitor {
       check()
         .catch((error: unknown) => {
           rethrowInvariant(error);
+          if (this.#caller.cancelled) return;
           member.logger.warn("failed to check hash KV", { error: String(error) });
         })
         .finally(() => {
