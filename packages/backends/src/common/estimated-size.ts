@@ -66,11 +66,11 @@ export class EstimatedSize {
   }
 }
 
-/** What the files of a directory occupy, but for those whose names end with `except`. */
-export async function filesBytes(directory: string, except?: string): Promise<number> {
+/** What the files of a directory occupy, but for those whose names match `except`. */
+export async function filesBytes(directory: string, except?: RegExp): Promise<number> {
   let total = 0;
   for (const name of await readdir(directory)) {
-    if (except !== undefined && name.endsWith(except)) continue;
+    if (except?.test(name)) continue;
     try {
       total += (await stat(join(directory, name))).size;
     } catch (error) {

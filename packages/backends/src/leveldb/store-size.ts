@@ -1,6 +1,9 @@
 import { EstimatedSize, filesBytes } from "../common/estimated-size.js";
 import { Manifest } from "./manifest.js";
 
+/** Tables count by the manifest. It and LevelDB's notes grow with each write until the next start. */
+const UNCOUNTED = /\.ldb$|^MANIFEST-|^LOG(\.old)?$/;
+
 /**
  * The size of the store in a directory. Tables that only a view still holds don't count: a quota
  * must not fill up with them.
@@ -12,7 +15,7 @@ export function sizeOfStore(directory: string): EstimatedSize {
       manifest ??= Manifest.open(directory);
       const tables = [...(manifest?.read().tables.values() ?? [])];
       const tableBytes = tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-      return tableBytes + (await filesBytes(directory, ".ldb"));
+      return tableBytes + (await filesBytes(directory, UNCOUNTED));
     },
     close: () => manifest?.close(),
   });

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { BackendError } from "../port.js";
+import { FrameIndex } from "./frame-index.js";
 import {
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
@@ -12,8 +13,8 @@ import {
 export class WalFrames {
   readonly #path: string;
   readonly #descriptor: number;
-  /** Where the pages begin in the journal. */
-  readonly #positions = new Map<number, number>();
+  #index: FrameIndex | undefined;
+  #frameCount = 0;
   #pageBytes = 0;
 
   /** @param path of a journal; SQLite keeps the file as long as a connection is open */
@@ -23,7 +24,7 @@ export class WalFrames {
   }
 
   get empty(): boolean {
-    return this.#positions.size === 0;
+    return this.#frameCount === 0;
   }
 
   /** The header of the journal, which is another one after each time that it began anew. */
@@ -40,28 +41,38 @@ export class WalFrames {
    */
   find(header: Buffer, frameCount: number, pageBytes: number): void {
     this.#pageBytes = pageBytes;
+    this.#frameCount = frameCount;
+    if (frameCount === 0) return;
+    const index = FrameIndex.of(this.#path, header);
+    this.#index = index;
     const frame = Buffer.alloc(FRAME_HEADER_BYTES);
     const salts = header.subarray(WAL_SALTS_AT, WAL_SALTS_AT + WAL_SALTS_BYTES);
     const frameSalts = frame.subarray(FRAME_SALTS_AT, FRAME_SALTS_AT + WAL_SALTS_BYTES);
-    for (let i = 0; i < frameCount; i++) {
-      const at = WAL_HEADER_BYTES + i * (FRAME_HEADER_BYTES + pageBytes);
+    while (index.frameCount < frameCount) {
+      const at = this.#startOf(index.frameCount);
       const length = readSync(this.#descriptor, frame, 0, FRAME_HEADER_BYTES, at);
       if (length < FRAME_HEADER_BYTES || !frameSalts.equals(salts)) throw this.#damaged(at);
-      this.#positions.set(frame.readUInt32BE(0), at + FRAME_HEADER_BYTES);
+      index.add(frame.readUInt32BE(0));
     }
   }
 
   /** Reads a page to `offset` of `target`; false when the journal does not have it. */
   read(target: Buffer, offset: number, page: number): boolean {
-    const position = this.#positions.get(page);
-    if (position === undefined) return false;
+    const frame = this.#index?.find(page, this.#frameCount);
+    if (frame === undefined) return false;
+    const position = this.#startOf(frame) + FRAME_HEADER_BYTES;
     const length = readSync(this.#descriptor, target, offset, this.#pageBytes, position);
     if (length < this.#pageBytes) throw this.#damaged(position);
     return true;
   }
 
   close(): void {
+    this.#index?.release();
     closeSync(this.#descriptor);
+  }
+
+  #startOf(frame: number): number {
+    return WAL_HEADER_BYTES + frame * (FRAME_HEADER_BYTES + this.#pageBytes);
   }
 
   #damaged(at: number): BackendError {

@@ -1,0 +1,15 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { engine } from "./engine.js";
+
+test("LevelDB's notes of a long life don't count for the quota", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  await (await engine.open({ directory })).close();
+  writeFileSync(join(directory, "LOG"), Buffer.alloc(1 << 20));
+  const store = await engine.open({ directory });
+  onTestFinished(() => store.close());
+  expect(store.stat().sizeBytes).toBeLessThan(1 << 16);
+});
