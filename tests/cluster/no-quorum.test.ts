@@ -4,16 +4,16 @@ import { expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
 import { run } from "../../packages/ctl/src/test-support.js";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { scratchDirectory } from "../support/processes.js";
-import { kv, maintenance, put, range } from "../support/rpc.js";
+import { scratchDirectory, startKvorum } from "../support/processes.js";
+import { kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
 
 /** What the members that are left can do. */
 
 const KEY = Buffer.from("k");
 const WITHIN = { timeout: 30_000 };
 
-async function create(count: number): Promise<TestCluster> {
-  const args = ["--election-timeout", "500"];
+async function create(count: number, electionMs = 500): Promise<TestCluster> {
+  const args = ["--election-timeout", `${electionMs}`];
   const cluster = await TestCluster.create({ programs: Array(count).fill(kvorumOn("lmdb")), args });
   onTestFinished(() => cluster.stop("SIGKILL"));
   return cluster;
@@ -44,11 +44,12 @@ test("kvorumctl looks at a member without a leader, and saves its store", async 
   expect(statSync(file).size).toBeGreaterThan(0);
 }, 120_000);
 
-test("a write that was given up without a leader does not happen when one comes", async () => {
+test("writes that were given up without a leader do not happen when one comes", async () => {
   const cluster = await create(2);
   const { rpc } = await survivorOf(cluster);
   const late = rpc.call(kv.put, put({ key: KEY, value: Buffer.from("late") }), 100);
   await expect(late).rejects.toThrow();
+  await expect(rpc.call(lock.unlock, { key: KEY }, 100)).rejects.toThrow();
   cluster.at(1).launch();
   await cluster.leader();
   await rpc.call(kv.put, put({ key: Buffer.from("behind it") }));
@@ -63,4 +64,39 @@ test("while a founder has not started, the store has no version that etcd refuse
   await expect.poll(() => two[0]!.log, WITHIN).toContain("set initial cluster version");
   await two[0]!.serving();
   expect((await two[0]!.rpc.call(maintenance.status, {})).storageVersion).not.toBe("3.0.0");
+}, 120_000);
+
+test("a learner that is the last to be left becomes a cluster by force", async () => {
+  const cluster = await create(1);
+  await cluster.launchAll();
+  await cluster.at(0).rpc.call(kv.put, put({ key: KEY }));
+  const learner = await cluster.join(kvorumOn("lmdb"), { isLearner: true });
+  const read = () => learner.rpc.call(kv.range, range({ key: KEY, serializable: true }));
+  await expect.poll(read, WITHIN).toMatchObject({ count: 1 });
+  await cluster.stopProcesses();
+  const forced = await startKvorum("lmdb", {
+    dataDir: learner.spec.dataDir,
+    args: ["--force-new-cluster"],
+  });
+  onTestFinished(() => forced.stop().then(() => {}));
+  const ctl = (words: string) =>
+    run(kvorumctl, ["--endpoints", forced.endpoint, ...words.split(" ")]);
+  expect((await ctl("put new v")).out).toBe("OK\n");
+  expect((await ctl("get k")).out).toBe("k\n\n");
+}, 120_000);
+
+test("a wait for a lock that was given up while its entry lacked a quorum leaves no key", async () => {
+  const cluster = await create(2, 3_000);
+  await cluster.launchAll();
+  const [{ rpc }, follower] = [await cluster.leader(), await cluster.follower()];
+  for (const ID of [1n, 2n]) await rpc.call(lease.leaseGrant, { ID, TTL: 600 });
+  await rpc.call(lock.lock, { name: KEY, lease: 1n });
+  follower.signal("SIGSTOP");
+  const asked = [1n, 2n].map((ID) => rpc.call(lock.lock, { name: KEY, lease: ID }, 300));
+  await Promise.allSettled(asked);
+  follower.signal("SIGCONT");
+  await rpc.call(kv.put, put({ key: Buffer.from("behind them") }));
+  const queue = range({ key: Buffer.from("k/"), rangeEnd: Buffer.from("k0") });
+  const keys = async () => (await rpc.call(kv.range, queue)).kvs.map(({ key }) => String(key));
+  await expect.poll(keys, WITHIN).toEqual(["k/1"]);
 }, 120_000);

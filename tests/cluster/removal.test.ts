@@ -65,7 +65,7 @@ test("the start of an embedded member that was removed fails, and frees what it 
   await remove(ID, leader);
   const flags = { "listen-peer-urls": `http://127.0.0.1:${follower.spec.peerPort}` };
   for (let starts = 0; starts < 2; starts++) {
-    const start = startEmbedded({ dataDir: follower.spec.dataDir, flags, onFault() {} });
+    const start = startEmbedded({ dataDir: follower.spec.dataDir, flags });
     await expect(start).rejects.toThrow("this member was removed from its cluster");
   }
 }, 60_000);

@@ -66,6 +66,17 @@ test("flags and variables of the user win over the container's own", () => {
   expect(named.member.name).toBe("a b");
 });
 
+test("a container listens to other members as it tells them to call", () => {
+  const url = "https://a:2380";
+  for (const given of [
+    argumentsOf([`--initial-advertise-peer-urls=${url}`]),
+    argumentsOf(["--initial-advertise-peer-urls", url]),
+    argumentsOf([], { ETCD_INITIAL_ADVERTISE_PEER_URLS: url }),
+  ]) {
+    expect(given).toContain("--listen-peer-urls=https://0.0.0.0:2380");
+  }
+});
+
 /** What `kvorum` is given in a container that is run with `args`. */
 function argumentsOf(args: readonly string[], env: Record<string, string> = {}): string[] {
   const kvorum = join(folder, "kvorum");

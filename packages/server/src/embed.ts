@@ -44,7 +44,13 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     clock: nodeClock,
     sink: { write: (line) => onLogLine?.(line), close: () => {} },
   });
-  const { onFault: tell = throwUncaught } = options;
+  /** A fault that fails the start is thrown there, and not a second time. */
+  const throwOnceStarted = (error: unknown) =>
+    void started.then(
+      () => throwUncaught(error),
+      () => {},
+    );
+  const { onFault: tell = throwOnceStarted } = options;
   let hasFailed = false;
   const onFault = (error: unknown): void => {
     if (hasFailed) return;

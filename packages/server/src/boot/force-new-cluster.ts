@@ -10,6 +10,7 @@ import {
 } from "@kvorum/raft";
 import { memberToJson } from "../cluster/cluster-member.js";
 import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
+import { promotionOf } from "../membership/promotion.js";
 import type { Logger } from "../observe/logger.js";
 
 /** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
@@ -53,29 +54,37 @@ export async function forceNewCluster(
   return { ...log, hardState, entries: [...committed, ...changes] };
 }
 
-/** Ids of voters and learners after the committed entries, ascending. */
-function membersOf(log: OpenedRaftLog, committed: readonly Entry[]): MemberId[] {
+/** Whether each member is a voter after the committed entries. */
+function membersOf(log: OpenedRaftLog, committed: readonly Entry[]): Map<MemberId, boolean> {
   const { voters = [], learners = [] } = log.confState ?? {};
-  const ids = new Set<MemberId>([...voters, ...learners]);
+  const members = new Map([...voters, ...learners].map((id) => [id, voters.includes(id)]));
   for (const { type, data } of committed) {
     if (type !== EntryType.ConfChange) continue;
     const change = decodeConfChange(type, data);
     // Joint changes have entries of another type, and no member proposes any.
     assert(change !== undefined && "type" in change, "a conf change entry holds a conf change");
-    if (change.type === ConfChangeType.RemoveNode) ids.delete(change.nodeId);
-    else if (change.type !== ConfChangeType.UpdateNode) ids.add(change.nodeId);
+    if (change.type === ConfChangeType.RemoveNode) members.delete(change.nodeId);
+    else if (change.type !== ConfChangeType.UpdateNode) {
+      members.set(change.nodeId, change.type === ConfChangeType.AddNode);
+    }
   }
-  return [...ids].sort((left, right) => (left < right ? -1 : 1));
+  return members;
 }
 
-/** This member first, so that the configuration is never empty; then the others go. */
-function changesToSelf(log: OpenedRaftLog, ids: readonly MemberId[], commit: LogIndex): Entry[] {
+/** This member first, so that there is always a voter; then the others go. */
+function changesToSelf(
+  log: OpenedRaftLog,
+  members: ReadonlyMap<MemberId, boolean>,
+  commit: LogIndex,
+): Entry[] {
   const self = log.memberId;
   const context = new Uint8Array(0);
-  const changes: Omit<ConfChange, "id">[] = ids
+  const changes: Omit<ConfChange, "id">[] = [...members.keys()]
     .filter((id) => id !== self)
+    .sort((left, right) => (left < right ? -1 : 1))
     .map((nodeId) => ({ type: ConfChangeType.RemoveNode, nodeId, context }));
-  if (!ids.includes(self)) {
+  if (members.get(self) === false) changes.unshift(promotionOf(self));
+  if (!members.has(self)) {
     const member = { id: self, peerUrls: [OWN_PEER_URL], isLearner: false };
     const json = memberToJson({ ...member, name: "", clientUrls: [] });
     changes.unshift({ type: ConfChangeType.AddNode, nodeId: self, context: utf8(json) });

@@ -23,7 +23,6 @@ import {
 import { type Position, readPosition } from "../state/position.js";
 import { removeStore } from "../state/remove-store.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
-import { StorageError } from "../storage/storage-error.js";
 import { readValidSnapshots, readWal } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { secureLog } from "../storage/wal/secure-log.js";
@@ -32,6 +31,7 @@ import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
+import { lostEngine, refuseLostLog, refuseLostRestore, refuseOldLog } from "./lost-parts.js";
 
 /** What a member has on its disk, opened and locked. */
 export interface OpenedDisk {
@@ -82,8 +82,9 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
       const begun = await beginLog(options, dataDir.walDirectory);
       return { dataDir, backend, isNew: true, position: positionOf(backend), ...begun };
     }
-    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
     const stored = positionOf(backend);
+    await refuseOldLog(fs, dataDir, stored);
+    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
     let { engineDirectory } = dataDir;
     const received = await receivedToTakeUp(place, { snapshots, position: stored });
@@ -125,36 +126,6 @@ export async function closeDisk({ log, dataDir }: OpenedDisk): Promise<void> {
   } finally {
     await dataDir.release();
   }
-}
-
-/** An engine with content and no log: what was acknowledged last stood in the log. */
-function refuseLostLog({ path, walDirectory }: DataDir, position: Position): void {
-  if (position.index === 0) return;
-  throw new StorageError(
-    "NOT_FOUND",
-    `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
-      "the log is kept elsewhere, name that place with --wal-dir; if it was lost, remove this " +
-      "member and add it again, or restore a snapshot. Nothing was changed.",
-    { path: walDirectory },
-  );
-}
-
-/**
- * The log of a restore begins at index 1, like any other, but has none of the data. It is known by a
- * snapshot in term 1, which ends before the first election.
- */
-function refuseLostRestore(
-  { engineDirectory }: Pick<DataDir, "engineDirectory">,
-  found: { readonly snapshots: readonly WalSnapshot[]; readonly position: Position },
-): void {
-  if (!found.snapshots.some(({ term, index }) => term === 1 && index > found.position.index))
-    return;
-  throw new StorageError(
-    "NOT_FOUND",
-    `${engineDirectory} has lost the data that were restored into it, and the log does not have them. ` +
-      "Put its files back, restore the snapshot again, or remove this member and add it again.",
-    { path: engineDirectory },
-  );
 }
 
 /** A new member founds a cluster with the others it is told of, or joins one that runs. */
@@ -207,6 +178,8 @@ async function receivedToTakeUp(
   } catch (error) {
     cause = error;
   }
+  if (position.index === 0 && place.engine.capabilities.persistent)
+    throw lostEngine(dataDir, cause);
   throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
 }
 

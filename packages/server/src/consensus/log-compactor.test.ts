@@ -19,6 +19,7 @@ let isLogNeeded: boolean;
 let laggingAt: number;
 let matchedByAll: number;
 let segmentEntries: number;
+let commitIndex: number;
 const unload = vi.fn();
 let unloaded: RawNode["unloaded"];
 
@@ -32,6 +33,7 @@ beforeEach(() => {
   laggingAt = Number.POSITIVE_INFINITY;
   matchedByAll = 0;
   segmentEntries = Number.POSITIVE_INFINITY;
+  commitIndex = Number.POSITIVE_INFINITY;
 });
 
 function open(isPersistent = true): LogCompactor {
@@ -72,6 +74,7 @@ function open(isPersistent = true): LogCompactor {
         },
       } as Partial<RawNode> as RawNode,
       wal: {
+        commitIndex,
         saveSnapshot: ({ index }) => step(`record ${index}`),
         releaseTo: (index) => void events.push(`release ${index}`),
         purge: (max) => step(`purge ${max} wal`).then(() => []),
@@ -139,6 +142,12 @@ test("the entries that a follower is catching up with stay, and so do their segm
   unloaded = { first: 21, last: 90 };
   await reach(open(), COUNT + 1);
   expect(events.slice(-2)).toEqual(["compact 20", "release 21"]);
+});
+
+test("no segment goes for a record that is ahead of the commit index in the log", async () => {
+  commitIndex = COUNT;
+  await reach(open(), COUNT + 1);
+  expect(events).toEqual(SNAPSHOT_AT_101.slice(0, -1));
 });
 
 test("while a member gets a snapshot, the entries behind it stay", async () => {

@@ -122,12 +122,15 @@ export class LogCompactor {
     });
     await flush();
     await snaps.save({ index, term, confState, ...membership });
+    // Behind a slow write the log may not know yet that `index` is committed. A start then needs the
+    // record before this one, whose segments go after the next snapshot.
+    const isAhead = index > wal.commitIndex;
     await wal.saveSnapshot({ index, term, confState });
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
     if (isCountReached) this.#compactAt(index);
     // A start needs none before `index`, but followers may, and memory hasn't all of them.
-    wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
+    if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
   }
 
   #compactAt(index: LogIndex): void {

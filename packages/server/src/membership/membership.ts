@@ -7,6 +7,7 @@ import { memberId } from "../cluster/ids.js";
 import { parseListenUrls } from "../config/listen-url.js";
 import type { Logger } from "../observe/logger.js";
 import type { Caller, ConfChanges } from "./conf-changes.js";
+import { promotionOf } from "./promotion.js";
 import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "./reconfiguration.js";
 
 /** A learner may vote once it has this share of the leader's log. Source: etcd readyPercentThreshold. */
@@ -126,10 +127,8 @@ export class Membership {
       checkPromote(health()),
     );
     const check = () => this.#checkReady(id) ?? isRefused();
-    const context = utf8(`{"id":${id},"peerURLs":null,"isPromote":true}`);
-    const change = { type: ConfChangeType.AddNode, nodeId: id, context };
     try {
-      await changes.propose(change, { check, caller });
+      await changes.propose(promotionOf(id), { check, caller });
     } catch (error) {
       if (!isNotLeader(error)) this.#options.onPromotionFailed?.(messageOf(error));
       throw error;

@@ -160,16 +160,19 @@ describe("openDataDir", () => {
     expect((await open("lmdb")).engineDirectory).toBe("/data/member/db-5");
   });
 
-  test("an engine file that names no store costs none, and the remedy is told", async () => {
-    const name = "db-00000000000000c81";
-    await (await open("lmdb")).useEngineDirectory(name);
-    await (await createWal(fs)).close();
-    await fs.rename("/data/member/db", `/data/member/${name}`);
-    await fs.writeFile(`/data/member/${name}/data`, Buffer.from("all"));
-    await fs.writeFile(ENGINE_FILE, Buffer.from('{"engine":"lmdb","version":1}'));
-    await expect(open("lmdb")).rejects.toThrow(`give it "directory":"${name}"`);
-    expect(await fs.list(`/data/member/${name}`)).toEqual(["data"]);
-  });
+  test.each([undefined, "/unmounted/wal"])(
+    "an engine file that names no store costs none, with the log in %s",
+    async (walDir) => {
+      const name = "db-00000000000000c81";
+      await (await open("lmdb")).useEngineDirectory(name);
+      await (await createWal(fs)).close();
+      await fs.rename("/data/member/db", `/data/member/${name}`);
+      await fs.writeFile(`/data/member/${name}/data`, Buffer.from("all"));
+      await fs.writeFile(ENGINE_FILE, Buffer.from('{"engine":"lmdb","version":1}'));
+      await expect(open("lmdb", walDir)).rejects.toThrow(`give it "directory":"${name}"`);
+      expect(await fs.list(`/data/member/${name}`)).toEqual(["data"]);
+    },
+  );
 
   test("leftovers of snapshots go, somebody's copies stay", async () => {
     await open("lmdb");

@@ -112,7 +112,7 @@ async function prepare(
   const isRestart = await hasWal(fs, paths.walDirectory);
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);
-  if (isRestart) await refuseWrongDirectory(fs, paths, directory);
+  await refuseWrongDirectory(fs, paths, directory);
   await fs.makeDirectory(paths.snapDirectory);
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.

@@ -180,6 +180,11 @@ export class Wal {
     return batch.settled;
   }
 
+  /** Of the last hard state that it was given. */
+  get commitIndex(): LogIndex {
+    return this.#hardState.commit;
+  }
+
   /** How many segments begin with an entry above `after`, and not above `upTo`. */
   segmentsBetween(after: LogIndex, upTo: LogIndex): number {
     let count = 0;

@@ -1,0 +1,64 @@
+// Starts whose engine and log don't belong together. All throw StorageError.
+import type { FileSystem } from "@kvorum/base";
+import type { Position } from "../state/position.js";
+import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
+import { StorageError } from "../storage/storage-error.js";
+import { hasWal } from "../storage/wal/read-wal.js";
+import type { WalSnapshot } from "../storage/wal/records.js";
+
+/** That of all that a restore writes. It ends before the first election. */
+const RESTORED_TERM = 1;
+
+/** An engine with content and no log: what was acknowledged last stood in the log. */
+export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Position): void {
+  if (position.index === 0) return;
+  throw new StorageError(
+    "NOT_FOUND",
+    `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
+      "the log is kept elsewhere, name that place with --wal-dir; if it was lost, remove this " +
+      "member and add it again, or restore a snapshot. Nothing was changed.",
+    { path: walDirectory },
+  );
+}
+
+/** The log from before a restore would be applied to the restored data. */
+export async function refuseOldLog(
+  fs: FileSystem,
+  { path, walDirectory }: DataDirPaths,
+  position: Position,
+): Promise<void> {
+  const own = dataDirPaths(path).walDirectory;
+  if (position.term !== RESTORED_TERM || !(await hasWal(fs, own))) return;
+  // Of the same age is the same directory, also by another path.
+  if ((await fs.stat(own))?.modifiedMs === (await fs.stat(walDirectory))?.modifiedMs) return;
+  throw new StorageError(
+    "EXISTS",
+    `${path} was restored with its log in ${own}, but --wal-dir names another in ${walDirectory}. ` +
+      `Put the log of the restore in the place of that one; if it is there already, remove ${own}. ` +
+      "Nothing was changed.",
+    { path: walDirectory },
+  );
+}
+
+/** The log of a restore begins at index 1, like any other, but has none of the data. */
+export function refuseLostRestore(
+  paths: DataDirPaths,
+  found: { readonly snapshots: readonly WalSnapshot[]; readonly position: Position },
+): void {
+  const { snapshots, position } = found;
+  const isLost = snapshots.some(
+    ({ term, index }) => term === RESTORED_TERM && index > position.index,
+  );
+  if (isLost) throw lostEngine(paths);
+}
+
+/** The engine is empty, and the log does not have all that it had. */
+export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): StorageError {
+  return new StorageError(
+    "NOT_FOUND",
+    `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
+      "or their disk is not mounted, put them in the place of the new ones there. Otherwise restore " +
+      "a snapshot, or remove this member and add it again.",
+    { path: engineDirectory, cause },
+  );
+}
