@@ -141,6 +141,17 @@ describe.each([
     await losesKey;
   });
 
+  it("a candidate whose key was deleted while it waited does not lead", async () => {
+    const leader = await open().election("deleted").campaign("a");
+    const waiting = expect(open().election("deleted").campaign("b")).rejects.toMatchObject({
+      message: "mutex: session is expired",
+    });
+    await queued("deleted", 2);
+    await open().kv.delete((await keysOf("deleted"))[1]!);
+    await leader.resign();
+    await waiting;
+  });
+
   it("a client that is gone holds a lock for the TTL, a waiting one not at all", async () => {
     const gone = open();
     const held = await gone.lock("gone", SHORT);

@@ -2,7 +2,7 @@ import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.js";
 
-test("watchers get a new token where theirs has ended, and lose no event", async () => {
+test("streams get a new token where theirs has ended, and older watchers go on", async () => {
   const node = await startKvorum("memory", { args: ["--bcrypt-cost=4"] });
   onTestFinished(() => node.stop().then(() => {}));
   const auth = { username: "root", password: "pw" };
@@ -16,13 +16,21 @@ test("watchers get a new token where theirs has ended, and lose no event", async
     return undefined;
   };
   const { header } = await client.kv.put("first", "");
-  const watch = (key: string) => nextKey(client.watch(key, { startRevision: header.revision }));
-  const earlier = watch("a");
-  expect(await watch("first")).toBe("first");
+  const watch = (key: string, startRevision: number) =>
+    nextKey(client.watch(key, { startRevision }));
+  const earlier = watch("a", header.revision);
+  expect(await watch("first", header.revision)).toBe("first");
+  await client.kv.put("first", "");
+  const { revision } = (await client.kv.put("first", "")).header;
+  await client.kv.compact(revision);
   // That ends the user's tokens, also that of the stream.
   await client.auth.userChangePassword("root", "pw");
-  const later = watch("b");
+  const later = watch("b", revision);
   await client.kv.put("a", "");
   await client.kv.put("b", "");
   expect(await Promise.all([earlier, later])).toEqual(["a", "b"]);
+  await client.auth.userChangePassword("root", "pw");
+  let bytes = 0;
+  for await (const { blob } of client.maintenance.snapshot()) bytes += blob.length;
+  expect(bytes).toBeGreaterThan(0);
 });

@@ -13,7 +13,7 @@ import type { Bytes } from "./ops.js";
 import type { SessionOptions } from "./session.js";
 import { Transport } from "./transport.js";
 import type { WatchOptions } from "./watch.js";
-import { WatchHub } from "./watch-hub.js";
+import { WatchHubs } from "./watch-hubs.js";
 import type { Watcher } from "./watcher.js";
 
 /**
@@ -31,14 +31,14 @@ export class Client {
   readonly maintenance: Maintenance;
   readonly auth: Auth;
   readonly #keys: Keyspace;
-  readonly #hub: WatchHub;
+  readonly #hub: WatchHubs;
   readonly #transport: Transport;
 
   /** @throws ClientError "OPTIONS" */
   constructor(options: ClientOptions) {
     this.endpoints = options.endpoints;
     this.#transport = new Transport(options);
-    this.#hub = new WatchHub(this.#transport);
+    this.#hub = new WatchHubs(this.#transport);
     const parts = { transport: this.#transport, hub: this.#hub };
     const keeper = new LeaseKeeper(this.#transport);
     this.#keys = new Keyspace({ ...parts, keeper }, ALL_KEYS);

@@ -41,6 +41,7 @@ export class Election {
       // The lease is new, so the key can't be there yet.
       const { header } = await this.#client.kv.put(key, value, { lease, signal });
       await this.#queue.waitUntilFirst(header.revision, signal);
+      await this.#queue.requireKey(key, header.revision, signal);
       return new Leadership(this.#client, session, { key, createRevision: header.revision });
     });
   }

@@ -133,10 +133,12 @@ test("after users were enabled, all calls under way share one login", async () =
   expect(logins).toBe(1);
 });
 
-test("a write that a member without a leader refuses goes to the next", async () => {
-  const refusal = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };
-  const leaderless = await server({ put: (_call, done) => done(refusal) });
-  const { kv } = client({ endpoints: [leaderless, await server(answering)] });
+test.each([
+  { code: status.UNAVAILABLE, details: "etcdserver: no leader" },
+  { code: status.FAILED_PRECONDITION, details: "etcdserver: rpc not supported for learner" },
+])("a write that is refused with $details goes to the next", async (refusal) => {
+  const refusing = await server({ put: (_call, done) => done(refusal) });
+  const { kv } = client({ endpoints: [refusing, await server(answering)] });
   for (let i = 0; i < 4; i++) expect((await kv.put("a", "b")).header.revision).toBe(6);
 });
 

@@ -1,6 +1,7 @@
-import { mvccpb } from "@kvorum/api";
+import { apiErrorText, mvccpb } from "@kvorum/api";
 import { ClientError, canceledError } from "./client-error.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
+import type { ResponseHeader } from "./responses.js";
 import type { RecipeClient } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -38,6 +39,20 @@ export class KeyQueue {
       if (kvs.length === 0) return;
       await this.#waitForDeletion(kvs[0]!.key, header.revision + 1, signal);
     }
+  }
+
+  /**
+   * Makes sure that a key has outlasted its wait: its lease may have ended, or somebody has deleted it.
+   * @throws ClientError "UNKNOWN" with "mutex: session is expired" if not
+   */
+  async requireKey(
+    key: Buffer,
+    createRevision: number,
+    signal: AbortSignal,
+  ): Promise<ResponseHeader> {
+    const { header, kvs } = await this.#client.kv.get(key, { signal });
+    if (kvs[0]?.createRevision === createRevision) return header;
+    throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
   }
 
   /** Resolves when the key was deleted, or when that can be learnt by reading anew only. */

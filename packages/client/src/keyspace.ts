@@ -8,14 +8,14 @@ import type { Bytes } from "./ops.js";
 import type { SessionOptions } from "./session.js";
 import type { Transport } from "./transport.js";
 import { Watch, type WatchOptions } from "./watch.js";
-import type { WatchHub } from "./watch-hub.js";
+import type { WatchHubs } from "./watch-hubs.js";
 import type { Watcher } from "./watcher.js";
 
 /** What all key spaces of a client share. */
 export interface KeyspaceParts {
   readonly transport: Transport;
   readonly keeper: LeaseKeeper;
-  readonly hub: WatchHub;
+  readonly hub: WatchHubs;
 }
 
 /**

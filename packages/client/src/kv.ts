@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { goQuote, messageOf } from "@kvorum/base";
-import { asClientError, ClientError } from "./client-error.js";
+import { ClientError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { method } from "./method.js";
@@ -76,13 +76,12 @@ export class Kv {
     options: GetOptions & CallOptions = {},
   ): AsyncGenerator<GetResponse, void, undefined> {
     const request = this.#keys.range(rangeRequest(key, options));
-    try {
-      for await (const item of await this.#transport.serverStream(RANGE_STREAM, request, options)) {
-        const { rangeResponse } = item as etcdserverpb.RangeStreamResponse;
-        if (rangeResponse !== undefined) yield this.#found(rangeResponse);
-      }
-    } catch (error) {
-      throw asClientError(error);
+    for await (const { rangeResponse } of this.#transport.responses(
+      RANGE_STREAM,
+      request,
+      options,
+    )) {
+      if (rangeResponse !== undefined) yield this.#found(rangeResponse);
     }
   }
 

@@ -101,7 +101,10 @@ export class LastingStream<Request, Response> {
 
   #broken(error: ClientError): void {
     this.end();
-    const isPassing = error.code === "UNAVAILABLE" || error.code === "INTERNAL";
+    const isPassing =
+      error.code === "UNAVAILABLE" ||
+      error.code === "INTERNAL" ||
+      this.#transport.isForAnother(error);
     const isFinal = !isPassing && !this.#transport.forgetTokenOf(error);
     if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) return;
     const waitMs = Math.min(limits.reopenWaitMs * 2 ** this.#failures, limits.reopenWaitMsMax);

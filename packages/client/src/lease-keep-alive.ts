@@ -25,13 +25,13 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
     onEnd: (error) => this.#finish(error),
   };
 
-  constructor(keeper: LeaseKeeper, id: bigint) {
+  constructor(keeper: LeaseKeeper, id: bigint, leftMs?: number) {
     this.id = id;
     this.#keeper = keeper;
     this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve;
     });
-    keeper.keep(id, this.#listener);
+    keeper.keep(id, this.#listener, leftMs);
   }
 
   stop(): void {

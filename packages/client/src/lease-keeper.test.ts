@@ -1,3 +1,4 @@
+import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test } from "vitest";
@@ -113,4 +114,37 @@ test("a renewal that is not answered fails when the client is closed", async () 
   await new Promise((resolve) => setTimeout(resolve, 50));
   made.close();
   await expect(once).rejects.toMatchObject({ code: "CLOSED" });
+});
+
+test("a lease of a known TTL is lost when its first renewal is never answered", async () => {
+  const clock = new SimulatedClock();
+  const { lease } = client(await leaseServer([60, "silence"]), clock);
+  await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
+  const { ended } = lease.keepAlive(5n, { ttlSeconds: 9 });
+  clock.advance(9_000);
+  await expect(ended).resolves.toBeUndefined();
+});
+
+test("a lease that the user may not renew takes no other along", async () => {
+  let renewals = 0;
+  const { endpoint, stop } = await startFakeServer({
+    leaseKeepAlive: (stream) => {
+      stream.on("error", () => undefined);
+      stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
+        const denial = { code: status.PERMISSION_DENIED, details: "etcdserver: permission denied" };
+        if (ID === 6n) stream.emit("error", denial);
+        else
+          stream.write(
+            LeaseKeepAliveResponse.create({ header: headerAt(++renewals), ID, TTL: 60 }),
+          );
+      });
+    },
+  });
+  closers.push(stop);
+  const { lease } = client(endpoint);
+  await lease.keepAlive(5n)[Symbol.asyncIterator]().next();
+  const [denied, behind] = [lease.keepAliveOnce(6n), lease.keepAliveOnce(7n)];
+  await expect(denied).rejects.toMatchObject({ code: "PERMISSION_DENIED" });
+  expect(await behind).toMatchObject({ ID: 7n });
+  expect(renewals).toBeGreaterThanOrEqual(3);
 });

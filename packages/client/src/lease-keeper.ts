@@ -23,6 +23,7 @@ interface Kept {
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
   expiresMs: number;
+  isAnswered: boolean;
   /** How long a renewal may stay unanswered before another endpoint is asked. */
   patienceMs: number;
   /** Before the first answer: when to stop trying. */
@@ -41,6 +42,8 @@ export class LeaseKeeper {
     etcdserverpb.LeaseKeepAliveRequest,
     etcdserverpb.LeaseKeepAliveResponse
   >;
+  /** The leases whose renewals this stream has yet to answer, which it does in their order. */
+  #asked: bigint[] = [];
   /** Answers and openings of streams so far. */
   #signs = 0;
 
@@ -57,8 +60,9 @@ export class LeaseKeeper {
    * Keeps `id` alive until `release`, or until the last of those releases it who want it kept.
    * `onEnd` is called once: with undefined when the server says that the lease is gone, else with
    * the error that ended it.
+   * @param leftMs what the lease has now; else that is known with the first answer
    */
-  keep(id: bigint, listener: KeepListener): void {
+  keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
     if (this.#transport.isClosed) {
       listener.onEnd(closedError());
       return;
@@ -69,12 +73,16 @@ export class LeaseKeeper {
       if (this.#stream.isOpen) this.#renew(known);
       return;
     }
-    // How long the lease lives is known with the first answer.
-    const expiresMs = Number.POSITIVE_INFINITY;
-    const patienceMs = limits.firstRenewalMs;
-    const dialDeadlineMs = this.#transport.clock.nowMs() + this.#transport.dialTimeoutMs;
-    const listeners = new Set([listener]);
-    const kept: Kept = { id, listeners, timer: undefined, expiresMs, patienceMs, dialDeadlineMs };
+    const nowMs = this.#transport.clock.nowMs();
+    const kept: Kept = {
+      id,
+      listeners: new Set([listener]),
+      timer: undefined,
+      expiresMs: nowMs + leftMs,
+      isAnswered: false,
+      patienceMs: limits.firstRenewalMs,
+      dialDeadlineMs: nowMs + this.#transport.dialTimeoutMs,
+    };
     this.#kept.set(id, kept);
     if (this.#stream.isOpen) this.#renew(kept);
     else void this.#stream.open();
@@ -90,13 +98,16 @@ export class LeaseKeeper {
   }
 
   #opened(): void {
+    this.#asked = [];
     this.#signs++;
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) this.#renew(kept);
   }
 
   #renew(kept: Kept): void {
-    if (this.#awaitAnswer(kept)) this.#stream.write({ ID: kept.id });
+    if (!this.#awaitAnswer(kept) || !this.#stream.isOpen) return;
+    this.#asked.push(kept.id);
+    this.#stream.write({ ID: kept.id });
   }
 
   /**
@@ -121,12 +132,14 @@ export class LeaseKeeper {
 
   #receive(response: LeaseKeepAliveResponse): void {
     this.#signs++;
+    this.#asked.shift();
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
     if (response.TTL <= 0) {
       this.#end(kept, undefined);
       return;
     }
+    kept.isAnswered = true;
     const ttlMs = response.TTL * 1_000;
     kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
     kept.timer?.clear();
@@ -137,10 +150,13 @@ export class LeaseKeeper {
 
   /** Leases that may still live are kept on the next stream. */
   #broken(error: ClientError, isFinal: boolean): boolean {
+    // One lease that the user may not renew ends the stream of all.
+    const [next] = this.#asked.splice(0);
+    const denied = error.code === "PERMISSION_DENIED" ? next : undefined;
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
-      const isUnanswered = kept.expiresMs === Number.POSITIVE_INFINITY;
-      const isHopeless = isFinal || (isUnanswered && now >= kept.dialDeadlineMs);
+      const isLate = !kept.isAnswered && now >= kept.dialDeadlineMs;
+      const isHopeless = denied === undefined ? isFinal || isLate : kept.id === denied;
       if (isHopeless) this.#end(kept, error);
       else if (now >= kept.expiresMs) this.#end(kept, undefined);
     }

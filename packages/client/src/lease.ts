@@ -62,9 +62,13 @@ export class Lease {
     return received(await this.#transport.unary(LEASES, {}, "read", options));
   }
 
-  /** Renews the lease now and for as long as it goes, at a third of its TTL each time. */
-  keepAlive(id: bigint): LeaseKeepAlive {
-    return new LeaseKeepAlive(this.#keeper, id);
+  /**
+   * Renews the lease now and for as long as it goes, at a third of its TTL each time.
+   * @param options ttlSeconds: what it has left, after which it is lost if no renewal was ever answered
+   */
+  keepAlive(id: bigint, options: { readonly ttlSeconds?: number } = {}): LeaseKeepAlive {
+    const { ttlSeconds = Number.POSITIVE_INFINITY } = options;
+    return new LeaseKeepAlive(this.#keeper, id, ttlSeconds * 1_000);
   }
 
   /** Renews the lease once. @throws ClientError "NOT_FOUND" when it is gone */

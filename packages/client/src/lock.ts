@@ -1,5 +1,3 @@
-import { apiErrorText } from "@kvorum/api";
-import { ClientError } from "./client-error.js";
 import { FIRST, KeyQueue } from "./key-queue.js";
 import type { Bytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
@@ -81,8 +79,7 @@ export function lock(client: RecipeClient, name: Bytes, options: SessionOptions)
       return new Lock(session, { key, createRevision, header: joined.header });
     }
     await queue.waitUntilFirst(createRevision, signal);
-    const { header, kvs } = await client.kv.get(key, { signal });
-    if (kvs[0]?.createRevision !== createRevision) throw expired();
+    const header = await queue.requireKey(key, createRevision, signal);
     return new Lock(session, { key, createRevision, header });
   });
 }
@@ -108,9 +105,4 @@ export async function tryLock(
 
 function putIn({ lease }: Session, key: Buffer) {
   return op.put(key, "", { lease });
-}
-
-/** Somebody has deleted the key of who waited. */
-function expired(): ClientError {
-  return new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
 }

@@ -1,5 +1,4 @@
 import { etcdserverpb } from "@kvorum/api";
-import { asClientError } from "./client-error.js";
 import type { CallOptions, EndpointCallOptions } from "./client-options.js";
 import { method } from "./method.js";
 import {
@@ -86,12 +85,8 @@ export class Maintenance {
   async *snapshot(
     options: EndpointCallOptions = {},
   ): AsyncGenerator<SnapshotChunk, void, undefined> {
-    try {
-      for await (const chunk of await this.#transport.serverStream(SNAPSHOT, {}, options)) {
-        yield chunk as SnapshotChunk;
-      }
-    } catch (error) {
-      throw asClientError(error);
+    for await (const chunk of this.#transport.responses(SNAPSHOT, {}, options)) {
+      yield chunk as unknown as SnapshotChunk;
     }
   }
 

@@ -43,7 +43,7 @@ export class Session {
     this.#ttlMs = granted.TTL * 1_000;
     const loss = new AbortController();
     this.lost = loss.signal;
-    this.#keepAlive = client.lease.keepAlive(this.lease);
+    this.#keepAlive = client.lease.keepAlive(this.lease, { ttlSeconds: granted.TTL });
     void this.#keepAlive.ended.then((error) => {
       if (!this.#isEnded) loss.abort(error ?? leaseNotFound());
     });

@@ -75,6 +75,11 @@ export class Transport {
     return this.#connections.count > 1;
   }
 
+  /** Whether a learner has refused, and there are other endpoints. */
+  isForAnother(error: ClientError): boolean {
+    return error.refusal === "notSupportedForLearner" && this.hasSeveralEndpoints;
+  }
+
   /** One request, one response. @throws ClientError */
   async unary<Request, Response>(
     method: Method<Request, Response>,
@@ -101,7 +106,8 @@ export class Transport {
           this.#authenticator.forgetIf(token);
           continue;
         }
-        if (!mayRetry(error, safety)) throw whyLate(error, refusal);
+        const isElsewhere = call.endpoint === undefined && this.isForAnother(error);
+        if (!mayRetry(error, safety) && !isElsewhere) throw whyLate(error, refusal);
         if (!error.isUnsent && attempt >= limits.attemptsMax) throw error;
         refusal = error;
         await this.#beforeRetry(call, error, attempt);
@@ -118,20 +124,37 @@ export class Transport {
         return;
       } catch (cause) {
         const error = asClientError(cause);
-        if (!mayRetry(error, "read") || attempt >= limits.attemptsMax) throw error;
+        const isPassing = mayRetry(error, "read") || this.isForAnother(error);
+        if (!isPassing || attempt >= limits.attemptsMax) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
   }
 
-  /**
-   * One request, a stream of responses; no failover. The stream's errors are ServiceErrors.
-   * @throws ClientError
-   */
-  async serverStream<Request, Response>(
+  /** One request, a stream of responses; no failover. @throws (while iterating) ClientError */
+  async *responses<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     options: EndpointCallOptions = {},
+  ): AsyncGenerator<Response, void, undefined> {
+    for (let mayRenew = true; ; mayRenew = false) {
+      try {
+        for await (const response of await this.#serverStream(method, request, options)) {
+          mayRenew = false;
+          yield response as Response;
+        }
+        return;
+      } catch (cause) {
+        const error = asClientError(cause);
+        if (!mayRenew || !this.forgetTokenOf(error)) throw error;
+      }
+    }
+  }
+
+  async #serverStream<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: EndpointCallOptions,
   ): Promise<ClientReadableStream<Response>> {
     const call = this.#begin(options, () => needsLeader(method.path, request));
     const metadata = await this.#metadata(call);

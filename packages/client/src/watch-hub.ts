@@ -11,8 +11,15 @@ import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
 const { WatchDefinition } = etcdserverpb;
 const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);
 
+/** Is told how the server has answered each watcher's request. */
+export interface HubOwner {
+  created(watcher: Watcher): void;
+  /** The watcher is the owner's now, to be failed or given to another hub. */
+  refused(hub: WatchHub, watcher: Watcher, reason: ClientError): void;
+}
+
 /**
- * All watchers of a client over one stream, as clientv3 has it. A watcher is in one of four states:
+ * Watchers of a client over one stream, as clientv3 has it. A watcher is in one of four states:
  *
  *   pending --created--> live --canceled--> ended
  *      ^                  |  \
@@ -26,6 +33,7 @@ const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);
  */
 export class WatchHub implements WatcherHost {
   readonly #transport: Transport;
+  readonly #owner: HubOwner;
   readonly #stream: LastingStream<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
   #nextId = 1n;
   /** Creates that were sent and not answered, in the order of the answers. */
@@ -34,13 +42,12 @@ export class WatchHub implements WatcherHost {
   readonly #behind = new Set<Watcher>();
   /** Waiting for a stream. */
   readonly #idle = new Set<Watcher>();
-  /** Refused for the token, and asking again with a new one. */
-  readonly #renewing = new WeakSet<Watcher>();
   /** Events of responses that came in pieces. */
   readonly #fragments = new Map<bigint, WatchResponse>();
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, owner: HubOwner) {
     this.#transport = transport;
+    this.#owner = owner;
     this.#stream = new LastingStream(transport, WATCH, {
       opened: () => this.#opened(),
       received: (message) => this.#receive(received(message)),
@@ -54,6 +61,16 @@ export class WatchHub implements WatcherHost {
     else if (this.#transport.isClosed) watcher.fail(closedError());
     else this.#start(watcher);
     return watcher;
+  }
+
+  get isUnused(): boolean {
+    return this.#live.size + this.#pending.length + this.#idle.size + this.#behind.size === 0;
+  }
+
+  /** Takes a watcher that another hub's stream has refused. */
+  adopt(watcher: Watcher): void {
+    watcher.host = this;
+    this.#start(watcher);
   }
 
   close(): void {
@@ -126,10 +143,11 @@ export class WatchHub implements WatcherHost {
     if (next === undefined) return;
     const { watcher, id } = next;
     if (response.canceled) {
-      this.#refused(watcher, reasonOf(response));
+      if (!watcher.isEnded) this.#owner.refused(this, watcher, reasonOf(response));
+      this.#endIfUnused();
       return;
     }
-    this.#renewing.delete(watcher);
+    this.#owner.created(watcher);
     this.#live.set(id, watcher);
     // "From now on" has to mean the same now after a reconnection.
     if (watcher.request.startRevision === 0) {
@@ -137,20 +155,6 @@ export class WatchHub implements WatcherHost {
     }
     if (watcher.isEnded) this.#takeOff(watcher);
     this.#endIfUnused();
-  }
-
-  /** A stream keeps the token that it began with, so a new token takes a new stream for all. */
-  #refused(watcher: Watcher, reason: ClientError): void {
-    if (watcher.isEnded || this.#renewing.has(watcher) || !this.#transport.forgetTokenOf(reason)) {
-      watcher.fail(reason);
-      this.#endIfUnused();
-      return;
-    }
-    this.#renewing.add(watcher);
-    this.#idle.add(watcher);
-    this.#stream.end();
-    this.#broken(reason, false);
-    void this.#stream.open();
   }
 
   #canceled(response: WatchResponse): void {
@@ -199,8 +203,7 @@ export class WatchHub implements WatcherHost {
 
   /** Without a watcher there is no stream, so that it does not keep the process alive. */
   #endIfUnused(): void {
-    if (this.#live.size + this.#pending.length + this.#idle.size + this.#behind.size > 0) return;
-    this.#stream.end();
+    if (this.isUnused) this.#stream.end();
   }
 
   #failAll(error: ClientError): void {

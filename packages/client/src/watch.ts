@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { KeyPrefix } from "./key-prefix.js";
 import { type Bytes, type KeyRange, keyRange } from "./ops.js";
-import type { WatchHub } from "./watch-hub.js";
+import type { WatchHubs } from "./watch-hubs.js";
 import type { Watcher } from "./watcher.js";
 
 const { WatchCreateRequest, WatchCreateRequest_FilterType } = etcdserverpb;
@@ -28,10 +28,10 @@ const FILTERS = {
 
 /** Watches keys for changes. The counterpart of clientv3's Watcher. */
 export class Watch {
-  readonly #hub: WatchHub;
+  readonly #hub: WatchHubs;
   readonly #keys: KeyPrefix;
 
-  constructor(hub: WatchHub, keys: KeyPrefix) {
+  constructor(hub: WatchHubs, keys: KeyPrefix) {
     this.#hub = hub;
     this.#keys = keys;
   }

@@ -29,7 +29,8 @@ export interface WatcherOptions {
 export class Watcher implements AsyncIterable<WatchResponse> {
   /** For the hub: what to ask for, with `startRevision` moved on by every response. */
   readonly request: etcdserverpb.WatchCreateRequest;
-  readonly #host: WatcherHost;
+  /** For the hub: which one has it. */
+  host: WatcherHost;
   readonly #keys: KeyPrefix;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = () => this.cancel();
@@ -39,7 +40,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
 
   constructor({ request, keys, signal }: WatcherOptions, host: WatcherHost) {
     this.request = request;
-    this.#host = host;
+    this.host = host;
     this.#keys = keys;
     this.#signal = signal;
     signal?.addEventListener("abort", this.#onAbort, { once: true });
@@ -54,12 +55,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     if (this.#end !== undefined) return;
     this.#queue.length = 0;
     this.fail(undefined);
-    this.#host.remove(this);
+    this.host.remove(this);
   }
 
   /** Asks the server for a progress notification, which comes as a response without events. */
   requestProgress(): void {
-    this.#host.requestProgress();
+    this.host.requestProgress();
   }
 
   /** The same changes one by one, for who needs no more of a response than its events. */
@@ -103,7 +104,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   #next(): Promise<Step> {
     const response = this.#queue.shift();
     if (response !== undefined) {
-      if (this.#queue.length === 0) this.#host.drained(this);
+      if (this.#queue.length === 0) this.host.drained(this);
       return Promise.resolve(response);
     }
     if (this.#end?.error !== undefined) return Promise.reject(this.#end.error);
