@@ -79,5 +79,23 @@ test("a restored member whose engine's files are lost does not start empty", asy
   await shell(`ctl snapshot save ${file} && utl snapshot restore ${file} --data-dir ${dataDir}`);
   rmSync(join(dataDir, "member/db"), { recursive: true });
   const started = startKvorum("lmdb", { dataDir }).then((empty) => empty.stop());
-  await expect(started).rejects.toThrow("has lost the data that were restored into it");
+  await expect(started).rejects.toThrow("member/db has lost its data");
+});
+
+test("a restored member does not replay the log from before the restore", async () => {
+  const directory = scratchDirectory("old-log");
+  const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored")];
+  const args = ["--wal-dir", join(directory, "wal")];
+  await (await startKvorum("lmdb", { dataDir: join(directory, "old"), args })).stop();
+  await shell(`ctl snapshot save ${file} && utl snapshot restore ${file} --data-dir ${dataDir}`);
+  const started = startKvorum("lmdb", { dataDir, args }).then((mixed) => mixed.stop());
+  await expect(started).rejects.toThrow("was restored with its log in");
+});
+
+test("the output of a watch's command comes behind the whole event", async () => {
+  const { out } = await shell(
+    `head -c 100000 /dev/zero | tr '\\0' v | ctl put long >/dev/null
+    ctl watch long --rev 1 -- sh -c 'echo done; exit 1' | (sleep 2; cat)`,
+  );
+  expect(out.replace("v".repeat(100_000), "…")).toBe("PUT\nlong\n…\ndone\n");
 });

@@ -7,8 +7,8 @@ export interface Sink {
   write(bytes: string | Uint8Array): void;
   readonly isTerminal: boolean;
   readonly columns: number;
-  /** Of the process, for a command to write to by itself. */
-  readonly descriptor?: number;
+  /** The descriptor, for a command to write to by itself, once all before has been written. */
+  lend?(): Promise<number>;
 }
 
 /** All that a command sees of the process, so that tests can run it inside their own. */

@@ -39,7 +39,7 @@ function onInterrupt(): AbortSignal {
 
 function sink(stream: NodeJS.WriteStream & { readonly fd: number }): Sink {
   return {
-    descriptor: stream.fd,
+    lend: () => new Promise((resolve) => stream.write("", () => resolve(stream.fd))),
     write: (bytes) => {
       stream.write(bytes);
     },

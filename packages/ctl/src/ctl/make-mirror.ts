@@ -57,6 +57,7 @@ export const makeMirror = ctlVerb({
       prefix: flags.prefix,
       destinationPrefix: flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix,
       txnOpsMax: flags["max-txn-ops"],
+      onWait: ({ message }) => context.io.stderr.write(`waiting for the destination: ${message}\n`),
     });
     const report = () => context.io.stdout.write(`${mirror.copiedCount}\n`);
     const reports = nodeClock.every(REPORT_EVERY_MS, report);

@@ -1,8 +1,9 @@
-import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { Client, ClientError } from "@kvorum/client";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { startTestNode, type TestNode } from "../test-node.js";
 import { type Ran, run } from "../test-support.js";
 import { kvorumctl } from "./kvorumctl-tool.js";
+import { Mirror } from "./mirror.js";
 
 let source: TestNode;
 let destination: TestNode;
@@ -89,4 +90,21 @@ test("a downgrade is checked, allowed and taken back", async () => {
     code: 128,
     err: "Error: TARGET_VERSION not provided\n",
   });
+});
+
+test("changes wait for a destination that is away", async () => {
+  const away = new ClientError("UNAVAILABLE", "connection refused", { isUnsent: true });
+  vi.spyOn(to.kv, "txn").mockRejectedValueOnce(away).mockRejectedValueOnce(away);
+  const onWait = vi.fn();
+  const mirror = new Mirror({
+    ...{ source: from, destination: to, prefix: "away/", destinationPrefix: "away/" },
+    ...{ txnOpsMax: 128, onWait },
+  });
+  const { header } = await from.kv.put("away/k", "v");
+  const interrupt = new AbortController();
+  const following = mirror.follow(header.revision, interrupt.signal);
+  await expect.poll(() => pairs(to, "away/")).toEqual(["away/k=v"]);
+  interrupt.abort();
+  await following;
+  expect(onWait).toHaveBeenCalledTimes(2);
 });

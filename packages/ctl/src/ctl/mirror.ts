@@ -1,6 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { prefixEnd } from "@kvorum/base";
-import { type Client, type Op, op, type WatchEvent } from "@kvorum/client";
+import { type Client, ClientError, type Op, op, type WatchEvent } from "@kvorum/client";
 
 /** Keys that one request of the first copy reads; as etcd's client/v3/mirror. */
 const PAGE_KEYS = 1_000;
@@ -17,6 +17,8 @@ export interface MirrorOptions {
   /** What stands in the destination where `prefix` stands in the source. */
   readonly destinationPrefix: string;
   readonly txnOpsMax: number;
+  /** Told each time that a change waits on for the destination. */
+  readonly onWait: (reason: ClientError) => void;
 }
 
 /** One change for the destination: `value` undefined deletes the key. */
@@ -66,7 +68,8 @@ export class Mirror {
   }
 
   /**
-   * Copies every change from `revision` on, until `signal` ends it.
+   * Copies every change from `revision` on, until `signal` ends it. It waits for a destination that is
+   * away: a new mirror would not know what was deleted meanwhile.
    * @throws ClientError of either cluster, such as that `revision` has been compacted
    */
   async follow(revision: number, signal: AbortSignal): Promise<void> {
@@ -77,14 +80,14 @@ export class Mirror {
     if (signal.aborted) end();
     try {
       for await (const { events } of watcher) {
-        for (const changes of byRevision(events)) await this.#apply(changes);
+        for (const changes of byRevision(events)) await this.#apply(changes, signal);
       }
     } finally {
       signal.removeEventListener("abort", end);
     }
   }
 
-  async #apply(changes: readonly Change[]): Promise<void> {
+  async #apply(changes: readonly Change[], waitsUntil?: AbortSignal): Promise<void> {
     let ops: Op[] = [];
     let bytes = 0;
     for (const { key, value } of changes) {
@@ -93,7 +96,7 @@ export class Mirror {
         ops.length === this.#options.txnOpsMax ||
         (ops.length > 0 && bytes + size > TXN_BYTES_MAX)
       ) {
-        await this.#commit(ops);
+        await this.#commit(ops, waitsUntil);
         ops = [];
         bytes = 0;
       }
@@ -101,12 +104,22 @@ export class Mirror {
       ops.push(value === undefined ? op.delete(moved) : op.put(moved, value));
       bytes += size;
     }
-    if (ops.length > 0) await this.#commit(ops);
+    if (ops.length > 0) await this.#commit(ops, waitsUntil);
   }
 
-  async #commit(success: readonly Op[]): Promise<void> {
-    await this.#options.destination.kv.txn({ success });
-    this.#copiedCount += success.length;
+  /** Each try takes the client's time for dialing. What may have been done is not tried again. */
+  async #commit(success: readonly Op[], waitsUntil: AbortSignal | undefined): Promise<void> {
+    for (;;) {
+      try {
+        await this.#options.destination.kv.txn({ success });
+        this.#copiedCount += success.length;
+        return;
+      } catch (error) {
+        if (!(error instanceof ClientError) || waitsUntil?.aborted !== false) throw error;
+        if (!error.isUnsent && error.refusal !== "noLeader") throw error;
+        this.#options.onWait(error);
+      }
+    }
   }
 }
 

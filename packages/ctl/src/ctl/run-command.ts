@@ -13,16 +13,18 @@ export interface CommandFault {
  * when it succeeded. The texts are those of Go's exec.Cmd, but for the names of signals.
  * @param variables of the environment, besides this tool's own
  */
-export function runCommand(
+export async function runCommand(
   { io }: CtlContext,
   command: readonly string[],
   variables: Readonly<Record<string, string>>,
 ): Promise<CommandFault | undefined> {
   const [file, ...args] = command;
   const env = { ...io.env, ...variables };
+  // A pipe would stay open, and a lock held, as long as anything runs that the command has started.
+  const outputs = await Promise.all(
+    [io.stdout, io.stderr].map((sink) => sink.lend?.() ?? ("pipe" as const)),
+  );
   return new Promise((resolve) => {
-    // A pipe would stay open, and a lock held, as long as anything runs that the command has started.
-    const outputs = [io.stdout, io.stderr].map(({ descriptor }) => descriptor ?? ("pipe" as const));
     const child = spawn(file!, args, { env, stdio: ["ignore", ...outputs] });
     child.stdout?.on("data", (chunk: Buffer) => io.stdout.write(chunk));
     child.stderr?.on("data", (chunk: Buffer) => io.stderr.write(chunk));

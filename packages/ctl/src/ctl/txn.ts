@@ -77,7 +77,7 @@ async function* readBlock(
   }
 }
 
-const SPACES_AROUND = /^[\t\v\f\r ]+|[\t\v\f\r ]+$/g;
+const SPACES_AROUND = /^[\t\v\f\r ]+|(?<![\t\v\f\r ])[\t\v\f\r ]+$/g;
 const ENDS_EARLY = "EOF: each of the three parts ends with an empty line, the last one as well";
 const RAW = ": this is not UTF-8, and its bytes are taken as they are; save a text as UTF-8";
 
