@@ -101,6 +101,25 @@ describe.each([
     expect(await textAt(cluster, "plain")).toBe("mine");
   });
 
+  inBrowser("saves by Control+Enter what was typed, with the line ends of the value", async () => {
+    await put(cluster, "lines", "a\r\nb\r\n");
+    await cluster.open(page, "/keys/lines");
+    await button("Edit").click();
+    await page.getByRole("textbox", { name: "Value" }).focus();
+    for (const key of ["End", "1", "Enter", "c", "Control+Enter"]) await page.keyboard.press(key);
+    await expect.poll(() => textAt(cluster, "lines")).toBe("a1\r\nc\r\nb\r\n");
+    await cluster.call("kv/deleterange", { key: base64("lines") });
+  });
+
+  inBrowser("compacts neither at what is no revision, nor by a double click", async () => {
+    await cluster.open(page, "/cluster");
+    await page.getByLabel("Forget versions before revision").fill("-1000");
+    expect(await button("Compact …").isDisabled()).toBe(true);
+    await page.getByLabel("Forget versions before revision").fill("1,000");
+    await button("Compact …").dblclick();
+    await button("Really forget all before 1,000").waitFor();
+  });
+
   inBrowser("creates a key and deletes it", async () => {
     await cluster.open(page, "/keys");
     await button("New key").click();
@@ -186,7 +205,6 @@ describe.each([
 
   inBrowser("asks who one is, and shows what one may", async () => {
     const { call } = cluster;
-    const range = { key: base64("/config/"), range_end: base64("/config0") };
     await call("auth/user/add", root);
     await call("auth/role/add", { name: "root" });
     await call("auth/user/grant", { user: "root", role: "root" });
@@ -197,8 +215,14 @@ describe.each([
     await page.getByLabel("New role").fill("shop");
     await button("Add role").click();
     await page.getByLabel("Give ana a role").selectOption("shop");
+    await button("Give shop").click();
     await button("Take the role shop from ana").waitFor();
-    await call("auth/role/grant", { name: "shop", perm: { permType: "READ", ...range } });
+    const field = page.getByLabel("Key for shop");
+    await field.fill("/config/");
+    await field.press("Enter");
+    await expect.poll(() => field.inputValue()).toBe("");
+    // With the field empty, this must not grant all keys.
+    await field.press("Enter");
     await button("Turn it on").click();
     await signIn("ana", "a");
     await page.getByText("Only root sees and changes others").waitFor();

@@ -13,12 +13,15 @@ afterEach(() => {
   for (const grpc of grpcs.splice(0)) grpc.close();
 });
 
-/** A server that says which member it is, and nothing else. */
-async function memberWith(memberId: bigint): Promise<string> {
+/** A server that says which member it is, and nothing else: each of `ids` once, then the last. */
+async function memberWith(...ids: bigint[]): Promise<string> {
   const empty = etcdserverpb.StatusResponse.decode(new Uint8Array(0));
-  const header = { clusterId: 1n, memberId, revision: 1, raftTerm: 1 };
-  const status = encodeMessage(etcdserverpb.StatusResponse, { ...empty, header });
-  const method: Method = { kind: "unary", handle: (call) => call.respond(status) };
+  const status = () => {
+    const memberId = ids.length > 1 ? ids.shift()! : ids[0]!;
+    const header = { clusterId: 1n, memberId, revision: 1, raftTerm: 1 };
+    return encodeMessage(etcdserverpb.StatusResponse, { ...empty, header });
+  };
+  const method: Method = { kind: "unary", handle: (call) => call.respond(status()) };
   const grpc = new GrpcServer({
     methods: new Map([["/etcdserverpb.Maintenance/Status", method]]),
     clock: nodeClock,
@@ -47,5 +50,14 @@ it("asks a member where a server says that it is this member", async () => {
   await expect(connections.to(named(3n, `http://${second}`), asker)).rejects.toThrow(
     `http://${second} leads to member 2: correct --advertise-client-urls`,
   );
+  connections.close();
+});
+
+it("finds a member at the address of one that it has replaced", async () => {
+  const url = `http://${await memberWith(1n, 2n)}`;
+  const client = { endpoints: [url] };
+  const connections = new MemberConnections({ client, isGateway: true, clock: nodeClock });
+  const api = await connections.to(named(1n, url), asker);
+  expect(await connections.to(named(2n, url), asker)).toBe(api);
   connections.close();
 });

@@ -34,6 +34,8 @@ export class MemberConnections {
     if (known !== undefined) return this.#at(known);
     const reasons: string[] = [];
     const tried = addresses.map(async (address) => {
+      // A new member may have taken the address of one that was removed.
+      if (member.clientURLs.includes(address)) this.#ids.delete(address);
       const id = await this.#idAt(address, asker).catch((error: unknown) => {
         // Of the endpoints only those are of interest that may be this member's.
         if (member.clientURLs.includes(address)) reasons.push(`${address}: ${messageOf(error)}`);

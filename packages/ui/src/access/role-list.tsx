@@ -78,12 +78,13 @@ function revocation({ name }: Role, { key = "", range_end = "" }: Permission): o
 function GrantForm({ role, change }: { readonly role: Role; readonly change: Change }) {
   const key = useSignal("");
   const right = useSignal<keyof typeof RIGHTS>("READ");
-  const isPrefix = useSignal(true);
+  const which = useSignal("prefix");
   const grant = () => {
-    const start = bytesOfKeyText(key.peek());
-    const range = isPrefix.peek()
-      ? { key: bytesToBase64(firstKeyFrom(start)), range_end: bytesToBase64(prefixEnd(start)) }
-      : { key: bytesToBase64(start) };
+    const start = which.peek() === "all" ? "" : bytesOfKeyText(key.peek());
+    const range =
+      which.peek() !== "key"
+        ? { key: bytesToBase64(firstKeyFrom(start)), range_end: bytesToBase64(prefixEnd(start)) }
+        : { key: bytesToBase64(start) };
     return change("role/grant", { name: role.name, perm: { permType: right.peek(), ...range } });
   };
   return (
@@ -109,19 +110,20 @@ function GrantForm({ role, change }: { readonly role: Role; readonly change: Cha
       </select>
       <select
         aria-label={`Which keys for ${role.name}`}
-        value={isPrefix.value ? "prefix" : "key"}
+        value={which.value}
         onChange={(event) => {
-          isPrefix.value = event.currentTarget.value === "prefix";
+          which.value = event.currentTarget.value;
         }}
       >
         <option value="prefix">keys that begin with</option>
         <option value="key">the key</option>
+        <option value="all">all keys</option>
       </select>
       <input
         class="mono"
         aria-label={`Key for ${role.name}`}
-        required={!isPrefix.value}
-        placeholder={isPrefix.value ? "all" : ""}
+        required
+        disabled={which.value === "all"}
         value={key.value}
         onInput={(event) => {
           key.value = event.currentTarget.value;

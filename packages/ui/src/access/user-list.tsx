@@ -28,6 +28,9 @@ export function UserList({ directory, change }: DirectoryProps) {
 /** The roles of a user, each to be taken away, and a list of those to give. */
 function RoleChips({ user, directory, change }: DirectoryProps & { readonly user: User }) {
   const others = directory.roles.filter(({ name }) => !user.roles.includes(name));
+  // Choosing gives nothing: in some browsers an arrow key or a letter chooses.
+  const chosen = useSignal("");
+  const role = others.find(({ name }) => name === chosen.value)?.name;
   return (
     <span class="chips">
       {user.roles.map((role) => (
@@ -48,10 +51,9 @@ function RoleChips({ user, directory, change }: DirectoryProps & { readonly user
       {directory.isWhole && others.length > 0 ? (
         <select
           aria-label={`Give ${user.name} a role`}
-          value=""
+          value={role ?? ""}
           onChange={(event) => {
-            const role = event.currentTarget.value;
-            void change("user/grant", { user: user.name, role });
+            chosen.value = event.currentTarget.value;
           }}
         >
           <option value="">Give a role …</option>
@@ -62,6 +64,17 @@ function RoleChips({ user, directory, change }: DirectoryProps & { readonly user
           ))}
         </select>
       ) : null}
+      {role === undefined ? null : (
+        <button
+          type="button"
+          onClick={() => {
+            chosen.value = "";
+            void change("user/grant", { user: user.name, role });
+          }}
+        >
+          Give {role}
+        </button>
+      )}
     </span>
   );
 }

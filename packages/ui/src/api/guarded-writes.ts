@@ -13,7 +13,7 @@ export interface PutRequest {
   readonly value: Bytes;
   /** What the writer saw; undefined: no such key. */
   readonly seen: KeyValue | undefined;
-  /** Of a new key: seconds after which it ends by itself; 0: never. An old one keeps its lease. */
+  /** Seconds after which it ends by itself; 0: a new key never does, an old one keeps its lease. */
   readonly ttlSeconds?: number;
 }
 
@@ -26,10 +26,10 @@ export class GuardedWrites {
   }
 
   async put({ key, value, seen, ttlSeconds = 0 }: PutRequest): Promise<WriteResult> {
-    const lease = ttlSeconds > 0 && seen === undefined ? await this.#grant(ttlSeconds) : undefined;
+    const lease = ttlSeconds > 0 ? await this.#grant(ttlSeconds) : undefined;
     const put = { key: bytesToBase64(key), value: bytesToBase64(value) };
     const withLease =
-      seen === undefined ? { ...put, ...(lease && { lease }) } : { ...put, ignore_lease: true };
+      lease !== undefined ? { ...put, lease } : { ...put, ...(seen && { ignore_lease: true }) };
     const result = await this.#write(key, seen, { request_put: withLease });
     if (!result.isDone && lease !== undefined)
       await this.#gateway.call("lease/revoke", { ID: lease });

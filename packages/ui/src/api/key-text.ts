@@ -14,7 +14,7 @@ export function keyText(key: Bytes): string {
     return [...key].map((c) => (c >= " " && c <= "~" && c !== "\\" ? c : escaped(c))).join("");
   }
   return text
-    .replaceAll(/\\(?=x[0-9a-f]{2})/g, "\\x5c")
+    .replaceAll(/\\(?=x[0-9a-f]{2})/gi, "\\x5c")
     .replace(HIDDEN, (c) => [...bytesOfText(c)].map(escaped).join(""));
 }
 

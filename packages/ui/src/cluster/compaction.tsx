@@ -8,15 +8,21 @@ import { integerText } from "../parts/figures.js";
 import { TextField } from "../parts/text-field.js";
 import { useShell } from "../shell.js";
 
+/** Nothing, or digits, also in groups of three as the page shows them. */
+const REVISION = /^\d*$|^\d{1,3}([,.'\s]\d{3})+$/;
+
 /** Makes the cluster forget old versions, so that defragmenting gives their room back. */
 export function Compaction() {
   const { gateway } = useShell();
   const revision = useSignal("");
   const outcome = useSignal<string | CallError>("");
+  const typed = revision.value.trim();
+  const isValid = REVISION.test(typed);
+  const digits = typed.replaceAll(/\D/g, "");
   const compact = async () => {
     outcome.value = "Compacting …";
     try {
-      const at = revision.peek().replaceAll(/\D/g, "") || (await newest());
+      const at = digits || (await newest());
       await gateway.call("kv/compaction", { revision: at, physical: true });
       outcome.value = `Versions before revision ${integerText(Number(at))} are forgotten.`;
     } catch (error) {
@@ -34,16 +40,20 @@ export function Compaction() {
         label="Forget versions before revision"
         value={revision}
         inputMode="numeric"
-        pattern="[0-9]*"
         placeholder="newest"
       />
       <ConfirmButton
         label="Compact"
-        question="Really forget them"
+        question={`Really forget all before ${digits === "" ? "the newest" : integerText(Number(digits))}`}
+        disabled={!isValid}
         onConfirm={() => void compact()}
       />
       <div role="status" class="quiet">
-        {typeof outcome.value === "string" ? outcome.value : null}
+        {!isValid
+          ? "A revision is a whole number."
+          : typeof outcome.value === "string"
+            ? outcome.value
+            : null}
       </div>
       {typeof outcome.value === "string" ? null : <Failure error={outcome.value} />}
     </div>

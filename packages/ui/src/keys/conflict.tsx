@@ -25,6 +25,9 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
       <p>
         <strong>{what}</strong> Nothing was saved, and your text is still here.
       </p>
+      {current === "deleted" && draft.seen.value?.lease !== "0" ? (
+        <p class="warning">It had a lease, which may have ended. Saved again, it has none.</p>
+      ) : null}
       <h2>From what the key is now to your text</h2>
       <Difference before={current === "deleted" ? "" : current.value} after={draft.value ?? ""} />
       <p class="actions">
@@ -37,7 +40,7 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
         >
           Save mine over it
         </button>
-        <button type="button" class="main" onClick={() => draft.accept()}>
+        <button type="button" class="main" onClick={() => draft.goOnEditing()}>
           Go on editing mine
         </button>
         <button type="button" onClick={onDiscard}>

@@ -43,7 +43,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
       onKeyDown={(event) => {
         if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
         event.preventDefault();
-        void save();
+        event.currentTarget.requestSubmit();
       }}
     >
       {seen === undefined ? <NewKeyFields draft={draft} /> : null}

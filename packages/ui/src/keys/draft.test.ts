@@ -62,3 +62,18 @@ test("bytes that are no text are written as digits, and saved only as such", asy
   expect(await draft.save()).toBe(true);
   expect(JSON.stringify(requests)).toContain('"value":"/wE="');
 });
+
+test("a new key that was there already keeps its time to live, and may get another name", async () => {
+  const there = { responses: [{ response_range: { kvs: [{ key: "aw==", mod_revision: "8" }] } }] };
+  const refused = [{ ID: "1" }, there, {}];
+  const { writes, requests } = writesOf(...refused, ...refused, { ID: "2" }, { succeeded: true });
+  const draft = new Draft(writes, "k", "");
+  draft.ttlSeconds.value = "60";
+  await draft.save();
+  draft.goOnEditing();
+  expect([draft.seen.value, draft.conflict.value]).toEqual([undefined, undefined]);
+  await draft.save();
+  draft.accept();
+  expect(await draft.save()).toBe(true);
+  expect(requests.at(-1)).toMatchObject({ success: [{ request_put: { lease: "2" } }] });
+});

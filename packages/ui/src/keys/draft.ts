@@ -73,6 +73,12 @@ export class Draft {
     }
   }
 
+  /** After a conflict. A new key stays one, and may get another name. */
+  goOnEditing(): void {
+    if (this.#seen.peek() === undefined) this.conflict.value = undefined;
+    else this.accept();
+  }
+
   /** Goes on from what the key is now: the next save replaces that, and nothing newer. */
   accept(): void {
     const current = this.conflict.peek();

@@ -53,7 +53,12 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
       )}
       {/* What was typed shows whatever became of the key. */}
       {draft !== undefined ? (
-        <DraftForm draft={draft} onSaved={() => finish("Saved.")} onDiscard={() => finish("")} />
+        <DraftForm
+          key={draft}
+          draft={draft}
+          onSaved={() => finish("Saved.")}
+          onDiscard={() => finish("")}
+        />
       ) : kv !== undefined ? (
         <KeyBody kv={kv} isNewest={revision === 0} onDeleted={() => finish("Deleted.")} />
       ) : (

@@ -20,7 +20,9 @@ export function ConfirmButton(props: ConfirmButtonProps) {
       onBlur={() => {
         isAsking.value = false;
       }}
-      onClick={() => {
+      onClick={(event) => {
+        // The second half of a double click has not seen the question.
+        if (event.detail > 1) return;
         if (isAsking.peek()) props.onConfirm();
         isAsking.value = !isAsking.peek();
       }}

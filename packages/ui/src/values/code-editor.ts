@@ -2,8 +2,14 @@ import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
-import { EditorState } from "@codemirror/state";
-import { drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view";
+import { EditorState, type Extension } from "@codemirror/state";
+import {
+  drawSelection,
+  EditorView,
+  highlightSpecialChars,
+  keymap,
+  lineNumbers,
+} from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 
 export interface CodeEditorOptions {
@@ -46,11 +52,11 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
     state: EditorState.create({
       doc: text,
       extensions: [
-        // Else a value's "\r\n" would be saved as "\n".
-        EditorState.lineSeparator.of("\n"),
+        lineEndsOf(text),
         ...[lineNumbers(), drawSelection(), history(), bracketMatching()],
         // The tabulator key leaves the editor, as it does any other field.
-        keymap.of([...defaultKeymap, ...historyKeymap]),
+        // Control+Enter is the form's, and adds no line.
+        keymap.of([{ key: "Mod-Enter", run: () => true }, ...defaultKeymap, ...historyKeymap]),
         language === "json" ? json() : language === "yaml" ? yaml() : [],
         ...[syntaxHighlighting(colours), theme, EditorView.lineWrapping],
         EditorView.contentAttributes.of({ "aria-label": label, spellcheck: "false" }),
@@ -62,4 +68,12 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
   });
   view.focus();
   return () => view.destroy();
+}
+
+/** Left to itself the editor would save every line end as "\n". A "\r" that is no part of one shows. */
+function lineEndsOf(text: string): Extension {
+  const isCrLf = text.includes("\r\n") && !/(^|[^\r])\n/.test(text);
+  if (!isCrLf) return [EditorState.lineSeparator.of("\n"), highlightSpecialChars()];
+  const pasted = EditorView.clipboardInputFilter.of((some) => some.replace(/\r?\n/g, "\r\n"));
+  return [EditorState.lineSeparator.of("\r\n"), highlightSpecialChars(), pasted];
 }
