@@ -126,25 +126,27 @@ test("a lease of a known TTL is lost when its first renewal is never answered", 
 });
 
 test("a lease that the user may not renew takes no other along", async () => {
-  let renewals = 0;
   const { endpoint, stop } = await startFakeServer({
     leaseKeepAlive: (stream) => {
       stream.on("error", () => undefined);
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
         const denial = { code: status.PERMISSION_DENIED, details: "etcdserver: permission denied" };
         if (ID === 6n) stream.emit("error", denial);
-        else
-          stream.write(
-            LeaseKeepAliveResponse.create({ header: headerAt(++renewals), ID, TTL: 60 }),
-          );
+        else stream.write(LeaseKeepAliveResponse.create({ header: headerAt(1), ID, TTL: 60 }));
       });
     },
   });
   closers.push(stop);
   const { lease } = client(endpoint);
-  await lease.keepAlive(5n)[Symbol.asyncIterator]().next();
-  const [denied, behind] = [lease.keepAliveOnce(6n), lease.keepAliveOnce(7n)];
-  await expect(denied).rejects.toMatchObject({ code: "PERMISSION_DENIED" });
-  expect(await behind).toMatchObject({ ID: 7n });
-  expect(renewals).toBeGreaterThanOrEqual(3);
+  const first = lease.keepAlive(5n);
+  await first[Symbol.asyncIterator]().next();
+  const asked = [2n, 3n, 4n, 6n, 7n].map((id) => lease.keepAliveOnce(id));
+  const outcomes = asked.map((answer) =>
+    answer.then(
+      ({ ID }) => ID,
+      ({ code }) => code,
+    ),
+  );
+  expect(await Promise.all(outcomes)).toEqual([2n, 3n, 4n, "PERMISSION_DENIED", 7n]);
+  expect(await Promise.race([first.ended, "kept"])).toBe("kept");
 });

@@ -44,6 +44,8 @@ export class LeaseKeeper {
   >;
   /** The leases whose renewals this stream has yet to answer, which it does in their order. */
   #asked: bigint[] = [];
+  /** One of them may not be renewed by this user. They are asked for one at a time, to see which. */
+  readonly #suspects = new Set<bigint>();
   /** Answers and openings of streams so far. */
   #signs = 0;
 
@@ -106,6 +108,7 @@ export class LeaseKeeper {
 
   #renew(kept: Kept): void {
     if (!this.#awaitAnswer(kept) || !this.#stream.isOpen) return;
+    if (this.#suspects.has(kept.id) && this.#asked.length > 0) return;
     this.#asked.push(kept.id);
     this.#stream.write({ ID: kept.id });
   }
@@ -133,6 +136,9 @@ export class LeaseKeeper {
   #receive(response: LeaseKeepAliveResponse): void {
     this.#signs++;
     this.#asked.shift();
+    this.#suspects.delete(response.ID);
+    const [suspect] = this.#suspects;
+    if (suspect !== undefined && this.#asked.length === 0) this.#renew(this.#kept.get(suspect)!);
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
     if (response.TTL <= 0) {
@@ -150,13 +156,15 @@ export class LeaseKeeper {
 
   /** Leases that may still live are kept on the next stream. */
   #broken(error: ClientError, isFinal: boolean): boolean {
-    // One lease that the user may not renew ends the stream of all.
-    const [next] = this.#asked.splice(0);
-    const denied = error.code === "PERMISSION_DENIED" ? next : undefined;
+    // One lease that the user may not renew ends the stream, and grpc-js drops the answers before it.
+    const asked = new Set(this.#asked.splice(0));
+    const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
       const isLate = !kept.isAnswered && now >= kept.dialDeadlineMs;
-      const isHopeless = denied === undefined ? isFinal || isLate : kept.id === denied;
+      const isSuspect = isOfOne && asked.has(kept.id);
+      if (isSuspect) this.#suspects.add(kept.id);
+      const isHopeless = isOfOne ? isSuspect && asked.size === 1 : isFinal || isLate;
       if (isHopeless) this.#end(kept, error);
       else if (now >= kept.expiresMs) this.#end(kept, undefined);
     }
@@ -172,6 +180,7 @@ export class LeaseKeeper {
   #forget(kept: Kept): void {
     kept.timer?.clear();
     this.#kept.delete(kept.id);
+    this.#suspects.delete(kept.id);
     if (this.#kept.size === 0) this.#stream.end();
   }
 }

@@ -26,8 +26,8 @@ import { needsLeader } from "./needs-leader.js";
 
 /**
  * Whether a request may be sent again after it failed. A "read" may whenever its server was
- * unavailable; a "write" only when it surely never left this process, or was refused for want of a
- * leader.
+ * unavailable. A "write" may only when it surely never left this process, or was refused by a learner
+ * or for want of a leader.
  */
 export type Safety = "read" | "write";
 

@@ -1,11 +1,15 @@
 import { mvccpb } from "@kvorum/api";
 import { prefixEnd } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError, type Op, op, type WatchEvent } from "@kvorum/client";
 
 /** Keys that one request of the first copy reads; as etcd's client/v3/mirror. */
 const PAGE_KEYS = 1_000;
 /** Bytes of keys and values in one transaction; a server takes requests of 1.5 MiB by default. */
 const TXN_BYTES_MAX = 1_000_000;
+
+/** Between two tries, beside the client's own time for dialing. */
+const RETRY_MS = 250;
 
 const FIRST_KEY = Buffer.from([0]);
 
@@ -68,8 +72,8 @@ export class Mirror {
   }
 
   /**
-   * Copies every change from `revision` on, until `signal` ends it. It waits for a destination that is
-   * away: a new mirror would not know what was deleted meanwhile.
+   * Copies every change from `revision` on, until `signal` ends it. A change that surely was not made
+   * waits for the destination: a new mirror would not know what was deleted meanwhile.
    * @throws ClientError of either cluster, such as that `revision` has been compacted
    */
   async follow(revision: number, signal: AbortSignal): Promise<void> {
@@ -107,7 +111,7 @@ export class Mirror {
     if (ops.length > 0) await this.#commit(ops, waitsUntil);
   }
 
-  /** Each try takes the client's time for dialing. What may have been done is not tried again. */
+  /** What may have been done is not tried again: it could come late, behind a newer change. */
   async #commit(success: readonly Op[], waitsUntil: AbortSignal | undefined): Promise<void> {
     for (;;) {
       try {
@@ -118,6 +122,7 @@ export class Mirror {
         if (!(error instanceof ClientError) || waitsUntil?.aborted !== false) throw error;
         if (!error.isUnsent && error.refusal !== "noLeader") throw error;
         this.#options.onWait(error);
+        await new Promise<void>((resolve) => nodeClock.after(RETRY_MS, resolve));
       }
     }
   }
