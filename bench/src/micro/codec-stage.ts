@@ -1,8 +1,8 @@
 import {
   decodeProposal,
-  decodePutRequest,
+  decodePutWrite,
   decodeRangeRequest,
-  decodeTxnRequest,
+  decodeTxnWrite,
   encodeProposal,
   etcdserverpb,
   HeaderEncoder,
@@ -43,10 +43,10 @@ export const CODEC_STAGE: Stage = {
       },
     });
     const cases = [
-      times("decode a put", () => decodePutRequest(put)),
+      times("decode a put", () => decodePutWrite(put)),
       times("decode a put, generated", () => PutRequest.decode(put)),
       times("decode a range", () => decodeRangeRequest(range)),
-      times("decode a transaction", () => decodeTxnRequest(txn)),
+      times("decode a transaction", () => decodeTxnWrite(txn)),
       times("encode a proposal", () => encodeProposal(slab, id, ProposalField.put, put)),
       times("decode a proposal", () => decodeProposal(proposal)),
       times("encode a put's reply", () => writeResponse(writer, header, 3, reply)),

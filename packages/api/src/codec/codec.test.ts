@@ -16,16 +16,11 @@ import {
 import type { RawResponse, RawTxnResponse } from "../raw.js";
 import { NOT_PLAIN, plainTxnPutBytes } from "./plain-txn.js";
 import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.js";
-import {
-  decodeDeleteRangeRequest,
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeTxnRequest,
-  readTxn,
-} from "./requests.js";
+import { decodeRangeRequest, readTxn } from "./requests.js";
 import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.js";
 import { WireError, WireReader } from "./wire-reader.js";
 import { WireWriter } from "./wire-writer.js";
+import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 console.log(`codec tests: KVORUM_SEED=${seed}`);
@@ -121,10 +116,14 @@ describe("hand-written request decoders equal the generated ones", () => {
   test("on random messages", () => {
     for (let i = 0; i < 600; i++) {
       const pairs = [
-        [PutRequest, decodePutRequest, put()],
+        [PutRequest, (bytes: Buffer) => decodePutWrite(bytes).request, put()],
         [RangeRequest, decodeRangeRequest, range()],
-        [DeleteRangeRequest, decodeDeleteRangeRequest, deleteRange()],
-        [TxnRequest, decodeTxnRequest, txn(2)],
+        [
+          DeleteRangeRequest,
+          (bytes: Buffer) => decodeDeleteRangeWrite(bytes).request,
+          deleteRange(),
+        ],
+        [TxnRequest, (bytes: Buffer) => decodeTxnWrite(bytes).request, txn(2)],
       ] as const;
       for (const [type, decode, message] of pairs) {
         const wire = Buffer.from(type.encode(message as never).finish());
@@ -144,9 +143,9 @@ describe("hand-written request decoders equal the generated ones", () => {
     const known = PutRequest.encode(put()).finish();
     const unknown = Buffer.from("f80a05fa0a020102fd0a01020304f90a0102030405060708", "hex");
     const wire = Buffer.concat([known, unknown]);
-    expect(plain(decodePutRequest(wire))).toEqual(plain(PutRequest.decode(known)));
+    expect(plain(decodePutWrite(wire).request)).toEqual(plain(PutRequest.decode(known)));
     for (const broken of ["0a", "0a05aa", "18ff", "18ffffffffffffffffffff01", "0b", "0d01"]) {
-      expect(() => decodePutRequest(Buffer.from(broken, "hex")), broken).toThrow();
+      expect(() => decodePutWrite(Buffer.from(broken, "hex")), broken).toThrow();
     }
   });
 });
@@ -342,7 +341,7 @@ test.each([
   ["a revision of 65 bits", "0a0e1a016b30ffffffffffffffffff03120812060a016b120176"],
 ])("%s is refused in a request as by Go, and still read from the log", (_name, hex) => {
   const bytes = Buffer.from(hex, "hex");
-  expect(() => decodeTxnRequest(bytes)).toThrow(WireError);
+  expect(() => decodeTxnWrite(bytes)).toThrow(WireError);
   expect(plainTxnPutBytes(bytes, 128)).toBe(NOT_PLAIN);
   expect(readTxn(new WireReader(bytes), bytes.length).success).toHaveLength(1);
 });

@@ -2,8 +2,8 @@ import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { PutRequest } from "../gen/rpc.js";
 import { plainPutBytes } from "./plain-put.js";
-import { decodePutRequest } from "./requests.js";
 import { damaged } from "./testing/damage.js";
+import { decodePutWrite } from "./writes.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 
@@ -56,7 +56,7 @@ test("never says of damaged bytes what the decoder does not say", () => {
     const counted = plainPutBytes(message);
     if (counted === 0) continue;
     found++;
-    const { key, value, ...rest } = decodePutRequest(message);
+    const { key, value, ...rest } = decodePutWrite(message).request;
     const isPlain =
       key.length > 0 && value.length > 0 && Object.values(rest).every((field) => !field);
     if (!isPlain || key.length + value.length !== counted) wrong.push(message.toString("hex"));

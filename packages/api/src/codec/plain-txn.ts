@@ -61,8 +61,8 @@ function isPlainCompare(message: Uint8Array, start: number, end: number): boolea
     case 0x28: // create revision
     case 0x30: // mod revision
     case 0x40: // lease
-      // A varint of ten bytes may overflow.
-      return end - at <= 10 && varintEnd(message, at + 1, end) === end;
+      // The tenth byte of a varint has room for one bit.
+      return varintEnd(message, at + 1, end) === end && (end - at <= 10 || message[end - 1]! <= 1);
     case Tag.compare.value:
       return fieldEnd(message, at, end) === end;
     default:

@@ -16,23 +16,8 @@ import { WireError, WireReader } from "./wire-reader.js";
 const EMPTY = Buffer.alloc(0);
 
 /** The result refers to the memory of `bytes`. @throws WireError */
-export function decodePutRequest(bytes: Uint8Array): PutRequest {
-  return readRequest(new WireReader(bytes), readPut);
-}
-
-/** The result refers to the memory of `bytes`. @throws WireError */
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRequest(new WireReader(bytes), readRange);
-}
-
-/** The result refers to the memory of `bytes`. @throws WireError */
-export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
-  return readRequest(new WireReader(bytes), readDeleteRange);
-}
-
-/** The result refers to the memory of `bytes`. @throws WireError also when it nests too deep */
-export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
-  return readRequest(new WireReader(bytes), readTxn);
 }
 
 /** As strict as etcd. Entries of the log are read without this check: they may be older than it. */

@@ -21,8 +21,8 @@ export class WireReader {
   position: number;
   readonly end: number;
   /**
-   * Why Go's decoder refuses what was read so far, though it could be read. A client's bytes go into
-   * the log as they are, and a member of etcd ends at such an entry.
+   * Why Go's decoder refuses what was read so far, though it could be read. A client's bytes may go
+   * into the log as they are, and a member of etcd ends at such an entry.
    */
   flaw: string | undefined = undefined;
   /** False once it has met what etcd's encoder never writes, and its releases may read otherwise. */

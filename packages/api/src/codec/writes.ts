@@ -12,7 +12,7 @@ export interface Write<Request> {
   entryBytes(): Uint8Array;
 }
 
-/** @throws WireError, as the two below */
+/** @throws WireError, as the two below; also for a transaction that nests too deep */
 export function decodePutWrite(message: Uint8Array): Write<PutRequest> {
   return decodeWrite(message, readPut, PutRequest);
 }

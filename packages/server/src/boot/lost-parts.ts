@@ -4,10 +4,7 @@ import type { Position } from "../state/position.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import { StorageError } from "../storage/storage-error.js";
 import { hasWal } from "../storage/wal/read-wal.js";
-import type { WalSnapshot } from "../storage/wal/records.js";
-
-/** That of all that a restore writes. It ends before the first election. */
-const RESTORED_TERM = 1;
+import { FOUNDING_TERM, type WalSnapshot } from "../storage/wal/records.js";
 
 /** An engine with content and no log: what was acknowledged last stood in the log. */
 export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Position): void {
@@ -28,7 +25,7 @@ export async function refuseOldLog(
   position: Position,
 ): Promise<void> {
   const own = dataDirPaths(path).walDirectory;
-  if (position.term !== RESTORED_TERM || !(await hasWal(fs, own))) return;
+  if (position.term !== FOUNDING_TERM || !(await hasWal(fs, own))) return;
   // Of the same age is the same directory, also by another path.
   if ((await fs.stat(own))?.modifiedMs === (await fs.stat(walDirectory))?.modifiedMs) return;
   throw new StorageError(
@@ -47,7 +44,7 @@ export function refuseLostRestore(
 ): void {
   const { snapshots, position } = found;
   const isLost = snapshots.some(
-    ({ term, index }) => term === RESTORED_TERM && index > position.index,
+    ({ term, index }) => term === FOUNDING_TERM && index > position.index,
   );
   if (isLost) throw lostEngine(paths);
 }

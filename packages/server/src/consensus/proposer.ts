@@ -80,7 +80,7 @@ export class Proposer {
   }
 
   /**
-   * Proposes a client's request by its own wire bytes, which must not change until the owner is told.
+   * Proposes a client's request by its wire bytes, which must not change until the owner is told.
    * @param user on whose behalf, with authentication on
    * @throws ApiError tooManyRequests | requestTooLarge | stopped; the owner is then not called
    */

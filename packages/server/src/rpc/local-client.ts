@@ -37,8 +37,9 @@ export interface LocalClientOptions {
  * request itself. The guard before the handlers is passed once, by the caller's own call. The
  * counterpart of etcd's v3client.
  *
- * A write that was proposed runs to its end even if its caller has gone, so that what it did is known and
- * can be undone. One that still waits is dropped: it could undo what the caller did next. Every method rejects with an ApiError.
+ * A write that was proposed runs to its end even if its caller has gone, so that what it did is
+ * known and can be undone. One that still waits is dropped: it could undo what the caller did next.
+ * Every method rejects with an ApiError.
  */
 export class LocalClient {
   readonly #options: LocalClientOptions;

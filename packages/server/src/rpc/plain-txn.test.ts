@@ -1,4 +1,4 @@
-import { decodeTxnRequest, etcdserverpb, NOT_PLAIN, plainTxnPutBytes } from "@kvorum/api";
+import { decodeTxnWrite, etcdserverpb, NOT_PLAIN, plainTxnPutBytes } from "@kvorum/api";
 import { createPrng, utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { plainPutCost, txnCost } from "../quota.js";
@@ -109,7 +109,7 @@ test("never says of damaged bytes what the decoder and the checks do not say", (
     const bytes = plainTxnPutBytes(cut, OPS_MAX);
     if (bytes === NOT_PLAIN) continue;
     found++;
-    const decoded = decodeTxnRequest(cut);
+    const decoded = decodeTxnWrite(cut).request;
     validateTxn(decoded, OPS_MAX);
     expect(isReadOnlyTxn(decoded)).toBe(false);
     expect(txnCost(decoded)).toBe(bytes === 0 ? 0 : plainPutCost(bytes));

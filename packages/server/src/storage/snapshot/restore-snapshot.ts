@@ -8,6 +8,7 @@ import { openDataDir } from "../data-dir.js";
 import { type DataDirPaths, dataDirPaths, restoringPath } from "../data-dir-paths.js";
 import { SnapStore } from "../snap-files/snap-store.js";
 import { fromSystemError } from "../storage-error.js";
+import { FOUNDING_TERM } from "../wal/records.js";
 import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
 import { fillStore, withCheckpoint } from "./fill-store.js";
@@ -25,9 +26,6 @@ export interface RestoreReport extends ImportReport {
 }
 
 type Put = Op & { readonly value: Uint8Array };
-
-/** Everything a restored log says was decided in this term. */
-const TERM = 1;
 
 /**
  * Makes a data dir from a snapshot, for one member of a new cluster: the snapshot's keys, leases,
@@ -142,7 +140,7 @@ function foundingPuts(options: RestoreOptions, cluster: NewCluster, latestRevisi
   }
   const position = bigintToBytes(BigInt(lastIndex(cluster)));
   ops.push({ bucket: "meta", key: utf8("consistent_index"), value: position });
-  ops.push({ bucket: "meta", key: utf8("term"), value: bigintToBytes(BigInt(TERM)) });
+  ops.push({ bucket: "meta", key: utf8("term"), value: bigintToBytes(BigInt(FOUNDING_TERM)) });
   return ops;
 }
 
@@ -157,7 +155,7 @@ async function writeLog(
   try {
     const entries = cluster.members.map(
       (member, i): Entry => ({
-        term: TERM,
+        term: FOUNDING_TERM,
         index: i + 1,
         ...encodeConfChange({
           id: 0n,
@@ -168,8 +166,12 @@ async function writeLog(
       }),
     );
     const { members } = cluster;
-    const position = { index: lastIndex(cluster), term: TERM, confState: confStateOf(cluster) };
-    const hardState = { term: TERM, vote: members[0]!.id, commit: position.index };
+    const position = {
+      index: lastIndex(cluster),
+      term: FOUNDING_TERM,
+      confState: confStateOf(cluster),
+    };
+    const hardState = { term: FOUNDING_TERM, vote: members[0]!.id, commit: position.index };
     await wal.append(hardState, entries, { sync: true });
     await new SnapStore({ fs, directory: snapDirectory }).save({ ...position, members });
     await wal.saveSnapshot(position);

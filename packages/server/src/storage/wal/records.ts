@@ -128,3 +128,6 @@ export function decodeWalSnapshot(bytes: Uint8Array): WalSnapshot {
   }
   return { index, term, confState };
 }
+
+/** The term before the first election. Only a restore writes a snapshot record in it. */
+export const FOUNDING_TERM = 1;
