@@ -22,7 +22,7 @@ test("a full queue refuses who has something in it, and takes the first request 
   expect(queue.size).toBe(REQUESTS);
 });
 
-test("who gave up makes room, and is told nothing", () => {
+test("who gave up makes room, and counts as no failure", () => {
   const queue = new ProposalQueue(REQUESTS * request.length);
   const client = {};
   const errors: string[] = [];
@@ -32,7 +32,8 @@ test("who gave up makes room, and is told nothing", () => {
   for (const next of asked) queue.add(next);
   for (const { owner } of asked.slice(1)) owner.isOver = true;
   expect(queue.expire(1)).toBe(1);
-  expect(errors).toEqual(["context deadline exceeded"]);
+  const canceled = Array(REQUESTS - 1).fill("etcdserver: request canceled");
+  expect(errors).toEqual(["context deadline exceeded", ...canceled]);
   expect(queue.size).toBe(0);
   queue.add(waiting(client));
 });
