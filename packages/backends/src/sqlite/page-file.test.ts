@@ -1,28 +1,28 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { collectNow } from "../conformance/context.js";
-import { revisionKey } from "../conformance/model.js";
-import { engine } from "./engine.js";
+import { PageFile } from "./page-file.js";
+import type { WalFrames } from "./wal-frames.js";
 
-test("a store is scanned while only its journal reaches beyond the lock at 1 GiB", async () => {
+const PAGE_BYTES = 4_096;
+/** At 1 GiB. */
+const LOCK_PAGE = 262_145;
+
+test("a run passes over SQLite's lock while only the journal reaches beyond it", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const store = await engine.open({ directory });
-  onTestFinished(() => store.close());
-  const value = Buffer.alloc(1_000_000, 1);
-  let count = 0;
-  const commit = () =>
-    store.commit(
-      Array.from({ length: 16 }, () => ({ bucket: "key", key: revisionKey(count++, 0), value })),
-    );
-  while (count < 1_024) await commit();
-  const start = revisionKey(count, 0);
-  await store.commit([{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(1) }]);
-  // It keeps what follows out of the file.
-  const older = await store.view();
-  for (let i = 0; i < 4; i++) await commit();
-  expect((await collectNow(store, "key", { start })).length).toBe(64);
-  await older.close();
-}, 120_000);
+  const path = join(directory, "data.sqlite");
+  const descriptor = openSync(path, "w+");
+  onTestFinished(() => closeSync(descriptor));
+  ftruncateSync(descriptor, (LOCK_PAGE - 100) * PAGE_BYTES);
+  const missing = [LOCK_PAGE, LOCK_PAGE + 50];
+  const read = (_target: Buffer, _offset: number, page: number) => !missing.includes(page);
+  const frames = { empty: false, read } as WalFrames;
+  const pageCount = LOCK_PAGE + 100;
+  const pages = new PageFile({ path, descriptor, pageBytes: PAGE_BYTES, pageCount, frames });
+  const run = Buffer.alloc(16 * PAGE_BYTES);
+  expect(() => pages.read(run, LOCK_PAGE - 8, 16)).not.toThrow();
+  expect(() => pages.read(run, LOCK_PAGE, 1)).toThrow(`damaged at page ${LOCK_PAGE}`);
+  expect(() => pages.read(run, LOCK_PAGE + 40, 16)).toThrow(`damaged at page ${LOCK_PAGE + 50}`);
+});
