@@ -1,12 +1,12 @@
 import { expect, onTestFinished } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
 import { whyNotMixed } from "../support/etcd-release.js";
 import { findEtcd } from "../support/processes.js";
 import { grpcFrame, rawCall } from "../support/raw-grpc.js";
-import { kv, put, range } from "../support/rpc.js";
+import { cluster as clusterService, kv, put, range } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
 
-/** Requests that etcd's encoder never writes, asked of Kvorum beside a member of etcd. */
+/** Requests that etcd's own client never sends, asked of Kvorum beside a member of etcd. */
 
 const REQUESTS = [
   // Deletes "a", with an empty range_end: to etcd 3.6 that is all keys.
@@ -18,7 +18,7 @@ const REQUESTS = [
 ] as const;
 
 testUnless(whyNotMixed())(
-  "etcd applies them as Kvorum does",
+  "etcd applies them as Kvorum does, or Kvorum refuses them",
   async () => {
     const etcd = { kind: "etcd", path: findEtcd() ?? "" } as const;
     const cluster = await TestCluster.start({ programs: [kvorumOn("lmdb"), etcd] });
@@ -28,6 +28,11 @@ testUnless(whyNotMixed())(
     for (const [method, hex] of REQUESTS) {
       await rawCall(endpoint, `/etcdserverpb.KV/${method}`, grpcFrame(Buffer.from(hex, "hex")));
     }
+    const refusal = "etcdserver: given member URLs are invalid";
+    const [ID, peerURLs] = [await idOf(cluster.at(0)), ["http://[127.0.0.1]:1"]];
+    const { memberAdd, memberUpdate } = clusterService;
+    await expect(rpc.call(memberUpdate, { ID, peerURLs })).rejects.toThrow(refusal);
+    await expect(rpc.call(memberAdd, { peerURLs, isLearner: true })).rejects.toThrow(refusal);
     const all = range({ key: Buffer.from("a"), rangeEnd: Buffer.from("z") });
     for (const member of cluster.members) {
       const { kvs } = await member.rpc.call(kv.range, all);

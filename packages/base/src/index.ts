@@ -27,6 +27,7 @@ export type {
 } from "./flavor.js";
 export { goDuration } from "./go-duration.js";
 export { goQuote, runeSize } from "./go-quote.js";
+export { isPeerUrl } from "./is-peer-url.js";
 export { messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
 export { createPrng, type Prng } from "./prng.js";

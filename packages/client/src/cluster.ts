@@ -1,4 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
+import { isPeerUrl } from "@kvorum/base";
+import { ClientError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import { method } from "./method.js";
 import {
@@ -52,6 +54,12 @@ export class Cluster {
     peerUrls: readonly string[],
     options: CallOptions = {},
   ): Promise<MemberUpdateResponse> {
+    // A server of etcd does not check them.
+    const bad = peerUrls.length === 0 ? "" : peerUrls.find((url) => !isPeerUrl(url));
+    if (bad !== undefined) {
+      const text = `${JSON.stringify(bad)} is no peer URL: write it as http://HOST:PORT, without a path`;
+      throw new ClientError("INVALID_ARGUMENT", text);
+    }
     const request = { ID: id, peerURLs: [...peerUrls] };
     return received(await this.#transport.unary(MEMBER_UPDATE, request, "write", options));
   }

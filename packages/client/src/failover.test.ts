@@ -169,6 +169,12 @@ test("a stream of a range that is left early ends its call", async () => {
   await expect.poll(() => isCancelled).toBe(true);
 });
 
+test("a member is given no peer URL at which etcd would end", async () => {
+  const { cluster } = client({ endpoints: [await deadEndpoint()] });
+  const update = cluster.memberUpdate(1n, ["http://a:2380", "http://b:2380/"]);
+  await expect(update).rejects.toThrow('"http://b:2380/" is no peer URL');
+});
+
 test("a signal ends a call under way", async () => {
   const endpoint = await server({ range: () => undefined });
   const { kv } = client({ endpoints: [endpoint] });

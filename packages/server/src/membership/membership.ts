@@ -1,5 +1,5 @@
 import { ApiError, type ApiErrorName, apiError, apiErrorText } from "@kvorum/api";
-import { type Clock, hexId, type MemberId, messageOf, utf8 } from "@kvorum/base";
+import { type Clock, hexId, isPeerUrl, type MemberId, messageOf, utf8 } from "@kvorum/base";
 import { ConfChangeType, type RawNode } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
 import { type ClusterMember, memberToJson } from "../cluster/cluster-member.js";
@@ -55,9 +55,7 @@ export class Membership {
     caller: Caller,
   ): Promise<ClusterMember> {
     const { clock, changes, health } = this.#options;
-    const parsed = parseListenUrls(request.peerUrls);
-    if (parsed.kind === "error" || parsed.value.length === 0) throw apiError("badMemberUrls");
-    const peerUrls = parsed.value.map((url) => url.href);
+    const peerUrls = checkedUrls(request.peerUrls);
     const { isLearner } = request;
     const check = this.#strictly("add", { "peer-urls": peerUrls }, () =>
       checkAdd(health(), { isLearner }),
@@ -81,12 +79,13 @@ export class Membership {
     return this.members();
   }
 
-  /** Replaces a member's peer URLs, which are not parsed, as in etcd. */
+  /** Replaces a member's peer URLs. They keep their order, as in etcd, which does not check them. */
   async update(
     id: MemberId,
     peerUrls: readonly string[],
     caller: Caller,
   ): Promise<readonly ClusterMember[]> {
+    checkedUrls(peerUrls);
     const member: ClusterMember = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
     const context = utf8(memberToJson(member));
     const change = { type: ConfChangeType.UpdateNode, nodeId: id, context };
@@ -171,4 +170,13 @@ export class Membership {
 
 function isNotLeader(error: unknown): boolean {
   return error instanceof ApiError && error.message === apiErrorText("notLeader");
+}
+
+/** @returns them trimmed and sorted. @throws ApiError badMemberUrls */
+function checkedUrls(texts: readonly string[]): string[] {
+  const parsed = parseListenUrls(texts);
+  if (parsed.kind === "error" || texts.length === 0 || !texts.every(isPeerUrl)) {
+    throw apiError("badMemberUrls");
+  }
+  return parsed.value.map((url) => url.href);
 }
