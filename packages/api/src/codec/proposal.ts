@@ -2,6 +2,7 @@ import { varintSize, writeVarint } from "@kvorum/base";
 import { InternalRaftRequest } from "../gen/raft_internal.js";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../gen/rpc.js";
 import { readDeleteRange, readPut, readTxn } from "./requests.js";
+import { convertV2Entry } from "./v2-entry.js";
 import { WireReader } from "./wire-reader.js";
 
 /**
@@ -144,7 +145,7 @@ export interface DecodedProposal {
   other: InternalRaftRequest | undefined;
 }
 
-/** @throws WireError or Error when `data` is no InternalRaftRequest (a v2 request of etcd 3.5, say) */
+/** @throws WireError or Error when `data` is no InternalRaftRequest, nor one of v2 that stands for one */
 export function decodeProposal(data: Uint8Array): DecodedProposal {
   const reader = new WireReader(data);
   const decoded: DecodedProposal = {
@@ -218,7 +219,7 @@ function readId(reader: WireReader, decoded: DecodedProposal): void {
 }
 
 function decodeOther(data: Uint8Array, decoded: DecodedProposal): DecodedProposal {
-  const request = InternalRaftRequest.decode(data);
+  const request = convertV2Entry(data) ?? InternalRaftRequest.decode(data);
   const id = request.ID !== 0n ? request.ID : (request.header?.ID ?? 0n);
   decoded.idHigh = Number(BigInt.asUintN(16, id >> 48n));
   decoded.idLow = Number(BigInt.asUintN(48, id));

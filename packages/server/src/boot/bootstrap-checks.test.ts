@@ -88,6 +88,7 @@ describe("a member that joins a cluster", () => {
   test.each([
     [["3.8.0"]],
     [["2.3.0"]],
+    [["3.4.0"]],
     [["4.0.0"]],
     [["3.7.0", "3.8.0"]],
     [["not_decided"]],

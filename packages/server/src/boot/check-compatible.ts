@@ -11,7 +11,7 @@ const LOWEST_VERSION = [3, 0] as const;
  * most its own; while a downgrade runs, exactly one minor version above it. Members that don't
  * answer or don't know the cluster version are passed over, but one must.
  * Source: etcd's isCompatibleWithCluster.
- * @throws Error with etcd's text
+ * @throws Error that begins with etcd's text
  */
 export async function checkCompatible(
   { peerClient, logger, learnersMax }: MemberOptions,
@@ -46,6 +46,11 @@ export async function checkCompatible(
     if (isBelow(highest, [major, minor])) {
       logger.warn("cluster version of remote member is not compatible; too high", fields);
       throw new Error(INCOMPATIBLE);
+    }
+    // 3.0 is what a cluster has before it knows its version.
+    if (major === 3 && minor > 0 && minor < 5) {
+      const why = `etcd ${major}.${minor} would end at this member's first entry`;
+      throw new Error(`${INCOMPATIBLE}: ${why}; upgrade the cluster to etcd 3.6 first`);
     }
     isKnown = true;
   }

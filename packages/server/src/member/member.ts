@@ -17,7 +17,7 @@ import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
 import { applyConfChange } from "../membership/apply-conf-change.js";
 import { PeerLink } from "../membership/peer-link.js";
-import { LOWEST_VERSION } from "../membership/version-monitor.js";
+import { isStorageVersion } from "../membership/version-monitor.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
 import type { LocalClient } from "../rpc/local-client.js";
@@ -324,7 +324,7 @@ export class Member {
       onQuotaExceeded: () => this.#noSpace.raise(),
       onClusterVersion: (version, previous) => {
         this.#log.clusterVersion(version, previous);
-        if (version !== LOWEST_VERSION) this.maintenance.setStorageVersion(version);
+        if (isStorageVersion(version)) this.maintenance.setStorageVersion(version);
       },
     });
     return new ApplyLoop({

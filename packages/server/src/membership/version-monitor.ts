@@ -18,11 +18,13 @@ export interface VersionMonitorOptions {
   readonly setStorageVersion: (version: string) => void;
 }
 
-/**
- * What a new cluster has while some member doesn't tell its version. It is no version of a store: etcd
- * refuses a snapshot that names it. Source: etcd MinClusterVersion.
- */
-export const LOWEST_VERSION = "3.0.0";
+/** What a new cluster has while some member doesn't tell its version. Source: etcd MinClusterVersion. */
+const LOWEST_VERSION = "3.0.0";
+
+/** Whether a store may bear this version of its cluster: etcd refuses a snapshot of one before 3.5. */
+export function isStorageVersion(version: string): boolean {
+  return version !== "" && !/^3\.[0-4]\./.test(version);
+}
 
 /**
  * Decides the cluster version, on the leader: the lowest server version among the members, which is
@@ -63,7 +65,7 @@ export class VersionMonitor {
 
   #followClusterVersion(): void {
     const { cluster, storageVersion, setStorageVersion, logger } = this.#options;
-    if (cluster.version === "" || cluster.version === LOWEST_VERSION) return;
+    if (!isStorageVersion(cluster.version)) return;
     const current = storageVersion();
     if (current === "" || current === cluster.version) return;
     setStorageVersion(cluster.version);

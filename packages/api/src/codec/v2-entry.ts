@@ -1,0 +1,38 @@
+import { InternalRaftRequest } from "../gen/raft_internal.js";
+import { WireError, WireReader } from "./wire-reader.js";
+
+/** Fields 1 to 4 of etcd's `Request` of v2. */
+const Tag = { id: 0x08, method: 0x12, path: 0x1a, value: 0x22 } as const;
+
+const VERSION_PATH = "/0/version";
+const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
+
+/**
+ * etcd up to 3.5 logs a member's attributes and the cluster's version as requests of v2, and the log of a
+ * cluster that was upgraded may still have them. Source: etcd 3.6, v2ToV3Request.
+ * @returns the same as a request of v3; undefined when `data` is no request of v2
+ * @throws WireError for a change of v2's keys
+ */
+export function convertV2Entry(data: Uint8Array): InternalRaftRequest | undefined {
+  const reader = new WireReader(data);
+  if (reader.tag() !== Tag.id) return undefined;
+  const ID = reader.uint64();
+  if (reader.tag() !== Tag.method) return undefined;
+  const method = reader.utf8();
+  const path = reader.tag() === Tag.path ? reader.utf8() : "";
+  const value = reader.tag() === Tag.value ? reader.utf8() : "";
+  if (method === "PUT" && path === VERSION_PATH) {
+    return InternalRaftRequest.fromPartial({ ID, clusterVersionSet: { ver: value } });
+  }
+  const member = method === "PUT" ? ATTRIBUTES_PATH.exec(path)?.[1] : undefined;
+  if (member === undefined) {
+    const request = JSON.stringify(`${method} ${path}`);
+    throw new WireError(
+      `the entry is ${request} of etcd's v2 API: upgrade that cluster to etcd 3.6 first`,
+    );
+  }
+  const { name = "", clientURLs } = JSON.parse(value) as { name?: string; clientURLs?: string[] };
+  const memberAttributes = { name, clientUrls: clientURLs ?? [] };
+  const clusterMemberAttrSet = { memberID: BigInt(`0x${member}`), memberAttributes };
+  return InternalRaftRequest.fromPartial({ ID, clusterMemberAttrSet });
+}
