@@ -4,7 +4,7 @@ const OF_ONE_MEMBER = /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapsho
 
 /**
  * Whether a member without a leader is to refuse a request at once, so that the next endpoint gets it.
- * False for what a member answers by itself: that is how a cluster without a quorum is looked at and saved.
+ * False for what a member answers by itself, by which a cluster without a quorum is saved.
  */
 export function needsLeader(path: string, request: unknown): boolean {
   switch (path) {
