@@ -48,7 +48,7 @@ export class Cluster {
     return received(await this.#transport.unary(MEMBER_REMOVE, { ID: id }, "write", options));
   }
 
-  /** Replaces the member's peer URLs. */
+  /** Replaces the member's peer URLs. @throws ClientError "INVALID_ARGUMENT" for a malformed one */
   async memberUpdate(
     id: bigint,
     peerUrls: readonly string[],

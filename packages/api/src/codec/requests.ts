@@ -20,7 +20,11 @@ export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRequest(new WireReader(bytes), readRange);
 }
 
-/** As strict as etcd. Entries of the log are read without this check: they may be older than it. */
+/**
+ * Reads a client's whole message as strictly as etcd. Entries of the log are read without this check:
+ * they may be older than it.
+ * @throws WireError
+ */
 export function readRequest<Request>(
   reader: WireReader,
   read: (reader: WireReader, end: number) => Request,

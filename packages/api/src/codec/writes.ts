@@ -12,15 +12,17 @@ export interface Write<Request> {
   entryBytes(): Uint8Array;
 }
 
-/** @throws WireError, as the two below; also for a transaction that nests too deep */
+/** @throws WireError */
 export function decodePutWrite(message: Uint8Array): Write<PutRequest> {
   return decodeWrite(message, readPut, PutRequest);
 }
 
+/** @throws WireError */
 export function decodeDeleteRangeWrite(message: Uint8Array): Write<DeleteRangeRequest> {
   return decodeWrite(message, readDeleteRange, DeleteRangeRequest);
 }
 
+/** @throws WireError also when it nests too deep */
 export function decodeTxnWrite(message: Uint8Array): Write<TxnRequest> {
   return decodeWrite(message, readTxn, TxnRequest);
 }

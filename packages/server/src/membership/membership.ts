@@ -79,7 +79,7 @@ export class Membership {
     return this.members();
   }
 
-  /** Replaces a member's peer URLs. They keep their order, as in etcd, which does not check them. */
+  /** Replaces a member's peer URLs, in the order given. @throws ApiError badMemberUrls, and others */
   async update(
     id: MemberId,
     peerUrls: readonly string[],

@@ -90,7 +90,7 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
   return { members, self: self.id, id: clusterId(members.map((member) => member.id)) };
 }
 
-/** @throws StorageError "EXISTS" */
+/** The data directory must be absent or empty, that of the log absent. @throws StorageError "EXISTS" */
 export async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions): Promise<void> {
   const found = await fs.stat(dataDir);
   const isFree =
