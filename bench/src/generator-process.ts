@@ -26,6 +26,9 @@ process.once("message", async (share: Share) => {
   process.send?.(answer, () => process.disconnect());
 });
 
+// The bench has ended: no load goes on without it.
+process.once("disconnect", () => process.exit());
+
 /** Resolves once every process of the load has come so far. */
 function meet(): Promise<void> {
   return new Promise((resolve) => {

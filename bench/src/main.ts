@@ -1,7 +1,8 @@
 import { BenchError } from "./bench-error.js";
 import { runCommand } from "./commands/run-command.js";
 
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
+// An exit ends the servers that were started; a death by the signal would leave them.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.once(signal, () => process.exit(130));
 }
 try {

@@ -159,6 +159,8 @@ once. It needs \`go\` on PATH, and the network the first time.`,
   load: [
     `Servers
   --endpoint HOST:PORT   a server that runs; may be repeated, connections go round them
+                      the load leaves its keys there; put-compacting removes the history of
+                      all keys, so where there are some it runs only if --workloads names it
   --no-fill           the keys are there already
   --tls, --cacert FILE, --cert FILE, --key FILE, --insecure-skip-tls-verify`,
     CHOICE.replace(/.*--rounds.*\n/, ""),

@@ -1,10 +1,13 @@
 import { writeFileSync } from "node:fs";
 import { BenchError } from "../bench-error.js";
-import { checkLoadOptions } from "../load/load-options.js";
+import { connectAll } from "../load/connect-all.js";
+import { checkLoadOptions, type LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
 import { formatLatency, formatNumber, formatRate } from "../report/format.js";
 import { fill } from "../workloads/kv-workloads.js";
+import { RpcClient } from "../workloads/rpc-client.js";
 import { runWorkload } from "../workloads/run-workload.js";
+import type { Workload } from "../workloads/workload.js";
 import { workloadsOf } from "./compare.js";
 import { loadOptions, tlsOptions } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
@@ -16,7 +19,8 @@ export async function load({ flags }: CommandLine): Promise<number> {
   const given = { ...loadOptions(flags), tls: tlsOptions(flags), endpoints };
   const options = checkLoadOptions(given);
   const chosen = workloadsOf(flags);
-  const workloads = chosen.filter((workload) => !workload.needsControl);
+  const isSpared = flags.workloads === undefined && (await holdsKeys(options));
+  const workloads = chosen.filter((workload) => whyLeftOut(workload, isSpared) === undefined);
   let errors = 0;
   const note = (name: string, found: Readonly<Record<string, number>>): void => {
     for (const [what, times] of Object.entries(found)) {
@@ -45,8 +49,26 @@ export async function load({ flags }: CommandLine): Promise<number> {
     // Scripts read the last result at the top.
     writeFileSync(flags.json, JSON.stringify({ ...result, workloads: results }));
   }
-  for (const { name } of chosen.filter((workload) => workload.needsControl)) {
-    console.log(`${name}: left out, since it must stop the server`);
+  for (const workload of chosen) {
+    const reason = whyLeftOut(workload, isSpared);
+    if (reason !== undefined) console.log(`${workload.name}: left out, since ${reason}`);
   }
   return errors === 0 ? 0 : 1;
+}
+
+/** @param isSpared the store may be somebody's, and the workloads were not named */
+function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
+  if (workload.needsControl) return "it must stop the server";
+  if (!isSpared || !workload.touchesWholeStore) return undefined;
+  return "it acts on the whole store, which held keys before; --workloads runs it all the same";
+}
+
+async function holdsKeys(options: LoadOptions): Promise<boolean> {
+  const [connection] = await connectAll(options, 1);
+  try {
+    const all = { key: Buffer.alloc(1), rangeEnd: Buffer.alloc(1), countOnly: true };
+    return (await new RpcClient(connection!).range(all)).count > 0;
+  } finally {
+    connection!.close();
+  }
 }

@@ -66,7 +66,8 @@ export async function startServer(target: Target, options: StartOptions): Promis
   // a terminal, whoever ends the whole group means them as well.
   const detached = process.stderr.isTTY === true;
   const stdio = ["ignore", "ignore", "pipe"] as const;
-  const child = spawn(target.command, args, { stdio: [...stdio], detached, env: target.env });
+  const env = withoutPlaces(target.env ?? process.env);
+  const child = spawn(target.command, args, { stdio: [...stdio], detached, env });
   if (child.pid !== undefined) options.memory?.add(child.pid);
   const log = keepLog(child);
   const exited = new Promise<void>((resolve) => child.once("close", () => resolve()));
@@ -116,6 +117,14 @@ export async function startServer(target: Target, options: StartOptions): Promis
 }
 
 const POLL_MS = 5;
+
+/** Variables that name a member's files, addresses and cluster. */
+const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;
+
+/** With those of the user's own member, a server of the bench would start on that one's data. */
+function withoutPlaces(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !PLACES.test(name)));
+}
 
 /** Servers that run; none outlives this process, however it ends. */
 const children = new Set<ChildProcess>();

@@ -42,7 +42,13 @@ export function clientRows(phases: readonly ClientPhase[], options: ClientOption
   return {
     rows,
     async clean(load) {
-      await (processes.get(load.endpoints.join()) ?? (await start(load))).run("clean");
+      try {
+        await (processes.get(load.endpoints.join()) ?? (await start(load))).run("clean");
+      } catch (error) {
+        if (!(error instanceof BenchError)) throw error;
+        // The program has ended, as by Ctrl-C without a terminal, or its lease has.
+        await (await start(load)).run("clean");
+      }
     },
     end() {
       for (const client of processes.values()) client.end();

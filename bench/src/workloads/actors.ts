@@ -22,6 +22,8 @@ export interface ActorsOptions {
   /** One unit of an actor's work: its duration is a latency, its failure an error. */
   readonly step: (actor: Actor) => Promise<void>;
   readonly figures?: () => Readonly<Record<string, number>>;
+  /** After the last step and the figures, while the connections still stand. */
+  readonly finish?: (tally: Tally) => Promise<void>;
 }
 
 /** Clients that each do one step after another, spread over the load's connections. */
@@ -49,6 +51,7 @@ export async function runActors(options: ActorsOptions): Promise<LoadResult> {
     };
     await Promise.all(Array.from({ length: count }, (_, index) => act(index)));
     const figures = options.figures?.() ?? {};
+    await options.finish?.(tally);
     return resultOf(tally, { seconds: load.seconds, untilMs: endMs, figures });
   } finally {
     for (const connection of connections) connection.close();

@@ -28,7 +28,10 @@ interface Disturb {
  */
 function disturbed(name: string, title: string, disturb: Disturb): Workload {
   const family = "Maintenance";
-  return { name, title, family, needsFill: true, run: ({ load }) => runDisturbed(load, disturb) };
+  return {
+    ...{ name, title, family, needsFill: true, touchesWholeStore: true },
+    run: ({ load }) => runDisturbed(load, disturb),
+  };
 }
 
 export const PUT_WHILE_COMPACTING = disturbed(
@@ -74,6 +77,8 @@ async function runDisturbed(load: LoadOptions, disturb: Disturb): Promise<LoadRe
     };
     return {
       ...{ ...result, figures, timeline: joined(normal, result) },
+      // What the server spends is counted over both halves.
+      ...{ total: normal.total + result.total, writes: normal.writes + result.writes },
       errors: sumOfErrors(normal.errors, result.errors, errors),
       bands: bandsOnTimeline(bands, startMs, load),
     };

@@ -6,7 +6,7 @@ import type { Tally } from "../load/tally.js";
 import type { ClientConnection } from "../wire/connection.js";
 import { type Actor, runActors } from "./actors.js";
 import { RpcClient } from "./rpc-client.js";
-import { WatchCall } from "./watch-call.js";
+import { awaitEvents, openWatch } from "./watching.js";
 import type { Workload } from "./workload.js";
 
 const NODES = 200;
@@ -16,7 +16,9 @@ const LEASE_TTL_SECONDS = 3600;
 const PAGE = 500;
 /** Watch streams as an API server opens them: a few for each kind of object. */
 const WATCHERS = 60;
-const PREFIX = "/registry/";
+const KINDS = ["pods", "leases", "events"];
+/** Not `/registry/`: a real API server on the same store could not read these objects. */
+const PREFIX = "/kvorum-bench/mix/";
 
 /**
  * What an API server asks of its store, in one mix: nodes renew their leases by compare-and-put
@@ -36,6 +38,7 @@ async function runKubernetes(load: LoadOptions): Promise<LoadResult> {
   const body = Buffer.from(Array.from({ length: OBJECT_BYTES }, () => 32 + prng.below(90)));
   const end = prefixEnd(Buffer.from(`${PREFIX}pods/`));
   let events = 0;
+  let writes = 0;
   let lost = 0;
   let lease = 0n;
 
@@ -43,7 +46,8 @@ async function runKubernetes(load: LoadOptions): Promise<LoadResult> {
     const [known] = (await client.range({ key })).kvs;
     body.writeUInt32LE(prng.below(2 ** 32), 0);
     const modRevision = known?.modRevision ?? 0;
-    if (!(await client.compareAndPut(key, modRevision, body))) lost++;
+    if (await client.compareAndPut(key, modRevision, body)) writes++;
+    else lost++;
   };
   const step = async (actor: Actor): Promise<void> => {
     const dice = prng.below(100);
@@ -55,6 +59,7 @@ async function runKubernetes(load: LoadOptions): Promise<LoadResult> {
     else {
       const key = Buffer.from(`${PREFIX}events/${prng.below(1000)}`);
       await actor.client.put({ key, value: body, lease });
+      writes++;
     }
   };
   const prepare = async (clients: readonly ClientConnection[], tally: Tally): Promise<void> => {
@@ -68,7 +73,9 @@ async function runKubernetes(load: LoadOptions): Promise<LoadResult> {
     eventsPerSecond: events / (load.seconds + load.warmupSeconds),
     lostRaces: lost,
   });
-  return runActors({ load, count: NODES, prepare, step, figures });
+  const finish = (tally: Tally): Promise<void> =>
+    awaitEvents(tally, () => (writes * WATCHERS) / KINDS.length - events);
+  return runActors({ load, count: NODES, prepare, step, figures, finish });
 }
 
 function objectKey(number: number): Buffer {
@@ -97,23 +104,17 @@ async function putObjects(clients: readonly ClientConnection[], body: Buffer): P
 }
 
 /** Every watch sees one kind; the API server's cache sends what it gets on to its own clients. */
-function openWatches(
+async function openWatches(
   clients: readonly ClientConnection[],
   tally: Tally,
   onEvents: (count: number) => void,
 ): Promise<void> {
-  const kinds = ["pods", "leases", "events"];
-  let ready = 0;
-  return new Promise((resolve) => {
-    for (let i = 0; i < WATCHERS; i++) {
-      const key = Buffer.from(`${PREFIX}${kinds[i % kinds.length]}/`);
-      const call = new WatchCall({
-        ...{ watchers: 1, key, rangeEnd: prefixEnd(key), onEvents },
-        onReady: () => ++ready === WATCHERS && resolve(),
-        onFault: (fault) => tally.error(fault),
-      });
-      clients[i % clients.length]!.start(call);
-    }
-    for (const client of clients) client.flush();
+  const opened = Array.from({ length: WATCHERS }, (_, i) => {
+    const key = Buffer.from(`${PREFIX}${KINDS[i % KINDS.length]}/`);
+    return openWatch(clients[i % clients.length]!, {
+      ...{ watchers: 1, key, rangeEnd: prefixEnd(key), onEvents },
+      onFault: (fault) => tally.error(fault),
+    });
   });
+  await Promise.all(opened);
 }

@@ -14,6 +14,7 @@ import { ALONE, portionOf } from "./portion.js";
 import { putOperation } from "./put-operation.js";
 import { PutValues } from "./put-values.js";
 import { WatchCall } from "./watch-call.js";
+import { SILENCE_MS } from "./watching.js";
 import type { Team, Workload } from "./workload.js";
 
 interface Fanout {
@@ -27,8 +28,6 @@ interface Fanout {
 const PUTS_AT_A_TIME = 20;
 /** Puts of the warm-up for each that is measured. */
 const WARM_UP_SHARE = 0.5;
-/** Without an event for so long, those that are missing count as lost. */
-const SILENCE_MS = 10_000;
 
 /**
  * Many watchers of one key: every put becomes an event of each. The rate counts events that

@@ -67,6 +67,8 @@ export interface Workload {
   readonly needsFill: boolean;
   /** True where the run must own the server, which must keep its data. */
   readonly needsControl?: boolean;
+  /** True where it compacts or defragments the store, the keys of others included. */
+  readonly touchesWholeStore?: boolean;
   /** True where several processes may each run a share of it. */
   readonly canSplit?: boolean;
   run(context: WorkloadContext): Promise<LoadResult>;
