@@ -176,14 +176,14 @@ describe("Tally", () => {
   });
 });
 
-it("RevisionSet agrees with a plain set", () => {
+it.each([5_000_000, 3_000_000_000])("RevisionSet agrees with a plain set from %d on", (first) => {
   console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const set = new RevisionSet();
   const model = new Set<number>();
   let wrong = 0;
   for (let i = 0; i < 20_000; i++) {
-    const revision = 5_000_000 + prng.below(i % 10 === 0 ? 3_000_000 : 5000);
+    const revision = first + prng.below(i % 10 === 0 ? 3_000_000 : 5000);
     if (set.add(revision) === model.has(revision)) wrong++;
     model.add(revision);
   }

@@ -15,7 +15,7 @@ export class RevisionSet {
 
   /** Returns false when `revision` was there. */
   add(revision: number): boolean {
-    if (this.#base < 0) this.#base = revision & ~7;
+    if (this.#base < 0) this.#base = revision - (revision % 8);
     const index = revision - this.#base;
     if (index < 0) return this.#addEarly(revision);
     const byte = index >>> 3;

@@ -41,6 +41,7 @@ export class UnaryCall implements Call, CallState {
   write(into: Buffer, at: number): number {
     this.#replies = 0;
     this.#fault = undefined;
+    this.revision = 0;
     this.records = 0;
     return this.operation.write(into, at, this);
   }

@@ -126,5 +126,8 @@ describe("a range", () => {
     expect(operation.checkEnd?.(of)).toMatch(/held 2 keys/);
     fault(operation, chunk([record(2)]), of);
     expect(operation.checkEnd?.(of)).toBeUndefined();
+    expect(operation.checkEnd?.({ ...of, revision: 0 })).toMatch(/no header/);
+    expect(fault(operation, chunk([record(1)]))).toMatch(/another key/);
+    expect(fault(operation, chunk([record(0, "")]))).toMatch(/value of 0 bytes/);
   });
 });

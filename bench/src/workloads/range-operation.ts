@@ -52,6 +52,7 @@ export function rangeOperation(options: RangeOptions): Operation {
 export function rangeStreamOperation(options: RangeOptions): Operation {
   const chunk = new ProtoScan();
   const reply = new ProtoScan();
+  const checkRecord = recordCheck(options, reply);
   return {
     ...rangeOperation(options),
     path: "/etcdserverpb.KV/RangeStream",
@@ -60,40 +61,52 @@ export function rangeStreamOperation(options: RangeOptions): Operation {
       while (chunk.next()) {
         if (chunk.field !== 1) continue;
         reply.reset(bytes, chunk.start, chunk.end);
-        while (reply.next()) if (reply.field === 2) state.records++;
+        while (reply.next()) {
+          if (reply.field !== 2) continue;
+          const fault = checkRecord(bytes, state.key + state.records++);
+          if (fault !== undefined) return fault;
+        }
         // Only the last chunk has a header.
         const revision = headerRevision(bytes, chunk.start, chunk.end);
         if (revision > 0) state.revision = revision;
       }
       return undefined;
     },
-    checkEnd: ({ records }) =>
-      records === options.span ? undefined : `a range stream held ${records} keys`,
+    checkEnd({ records, revision }) {
+      if (records !== options.span) return `a range stream held ${records} keys`;
+      return revision > 0 ? undefined : "a range stream has no header with a revision";
+    },
   };
 }
 
-/** `kvs = 2`, `more = 3`, `count = 4` of a RangeResponse; `key = 1`, `value = 5` of a KeyValue. */
-function rangeCheck(options: RangeOptions): Operation["check"] {
-  const { keys, span } = options;
+/** Checks the KeyValue at which `reply` stands, `key = 1` and `value = 5`, against a key's number. */
+function recordCheck(options: RangeOptions, reply: ProtoScan) {
+  const { keys } = options;
   const expected = Buffer.alloc(keys.keyBytes);
-  const reply = new ProtoScan();
   const record = new ProtoScan();
   const valueBytes = options.isKeysOnly ? 0 : options.valueBytes;
-  const checkRecord = (bytes: Buffer, key: number): string | undefined => {
+  return (bytes: Buffer, key: number): string | undefined => {
     keys.write(expected, 0, key);
+    let isKey = false;
     let seenValueBytes = 0;
     record.reset(bytes, reply.start, reply.end);
     while (record.next()) {
-      if (record.field === 1 && !isEqual(bytes, record.start, record.end, expected)) {
-        return "a range's reply holds another key";
-      }
+      if (record.field === 1) isKey = isEqual(bytes, record.start, record.end, expected);
       if (record.field === 5) seenValueBytes = record.end - record.start;
     }
+    if (!isKey) return "a range's reply holds another key";
     if (valueBytes !== undefined && seenValueBytes !== valueBytes) {
       return `a range's reply holds a value of ${seenValueBytes} bytes`;
     }
     return undefined;
   };
+}
+
+/** `kvs = 2`, `more = 3`, `count = 4` of a RangeResponse. */
+function rangeCheck(options: RangeOptions): Operation["check"] {
+  const { span } = options;
+  const reply = new ProtoScan();
+  const checkRecord = recordCheck(options, reply);
   return (bytes: Buffer, start: number, end: number, state: CallState) => {
     state.revision = headerRevision(bytes, start, end);
     if (state.revision < 1) return "a range's reply has no header with a revision";

@@ -9,7 +9,7 @@ import { ProtoScan } from "../load/proto-scan.js";
 import { createSource, SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
 import { putOperation } from "./put-operation.js";
-import { WatchCall } from "./watch-call.js";
+import { awaitEvents, openWatch } from "./watching.js";
 import type { Workload } from "./workload.js";
 
 const WATCHERS = 100;
@@ -42,13 +42,14 @@ async function runLatency(load: LoadOptions): Promise<LoadResult> {
     });
     const startMs = nodeClock.nowMs() + load.warmupSeconds * 1000;
     const endMs = startMs + load.seconds * 1000;
-    tally.measure(startMs, endMs);
+    tally.measure(startMs, endMs, "begins");
     const operation = numbered(putOperation({ ...source, keys }), sentMs);
     await runOpenLoop({
       ...{ connections, choose: () => operation, tally: puts, clock: nodeClock },
       ...{ ratePerSecond: PUTS_PER_SECOND, openCallsMax: 100_000 },
       goesOn: () => nodeClock.nowMs() < endMs,
     });
+    await awaitEvents(tally, () => puts.total * WATCHERS - tally.total);
     for (const [what, times] of puts.errors) {
       for (let i = 0; i < times; i++) tally.error(what);
     }
@@ -82,30 +83,25 @@ function valueStart(bytes: Buffer, start: number, end: number): number {
   return scan.start;
 }
 
-function openWatchers(
+async function openWatchers(
   connections: Awaited<ReturnType<typeof connectAll>>,
   keys: KeySpace,
   tally: Tally,
   onNumber: (number: number, arrivedMs: number) => void,
 ): Promise<void> {
   const record = new ProtoScan();
-  let ready = 0;
-  return new Promise((resolve) => {
-    for (let i = 0; i < WATCHERS; i++) {
-      const call = new WatchCall({
-        ...{ watchers: 1, key: keys.key(0), rangeEnd: keys.key(keys.count) },
-        onReady: () => ++ready === WATCHERS && resolve(),
-        onEvents: () => undefined,
-        onRecord(bytes, { start, end }, connection) {
-          record.reset(bytes, start, end);
-          while (record.next()) if (record.field === 5) break;
-          const text = bytes.toString("latin1", record.start, record.start + NUMBER_DIGITS);
-          onNumber(Number(text), connection.arrivedMs);
-        },
-        onFault: (fault) => tally.error(fault),
-      });
-      connections[i % connections.length]!.start(call);
-    }
-    for (const connection of connections) connection.flush();
-  });
+  const opened = Array.from({ length: WATCHERS }, (_, i) =>
+    openWatch(connections[i % connections.length]!, {
+      ...{ watchers: 1, key: keys.key(0), rangeEnd: keys.key(keys.count) },
+      onEvents: () => undefined,
+      onRecord(bytes, { start, end }, connection) {
+        record.reset(bytes, start, end);
+        while (record.next()) if (record.field === 5) break;
+        const text = bytes.toString("latin1", record.start, record.start + NUMBER_DIGITS);
+        onNumber(Number(text), connection.arrivedMs);
+      },
+      onFault: (fault) => tally.error(fault),
+    }),
+  );
+  await Promise.all(opened);
 }

@@ -8,7 +8,7 @@ import { createSource, SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
 import { ClientConnection } from "../wire/connection.js";
 import { putOperation } from "./put-operation.js";
-import { WatchCall } from "./watch-call.js";
+import { awaitEvents, openWatch } from "./watching.js";
 import type { Workload } from "./workload.js";
 
 const FAST_WATCHERS = 10;
@@ -55,17 +55,12 @@ async function measure(
   const keys = new KeySpace({ count: 1000, keyBytes: load.keyBytes, prefix: "slow/" });
   let events = 0;
   const watch = (connection: ClientConnection, watchers: number): Promise<void> =>
-    new Promise((resolve) => {
-      const call = new WatchCall({
-        ...{ watchers, key: keys.key(0), rangeEnd: keys.key(keys.count), onReady: resolve },
-        onEvents(count) {
-          if (!slow.includes(connection)) events += count;
-        },
-        onFault: (fault) => tally.error(fault),
-      });
-      connection.start(call);
-      call.createRest(connection);
-      connection.flush();
+    openWatch(connection, {
+      ...{ watchers, key: keys.key(0), rangeEnd: keys.key(keys.count) },
+      onEvents(count) {
+        if (!slow.includes(connection)) events += count;
+      },
+      onFault: (fault) => tally.error(fault),
     });
   const watchers = Array.from({ length: FAST_WATCHERS }, (_, i) =>
     watch(fast[i % fast.length]!, 1),
@@ -81,6 +76,7 @@ async function measure(
     goesOn: () => nodeClock.nowMs() < endMs,
   });
   const fastEventsPerSecond = events / (load.seconds + load.warmupSeconds);
+  await awaitEvents(tally, () => tally.total * FAST_WATCHERS - events);
   return resultOf(tally, {
     ...{ seconds: load.seconds, untilMs: endMs },
     figures: { fastEventsPerSecond },

@@ -1,12 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type Host, startHost, stopHost } from "../compare/host.js";
 import { kvorumTarget } from "../compare/target.js";
+import { connectAll } from "../load/connect-all.js";
 import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
 import { findWorkloads } from "./catalogue.js";
 import { fill } from "./kv-workloads.js";
+import { RpcClient } from "./rpc-client.js";
 import { runWorkload, shareOf } from "./run-workload.js";
 
 /** Every workload that a short run can make, against a real node: no reply may be wrong. */
@@ -46,6 +48,16 @@ describe("against a node", () => {
     expect(result.errors).toEqual({});
     // The total counts the warm-up too, and what came late on a busy machine.
     expect(result.total).toBeGreaterThan(0);
+  });
+
+  it("counts the writes of both halves of a disturbed load", async () => {
+    const [workload] = findWorkloads(["put-compacting"]);
+    const [connection] = await connectAll(load(), 1);
+    onTestFinished(() => connection!.close());
+    const revision = async () => (await new RpcClient(connection!).status()).header!.revision;
+    const before = await revision();
+    const { writes } = await runWorkload(workload!, { load: load(), server: undefined });
+    expect(writes).toBe((await revision()) - before);
   });
 
   it("lock-contention runs again on the same server", async () => {
