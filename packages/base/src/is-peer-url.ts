@@ -1,13 +1,18 @@
 const OF_HOST =
-  /^https?:\/\/(?:[\w.~:-]*@)?(?:\[([^\]%]+)(?:%25[\w.-]+)?\]|[\p{L}\p{N}._~-]*):\d*$/iu;
-const OF_SOCKET = /^unixs?:(?:\/\/[\w.~-]*(?::\d*)?(?:\/[^\s%]*)?|(?!\/\/)[^\s%]*)$/i;
+  /^https?:\/\/(?:[\w.~:-]*@)?(?:\[([\da-f:.]+)(?:%25[\w.-]+)?\]|[\p{L}\p{N}._~-]*):\d*$/iu;
+const OF_SOCKET =
+  /^unixs?:(?:\/\/[\w.~-]*(?::\d*)?(?=\/|$)|(?!\/\/))(?:[^\p{Cc}%]|%[\da-f]{2})*$/iu;
 
 /**
  * Whether etcd takes this for a member's peer URL: scheme, host and port, or a Unix socket. Its members
- * end, and at each start again, at one in their log that they can't parse. Source: etcd types.NewURLs.
+ * end, and at each start again, at one in their log that they can't parse. Rare forms that it takes, as
+ * with a query, are refused too. Source: etcd types.NewURLs.
  */
 export function isPeerUrl(text: string): boolean {
-  const found = OF_HOST.exec(text.trim());
-  if (found === null) return OF_SOCKET.test(text.trim());
+  // `trim` would take a byte order mark away, and Go does not.
+  if (text.includes("\uFEFF")) return false;
+  const url = text.trim();
+  const found = OF_HOST.exec(url);
+  if (found === null) return OF_SOCKET.test(url);
   return found[1] === undefined || URL.canParse(`http://[${found[1]}]`);
 }
