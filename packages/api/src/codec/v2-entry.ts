@@ -21,6 +21,8 @@ export function convertV2Entry(data: Uint8Array): InternalRaftRequest | undefine
   const method = reader.utf8();
   const path = reader.tag() === Tag.path ? reader.utf8() : "";
   const value = reader.tag() === Tag.value ? reader.utf8() : "";
+  // A read through the log, as each probe of /health makes with --enable-v2, changes nothing.
+  if (method === "QGET") return InternalRaftRequest.fromPartial({ ID });
   if (method === "PUT" && path === VERSION_PATH) {
     return InternalRaftRequest.fromPartial({ ID, clusterVersionSet: { ver: value } });
   }
