@@ -190,17 +190,18 @@ const snapshotAt = (index: number) => ({
 const restoring = (index: number, parts: Partial<Ready> = {}): Ready =>
   readyWith({ snapshot: snapshotAt(index), mustSync: true, ...parts });
 
-test("a snapshot is noted, then what follows it is written, then it is installed", async () => {
+test("a snapshot is noted and committed, what follows it is written, it is installed", async () => {
   await turn(appending(1));
-  await turn(appending(2), restoring(9, { entries: [entry(10)], hardState: hardState(9) }));
+  await turn(appending(2), restoring(9, { entries: [entry(10)], hardState: hardState(10) }));
   await settle(writes[0]);
   expect(events).toEqual([]);
   await settle(writes[1]);
   expect(events).toEqual(["save snapshot 9"]);
-  expect(writes.map(({ indexes }) => indexes)).toEqual([[1], [2], [10]]);
-  expect(writes[2]!.commit).toBe(9);
-  expect(node.savedReadies.length).toBe(2);
+  expect(writes.slice(2)).toMatchObject([{ indexes: [], commit: 9, sync: true }]);
   await settle(writes[2]);
+  expect(writes[3]).toMatchObject({ indexes: [10], commit: 10 });
+  expect(node.savedReadies.length).toBe(2);
+  await settle(writes[3]);
   expect(events).toEqual(["save snapshot 9", "install snapshot 9"]);
   expect(node.savedReadies.length).toBe(3);
 });
@@ -253,7 +254,8 @@ test("of the snapshots that come during an install only the newest is installed"
   await turn(restoring(30), restoring(40, { hardState: hardState(40) }), appending(41));
   await endInstall();
   await settle(writes[1]);
-  expect(writes.map(({ indexes }) => indexes)).toEqual([[], [41]]);
+  await settle(writes[2]);
+  expect(writes.map(({ indexes }) => indexes)).toEqual([[], [], [41]]);
   expect(writes[1]!.commit).toBe(40);
   // Nothing was promised of what was not written, but each Ready is accounted for, in order.
   expect(events).toEqual([

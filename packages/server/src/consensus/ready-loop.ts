@@ -178,10 +178,18 @@ export class ReadyLoop {
     const { snapshots, log } = this.#options;
     const first = batch[0];
     const snapshot = first?.snapshot;
-    if (snapshot !== undefined) await snapshots.save(snapshot);
+    const hardState = newestHardState(batch);
     const single = batch.length === 1 ? first : undefined;
     const entries = single?.entries ?? batch.flatMap((ready) => ready.entries);
-    await log.append(newestHardState(batch), entries, { sync: true });
+    if (snapshot !== undefined) {
+      await snapshots.save(snapshot);
+      // A snapshot counts once it is committed. After a torn write entries could stand in the log
+      // without that, behind a gap or behind entries that the snapshot has replaced.
+      if (hardState !== undefined && entries.length > 0) {
+        await log.append({ ...hardState, commit: snapshot.metadata.index }, [], { sync: true });
+      }
+    }
+    await log.append(hardState, entries, { sync: true });
   }
 
   #saved({ superseded, readies }: Batch): void {
