@@ -80,8 +80,11 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     if (!dataDir.hasWal) {
       refuseLostLog(dataDir, positionOf(backend));
       const begun = await beginLog(options, dataDir.walDirectory);
+      found = begun.log;
+      await dataDir.lockLog();
       return { dataDir, backend, isNew: true, position: positionOf(backend), ...begun };
     }
+    await dataDir.lockLog();
     const stored = positionOf(backend);
     await refuseOldLog(fs, dataDir, stored);
     if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
@@ -151,36 +154,49 @@ function startFor(snapshots: readonly WalSnapshot[], position: Position): WalSna
   return snapshots.findLast((snapshot) => snapshot.index <= position.index);
 }
 
+/** The log's snapshot records, and what the engine stands for. */
+interface Found {
+  readonly snapshots: readonly WalSnapshot[];
+  readonly position: Position;
+}
+
 /**
  * The index of a snapshot of the leader that was saved before the process ended, and that the engine
  * has yet to take over. The log may have gone on without it when the process ended in between: then
  * what was received need not be there any more.
  */
-async function receivedToTakeUp(
-  place: InstallPlace,
-  found: {
-    readonly snapshots: readonly WalSnapshot[];
-    readonly position: Position;
-  },
-): Promise<LogIndex | undefined> {
+async function receivedToTakeUp(place: InstallPlace, found: Found): Promise<LogIndex | undefined> {
   const { fs, dataDir } = place;
   const { snapshots, position } = found;
   const index = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
   if (index <= position.index) return undefined;
-  if (await hasReceived(place, index)) return index;
+  const received = await newestReceived(place, found);
+  if (received?.index === index) return index;
   refuseLostRestore(dataDir, found);
-  const { index: from, term } = startFor(snapshots, position) ?? { index: 0, term: 0 };
+  const { index: from, term } = received ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
   const snapshot = { index: from, term };
   let cause: unknown;
   try {
     const log = await readWal({ fs, directory: dataDir.walDirectory, snapshot });
-    if ((log.entries.at(-1)?.index ?? 0) >= index) return undefined;
+    if ((log.entries.at(-1)?.index ?? 0) >= index) return received?.index;
   } catch (error) {
     cause = error;
   }
   if (position.index === 0 && place.engine.capabilities.persistent)
     throw lostEngine(dataDir, cause);
   throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
+}
+
+/** Not always that with the highest index: after a crash another leader may have sent an older one. */
+async function newestReceived(
+  place: InstallPlace,
+  { snapshots, position }: Found,
+): Promise<WalSnapshot | undefined> {
+  for (const snapshot of snapshots.toSorted((left, right) => right.index - left.index)) {
+    if (snapshot.index > position.index && (await hasReceived(place, snapshot.index)))
+      return snapshot;
+  }
+  return undefined;
 }
 
 async function takeUpReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {

@@ -280,3 +280,18 @@ test("nothing stays of a database that breaks off while it arrives", async () =>
   await expect(world.waitFor(saving)).rejects.toThrow("the sender went away");
   expect(await world.waitFor(fs.list(dataDir.snapDirectory))).toEqual(before);
 });
+
+test("a snapshot that was given up in a crash does not hide a later one of lower index", async () => {
+  const world = new World(createPrng(seed));
+  const { log, dataDir } = await oldMember(world);
+  const confState = confStateOf(log.memberId);
+  const entries = [1, 2, 3].map((step) => entry(NEW_INDEX + step, 3));
+  await world.waitFor(log.wal.saveSnapshot({ index: NEW_INDEX + 2, term: 2, confState }));
+  await world.waitFor(receiveDatabase(installPlace(world.options(), dataDir)));
+  await world.waitFor(log.wal.saveSnapshot({ index: NEW_INDEX, term: 3, confState }));
+  const hardState = { term: 3, vote: 0n, commit: NEW_INDEX + 3 };
+  await world.waitFor(log.wal.append(hardState, entries, { sync: true }));
+  world.crash("keep");
+  const { position } = await world.waitFor(openDisk(world.options()));
+  expect(position).toEqual({ index: NEW_INDEX, term: 3 });
+});

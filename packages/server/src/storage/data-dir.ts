@@ -23,6 +23,11 @@ export interface DataDir extends DataDirPaths {
    * start on; the present one may be removed then. In one step, durable.
    */
   useEngineDirectory(name: string): Promise<void>;
+  /**
+   * Holds a log that --wal-dir names as well, once it is there: a second start would replace its last
+   * segment. @throws what `lock` throws
+   */
+  lockLog(): Promise<void>;
   /** Gives the directory free for another process; idempotent. */
   release(): Promise<void>;
 }
@@ -70,6 +75,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
   const held = await lock(paths.memberDirectory);
   try {
     const { isRestart, directory, version } = await prepare(paths, options);
+    let heldLog: DirectoryLock | undefined;
     return {
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
@@ -78,7 +84,13 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
         await writeEngineFile(fs, paths, { engine, version, directory: name });
         await fs.syncDirectory(paths.memberDirectory);
       },
-      release: () => held.release(),
+      async lockLog() {
+        if (walDir) heldLog = await lock(walDir);
+      },
+      async release() {
+        await heldLog?.release();
+        await held.release();
+      },
     };
   } catch (cause) {
     await held.release();

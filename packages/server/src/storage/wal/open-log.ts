@@ -83,7 +83,9 @@ async function requireNoLog(fs: FileSystem, directory: string): Promise<void> {
     throw new StorageError("EXISTS", `${directory} already holds a log`, { path: directory });
   }
   if ((await fs.stat(directory)) === undefined) return;
-  const strangers = (await fs.list(directory)).filter((name) => !/\.(tmp|broken)$/.test(name));
+  const strangers = (await fs.list(directory)).filter(
+    (name) => !/^lock$|\.(tmp|broken)$/.test(name),
+  );
   if (strangers.length === 0) return;
   const message =
     `${directory} should become the directory of the log, but holds ${strangers[0]}: ` +
