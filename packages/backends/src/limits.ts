@@ -199,6 +199,15 @@ export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;
 
 /**
+ * A step of a defragmentation begins only with so many times its size free on the disk. It writes more
+ * than its size: SQLite the pages that point to those it moves, LevelDB the tables that overlap a part.
+ */
+export const STEP_ROOM_FACTOR = 4;
+
+/** What lmdb's copy needs before its first record: its lock file, and its first pages. */
+export const LMDB_EMPTY_COPY_BYTES = 1 << 20;
+
+/**
  * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's
  * writes wait while these are synced. Source: beside a compaction the p99 of 500 changes a second was
  * 114 ms without a bound, and 16 to 20 with this one.

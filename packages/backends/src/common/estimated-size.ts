@@ -71,12 +71,23 @@ export async function filesBytes(directory: string, except?: RegExp): Promise<nu
   let total = 0;
   for (const name of await readdir(directory)) {
     if (except?.test(name)) continue;
-    try {
-      total += (await stat(join(directory, name))).size;
-    } catch (error) {
-      // The engine may remove files at any time.
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    }
+    total += await stat(join(directory, name)).then(({ size }) => size, zeroIfRemoved);
   }
   return total;
+}
+
+/** The same with all directories below it, but for those whose names begin with `except`. */
+export async function treeBytes(directory: string, except: string): Promise<number> {
+  let total = await filesBytes(directory);
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    if (!entry.isDirectory() || entry.name.startsWith(except)) continue;
+    total += await treeBytes(join(directory, entry.name), except).catch(zeroIfRemoved);
+  }
+  return total;
+}
+
+/** The engine may remove files at any time. */
+function zeroIfRemoved(error: unknown): number {
+  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  return 0;
 }

@@ -1,8 +1,9 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
+import { checkRoom } from "../common/check-room.js";
 import { Defragmentation } from "../common/defragmentation.js";
-import { EstimatedSize, filesBytes } from "../common/estimated-size.js";
+import { EstimatedSize, treeBytes } from "../common/estimated-size.js";
 import { Health } from "../common/health.js";
 import { yieldToEvents } from "../common/scan-batch.js";
 import type { FastBackend } from "../fast-paths.js";
@@ -15,7 +16,7 @@ import type {
   OpenOptions,
   View,
 } from "../port.js";
-import { CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
+import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
 import { checkedValue } from "./stored-records.js";
 import { UnusedSpace } from "./unused-space.js";
@@ -57,6 +58,7 @@ export class DefinedBackend implements FastBackend {
   readonly #otherViews = new Set<View>();
   readonly #warn: OpenOptions["warn"];
   #copies = 0;
+  #compactingByItself: Promise<void> | undefined;
   #lastTurn: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
@@ -71,7 +73,7 @@ export class DefinedBackend implements FastBackend {
     this.#warn = options.warn;
     this.#health = new Health(directory);
     this.#defragmentation = new Defragmentation(directory);
-    this.#size = new EstimatedSize({ measure: () => filesBytes(directory) });
+    this.#size = new EstimatedSize({ measure: () => treeBytes(directory, COPY_PREFIX) });
     this.#stat = store.stat?.();
   }
 
@@ -118,15 +120,9 @@ export class DefinedBackend implements FastBackend {
 
   async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
     this.#health.check();
-    await this.#defragmentation.run(async () => {
-      const totalBytes = this.stat().sizeBytes;
-      onProgress({ doneBytes: 0, totalBytes });
-      this.#defragmentation.check();
-      if (this.#compactsDuringWrites) await this.#compactDuringWrites();
-      else await this.#inTurn(() => this.#write(() => this.#writer.compact()));
-      await this.measure();
-      onProgress({ doneBytes: totalBytes, totalBytes });
-    });
+    // That began before the deletions whose space is asked for now.
+    await this.#compactingByItself;
+    await this.#defragmentation.run(() => this.#defragment(onProgress));
   }
 
   close(): Promise<void> {
@@ -182,11 +178,30 @@ export class DefinedBackend implements FastBackend {
     }
   }
 
+  async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+    const totalBytes = this.stat().sizeBytes;
+    onProgress({ doneBytes: 0, totalBytes });
+    // Without a `stat` nobody knows what a copy would take.
+    if (this.#stat !== undefined && this.#store.compact && this.capabilities.persistent) {
+      await checkRoom(this.#directory, this.#stat.sizeInUseBytes);
+    }
+    this.#defragmentation.check();
+    if (this.#compactsDuringWrites) await this.#compactDuringWrites();
+    else await this.#inTurn(() => this.#write(() => this.#writer.compact()));
+    await this.measure();
+    onProgress({ doneBytes: totalBytes, totalBytes });
+  }
+
   #compactWhenDue(writtenBytes: number): void {
     if (!this.#compactsDuringWrites || this.#stat === undefined) return;
     if (!this.#unused.isTooMuch(this.#stat, writtenBytes)) return;
+    if (this.#defragmentation.isUnderWay) return;
     // Without it everything goes on, on more space; what the medium has to say the next write tells.
-    void this.defragment(() => {}).catch(() => {});
+    this.#compactingByItself = this.#defragmentation
+      .run(() => this.#defragment(() => {}))
+      .catch((error: unknown) => {
+        if (this.#closing === undefined) this.#warn?.(`unused space stays: ${messageOf(error)}`);
+      });
   }
 
   /** Of its failure the store knows itself whether it may go on: the next write will tell. */

@@ -11,7 +11,7 @@ import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from ".
 import type { Store } from "./definition.js";
 
 /** What the copies are called in the store's directory, where hard links reach its files. */
-const PREFIX = "kvorum-copy-";
+export const COPY_PREFIX = "kvorum-copy-";
 
 /** The files that `Store.copy` has made. */
 export interface StoreCopy {
@@ -29,7 +29,7 @@ export async function makeCopy(
   store: Store,
   { directory: parent, number }: { readonly directory: string; readonly number: number },
 ): Promise<StoreCopy> {
-  const directory = join(parent, `${PREFIX}${number}`);
+  const directory = join(parent, `${COPY_PREFIX}${number}`);
   try {
     await store.copy!(directory);
     const entries = await readdir(directory, { withFileTypes: true });
@@ -39,7 +39,7 @@ export async function makeCopy(
     const text = "is no file with a name of letters, digits, dots and dashes";
     throw new BackendError("ENGINE", `${join(directory, odd.name)} ${text}`);
   } catch (error) {
-    await removeCopies(parent, `${PREFIX}${number}`);
+    await removeCopies(parent, `${COPY_PREFIX}${number}`);
     throw error;
   }
 }
@@ -47,7 +47,7 @@ export async function makeCopy(
 /** The one of this name, or all that a process has left in a store's directory. */
 export async function removeCopies(directory: string, name?: string): Promise<void> {
   const names = name === undefined ? await readdir(directory) : [name];
-  for (const each of names.filter((found) => found.startsWith(PREFIX))) {
+  for (const each of names.filter((found) => found.startsWith(COPY_PREFIX))) {
     await rm(join(directory, each), { recursive: true, force: true });
   }
 }

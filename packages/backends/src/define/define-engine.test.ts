@@ -1,11 +1,13 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test, vi } from "vitest";
 import { yieldToEvents } from "../common/scan-batch.js";
 import { createSortedRecords } from "../common/sorted-records.js";
 import { testEngine } from "../conformance/index.js";
+import { UNUSED_BYTES_MIN } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
 import { defineEngine } from "./define-engine.js";
 import type { Scannable, Store } from "./definition.js";
@@ -108,21 +110,23 @@ test("damage is known by the words of LevelDB and RocksDB", async () => {
 });
 
 test("writes go on during a compaction that allows it, and closing ends it", async () => {
-  let cancel = (_: Error) => {};
-  const compaction = new Promise<void>((_, reject) => {
-    cancel = reject;
-  });
+  let cancel: ((error: Error) => void) | undefined;
+  const compact = () =>
+    new Promise<void>((_, reject) => {
+      cancel = reject;
+    });
   const engine = defineEngine({
     name: "patient",
     compactsDuringWrites: true,
     open: () => ({
       ...storeInMemory(),
-      compact: () => compaction,
-      close: () => cancel(new Error("cancelled")),
+      compact,
+      close: () => cancel!(new Error("cancelled")),
     }),
   });
   const store = await engine.open({ directory: join(parent, "patient") });
   const defragmentation = store.defragment(() => {});
+  await vi.waitFor(() => expect(cancel).toBeDefined());
   await store.commit([put(1)]);
   expect(store.get("key", Buffer.of(1))).toEqual(Buffer.of(1));
   const closed = expect.objectContaining({ code: "CLOSED" });
@@ -152,4 +156,69 @@ test("a module that doesn't export its engine is told", async () => {
     message: expect.stringContaining(`${module} must export the engine "unexported"`),
   });
   expect(closed).toEqual(["store"]);
+});
+
+test("a defragmentation does not settle for a compaction that began by itself before", async () => {
+  const ends: (() => void)[] = [];
+  const engine = defineEngine({
+    name: "wasteful",
+    compactsDuringWrites: true,
+    open: () => ({
+      ...storeInMemory(),
+      stat: () => ({ sizeBytes: UNUSED_BYTES_MIN, sizeInUseBytes: 0 }),
+      compact: () => new Promise<void>((resolve) => ends.push(resolve)),
+    }),
+  });
+  const store = await engine.open({ directory: join(parent, "wasteful") });
+  await store.commit([{ ...put(1), value: Buffer.alloc(UNUSED_BYTES_MIN) }]);
+  await vi.waitFor(() => expect(ends).toHaveLength(1));
+  const defragmentation = store.defragment(() => {});
+  ends[0]!();
+  await vi.waitFor(() => expect(ends).toHaveLength(2));
+  ends[1]!();
+  await defragmentation;
+  await store.close();
+});
+
+test("a store is not compacted without room for a copy, and goes on", async () => {
+  const compact = vi.fn();
+  const stat = () => ({ sizeBytes: 2 ** 52, sizeInUseBytes: 2 ** 52 });
+  const engine = defineEngine({
+    name: "vast",
+    open: () => ({ ...storeInMemory(), stat, compact }),
+  });
+  const store = await engine.open({ directory: join(parent, "vast") });
+  await expect(store.defragment(() => {})).rejects.toMatchObject({ code: "NO_SPACE" });
+  expect(compact).not.toHaveBeenCalled();
+  await store.commit([put(1)]);
+  await store.close();
+});
+
+test("files in directories of the engine's own count for its size", async () => {
+  const directory = join(parent, "nested");
+  mkdirSync(join(directory, "a", "b"), { recursive: true });
+  writeFileSync(join(directory, "a", "b", "data"), Buffer.alloc(1_000_000));
+  const { get, write, scan } = storeInMemory();
+  const engine = defineEngine({ name: "nested", open: () => ({ get, write, scan }) });
+  const store = await engine.open({ directory });
+  expect(store.stat().sizeBytes).toBeGreaterThan(1_000_000);
+  await store.close();
+});
+
+test("nothing is closed under a scan", async () => {
+  const calls: string[] = [];
+  async function* scan() {
+    await delay(20);
+    calls.push("scanned");
+    yield* [];
+  }
+  const view = () => ({ scan, close: () => calls.push("view") });
+  const open = () => ({ ...storeInMemory(), view, close: () => calls.push("store") });
+  const store = await defineEngine({ name: "slow", open }).open({
+    directory: join(parent, "slow"),
+  });
+  const opened = await store.view();
+  const scanning = opened.scan("key")[Symbol.asyncIterator]().next();
+  await Promise.allSettled([scanning, opened.close(), store.close()]);
+  expect(calls).toEqual(["scanned", "view", "store"]);
 });

@@ -28,7 +28,7 @@ export interface StoredMoment extends Scannable {
 
 /**
  * An open store, as an author writes it. Its calls never overlap, but for `get`, which may come at
- * any time, and `scan`, which may be under way during a `write`. What they throw becomes a
+ * any time, and `scan`, which may be under way during any call but `close`. What they throw becomes a
  * `BackendError` that names the directory.
  */
 export interface Store extends Scannable {
@@ -46,7 +46,8 @@ export interface Store extends Scannable {
 
   /**
    * Gives unused space back to the medium. Writes wait until it returns, or what it returns settles,
-   * unless the engine `compactsDuringWrites`.
+   * unless the engine `compactsDuringWrites`. With a `stat` it is called only while the disk has room
+   * for a copy of what is in use.
    */
   compact?(): unknown;
 

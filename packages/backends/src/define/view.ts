@@ -20,6 +20,7 @@ export class DefinedView implements View {
   /** To be told of each key before it is written, when the source is the store itself. */
   readonly oldValues = new OldValues();
   readonly #options: DefinedViewOptions;
+  readonly #reads = new Set<Promise<Part>>();
   #closing: Promise<void> | undefined;
 
   constructor(options: DefinedViewOptions) {
@@ -48,19 +49,28 @@ export class DefinedView implements View {
   }
 
   async #close(): Promise<void> {
-    this.#options.onClose(this);
-    await this.#options.source.close?.();
+    try {
+      // The engine would free what it is reading.
+      await Promise.allSettled(this.#reads);
+      await this.#options.source.close?.();
+    } finally {
+      this.#options.onClose(this);
+    }
   }
 
   async #read(bucket: Bucket, range: StoredRange): Promise<Part> {
     this.#check();
     const { source, file } = this.#options;
+    const read = readPart(source, { bucket, range, file });
+    this.#reads.add(read);
     try {
-      return await readPart(source, { bucket, range, file });
+      return await read;
     } catch (error) {
       // What was closed meanwhile is the reason for whatever the engine says.
       this.#check();
       throw toBackendError(error, file);
+    } finally {
+      this.#reads.delete(read);
     }
   }
 

@@ -235,6 +235,7 @@ export class LeveldbBackend implements FastBackend {
     try {
       await work({
         store: this.#store,
+        directory: this.#directory,
         totalBytes: this.#size.bytes,
         steps: this.#defragmentation,
         spanCommits: (isOn) => this.#thread().spanCommits(isOn),

@@ -200,7 +200,16 @@ function host(steps: Defragmentation): DefragmentHost {
     return unusedShare(store, { directory, tables: liveFiles().tables.values() }, range);
   };
   const backlog = async (): Promise<Backlog> => backlogs.pop() ?? "none";
-  return { store, totalBytes, steps, spanCommits, cutTables, backlog, unusedShare: unused };
+  return {
+    store,
+    directory,
+    totalBytes,
+    steps,
+    spanCommits,
+    cutTables,
+    backlog,
+    unusedShare: unused,
+  };
 }
 
 function liveFiles(): LiveFiles {

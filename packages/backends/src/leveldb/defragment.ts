@@ -1,3 +1,4 @@
+import { checkRoom } from "../common/check-room.js";
 import type { Defragmentation } from "../common/defragmentation.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
@@ -5,6 +6,7 @@ import {
   LEVELDB_DEFRAGMENT_PART_BYTES,
   LEVELDB_DEFRAGMENT_REST_RATIO,
   LEVELDB_RECLAIM_PART_BYTES,
+  STEP_ROOM_FACTOR,
   UNUSED_SHARE_MAX,
 } from "../limits.js";
 import type { DefragmentProgress } from "../port.js";
@@ -16,6 +18,7 @@ import type { LiveFiles } from "./version-edit.js";
 
 export interface DefragmentHost {
   readonly store: LeveldbStore;
+  readonly directory: string;
   readonly totalBytes: number;
   readonly steps: Defragmentation;
   /** Has each later commit change `LAST_KEY`, too, or no more. */
@@ -45,6 +48,7 @@ export async function defragment(
 ): Promise<void> {
   const { totalBytes } = host;
   await spanned(host, {
+    partBytes: LEVELDB_DEFRAGMENT_PART_BYTES,
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
     async isDue(_part, share) {
       await backlogDone(host, { shortMs: 0, isWanted: () => true });
@@ -72,6 +76,7 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
   }
   if (worthwhile.length === 0) return;
   await spanned(host, {
+    partBytes: LEVELDB_RECLAIM_PART_BYTES,
     parts: async () => worthwhile,
     async isDue(part) {
       await backlogDone(host, { shortMs: LEVELDB_BACKLOG_WAIT_MS, isWanted });
@@ -99,6 +104,7 @@ async function backlogDone(
 }
 
 interface PartsWork {
+  readonly partBytes: number;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
   /** Asked right before each part. @param share of the parts that are done */
@@ -107,6 +113,10 @@ interface PartsWork {
 
 async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
   const { store, steps } = host;
+  // LevelDB tells no error of a compaction, and fails each commit after it. An open view keeps the
+  // tables that are replaced, so the room is asked for again and again.
+  const roomBytes = Math.min(host.totalBytes, STEP_ROOM_FACTOR * work.partBytes);
+  await checkRoom(host.directory, roomBytes);
   await host.spanCommits(true);
   try {
     // What LevelDB has in memory becomes a table now: a compaction writes it first, but decides
@@ -116,6 +126,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
     for (const [i, { gte, lt }] of parts.entries()) {
       steps.check();
       if (!(await work.isDue({ gte, lt }, i / parts.length))) continue;
+      await checkRoom(host.directory, roomBytes);
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;

@@ -1,8 +1,9 @@
-import { type FileHandle, open, rename, statfs } from "node:fs/promises";
+import { type FileHandle, open, rename } from "node:fs/promises";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
+import { checkRoom } from "../common/check-room.js";
 import { syncDirectory } from "../common/directory.js";
-import { LMDB_COPY_SYNC_BYTES, LMDB_REST_RATIO } from "../limits.js";
+import { LMDB_COPY_SYNC_BYTES, LMDB_EMPTY_COPY_BYTES, LMDB_REST_RATIO } from "../limits.js";
 import { BackendError, type DefragmentProgress } from "../port.js";
 import { copyFile, dataFile, numberOf, removeData } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
@@ -74,6 +75,8 @@ async function writeCopy(
   path: string,
   onProgress: (progress: DefragmentProgress) => void,
 ): Promise<void> {
+  // LMDB ends the process with a signal when it can't make its files.
+  await checkRoom(host.directory, statOf(host.environment).sizeInUseBytes + LMDB_EMPTY_COPY_BYTES);
   await ask(host, { kind: "beginCopy" });
   const file = await open(path, "r+");
   try {
@@ -119,17 +122,6 @@ async function copyInSteps(
     }
   }
   onProgress({ doneBytes: totalBytes, totalBytes });
-}
-
-/** A disk that the copy fills would end the store too. */
-async function checkRoom(directory: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize >= bytes) return;
-  throw new BackendError(
-    "NO_SPACE",
-    `${directory}: a defragmentation needs space for a copy: ${bytes} bytes more, ` +
-      `${bavail * bsize} are free; the store goes on as it is`,
-  );
 }
 
 async function ask({ commits }: DefragmentHost, work: Work): Promise<Result> {

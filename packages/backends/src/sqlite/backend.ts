@@ -1,8 +1,10 @@
 import { closeSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { asBuffer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
+import { checkRoom } from "../common/check-room.js";
 import { ColdReads } from "../common/cold-reads.js";
 import { commitInParts } from "../common/commit-in-parts.js";
 import { Defragmentation } from "../common/defragmentation.js";
@@ -21,6 +23,7 @@ import {
   SQLITE_VACUUM_JOURNAL_BYTES_MAX,
   SQLITE_VACUUM_STEP_BYTES,
   SQLITE_VACUUM_WAIT_MS,
+  STEP_ROOM_FACTOR,
   VIEWS_MAX,
 } from "../limits.js";
 import {
@@ -227,6 +230,8 @@ export class SqliteBackend implements FastBackend {
     for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
       onProgress({ doneBytes, totalBytes });
       await this.#roomInJournal();
+      const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
+      await checkRoom(dirname(this.#file), STEP_ROOM_FACTOR * stepBytes);
       await this.#write(() => this.#committer.ask("vacuum"));
     }
     await this.#write(() => this.#committer.ask("checkpoint"));
