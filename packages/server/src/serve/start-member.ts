@@ -7,11 +7,13 @@ export const REMOVED = "this member was removed from its cluster";
 /**
  * As `Member.start`, but a member that meets a fault before it serves, or learns that it was removed,
  * is stopped, and its start fails with that error: it would never begin to serve.
+ * @param signal fails the start in the same way
  * @throws that error, or those of `Member.start`; the directory is free by then
  */
 export function startMember(
   options: MemberOptions,
   onOpened: (member: Member, peerHandler: RequestListener) => void,
+  signal?: AbortSignal,
 ): Promise<Member> {
   return new Promise((resolve, reject) => {
     let opened: Member | undefined;
@@ -36,14 +38,19 @@ export function startMember(
       options.onRemoved();
       failStart(new Error(REMOVED));
     };
+    const onAbort = () => failStart(new Error("the start was given up", { cause: signal?.reason }));
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener("abort", onAbort);
     Member.start({ ...options, onFault, onRemoved }, (member, peerHandler) => {
       opened = member;
       // The start stops the member then.
       if (fault !== undefined) throw fault.error;
       onOpened(member, peerHandler);
-    }).then((member) => {
-      isServing = fault === undefined;
-      if (isServing) resolve(member);
-    }, reject);
+    })
+      .then((member) => {
+        isServing = fault === undefined;
+        if (isServing) resolve(member);
+      }, reject)
+      .finally(() => signal?.removeEventListener("abort", onAbort));
   });
 }

@@ -45,6 +45,8 @@ export interface NodeOptions {
   readonly onFault: (error: unknown) => void;
   /** The member was removed from its cluster for good: the node should be stopped. */
   readonly onRemoved: () => void;
+  /** Gives up the start. */
+  readonly signal?: AbortSignal | undefined;
   /** Where the data directory is; absent: on this machine's disk. */
   readonly disk?: Pick<MemberOptions, "fs" | "lockDirectory">;
 }
@@ -88,16 +90,17 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
     const handOver = servePeers(peerPorts, options);
-    member = await startMember(memberOptionsOf(config, parts), (opened, peerHandler) => {
+    const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
-    });
+    };
+    member = await startMember(memberOptionsOf(config, parts), onOpened, options.signal);
   } catch (error) {
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
   }
-  const v2 = config.http.servesV2 ? await openV2(member, logger) : undefined;
+  const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
   // The page asks by the API in JSON.
   const servesUi = config.http.servesUi && config.grpc.gateway;
   const metricsText = () => metrics.text();

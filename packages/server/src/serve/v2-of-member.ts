@@ -1,6 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { hexId, prefixEnd, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import type { Config } from "../config/config.js";
 import { createInnerPeer } from "../http/inner-peer.js";
 import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
@@ -10,14 +11,20 @@ import type { V2Access } from "../v2/access.js";
 import type { V2Api } from "../v2/v2-api.js";
 
 /** The v2 API on this member; its code is loaded only now. */
-export async function openV2(member: Member, logger: Logger): Promise<V2Api> {
+export async function openV2(member: Member, config: Config, logger: Logger): Promise<V2Api> {
+  if (config.compaction.autoCompaction.mode === "off") {
+    logger.warn("tools of the v2 API never compact, and the store grows until its quota", {
+      remedy: "start with --auto-compaction-retention=1h",
+    });
+  }
   const { V2Api } = await import("../v2/v2-api.js");
-  return new V2Api({ access: accessTo(member), clock: nodeClock, logger });
+  return new V2Api({ access: accessTo(member, config), clock: nodeClock, logger });
 }
 
 const CLUSTER = "/etcdserverpb.Cluster";
 
-function accessTo(member: Member): V2Access {
+/** What the API may ask of this member. */
+export function accessTo(member: Member, { raft }: Config): V2Access {
   const { local, consensus, store } = member;
   const caller: Caller = {
     metadata: { get: () => undefined, getAll: () => [] },
@@ -31,8 +38,9 @@ function accessTo(member: Member): V2Access {
   return {
     memberId: member.id,
     clusterId: hexId(member.clusterId),
+    requestTimeoutMs: raft.requestTimeoutMs,
     range: (request) => local.range(caller, request),
-    txn: (request) => local.txn(caller, request),
+    txn: (request, signal) => local.txn(signal ? { ...caller, signal } : caller, request),
     async members() {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       return (await askForMembers("MemberList", request)).members;

@@ -6,9 +6,11 @@ export interface V2Access {
   readonly memberId: MemberId;
   /** As hexadecimal digits. */
   readonly clusterId: string;
+  readonly requestTimeoutMs: number;
   /** All of these reject with an ApiError. */
   range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse>;
-  txn(request: etcdserverpb.TxnRequest): Promise<etcdserverpb.TxnResponse>;
+  /** @param signal drops it, unless a leader has it already; its reason is an ApiError */
+  txn(request: etcdserverpb.TxnRequest, signal?: AbortSignal): Promise<etcdserverpb.TxnResponse>;
   members(): Promise<readonly etcdserverpb.Member[]>;
   addMember(peerUrls: readonly string[]): Promise<etcdserverpb.Member>;
   removeMember(id: MemberId): Promise<void>;

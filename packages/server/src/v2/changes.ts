@@ -2,6 +2,7 @@ import { ApiError, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import type { V2Access } from "./access.js";
 import type { V2Event } from "./event.js";
+import { Fairness } from "./fairness.js";
 import { type Basis, decideChange, decideExpiry } from "./key-change.js";
 import type { KeyRequest } from "./key-request.js";
 import { v2Limits } from "./limits.js";
@@ -24,6 +25,7 @@ export interface ChangesOptions {
 export class Changes {
   readonly #options: ChangesOptions;
   readonly #expiry: Timer;
+  readonly #fairness: Fairness;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
   #expired = 0;
@@ -32,6 +34,7 @@ export class Changes {
 
   constructor(options: ChangesOptions) {
     this.#options = options;
+    this.#fairness = new Fairness(options.replica);
     this.#expiry = options.clock.every(v2Limits.expiryCheckMs, () => {
       if (!this.#isExpiring) void this.#expire();
     });
@@ -47,13 +50,21 @@ export class Changes {
     this.#expiry.clear();
   }
 
-  /** @returns what it did, once this member's reads show it. @throws V2Error | ApiError */
-  make(request: KeyRequest): Promise<V2Event> {
+  /**
+   * @param giveUp aborted by the caller when its client has gone, and here when the time is up: made
+   *   later, the change would undo what the client did next
+   * @returns what it did, once this member's reads show it. @throws V2Error | ApiError
+   */
+  async make(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
     if (this.#waiting >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
-    return this.#inTurn(async () => {
-      const event = await this.#commit((basis) => decideChange(basis, request));
-      return event!;
-    });
+    const { access, clock } = this.#options;
+    const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
+    try {
+      const decide = (basis: Basis) => decideChange(basis, request);
+      return (await this.#inTurn(() => this.#commit(decide, giveUp.signal)))!;
+    } finally {
+      timer.clear();
+    }
   }
 
   #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
@@ -67,23 +78,31 @@ export class Changes {
   }
 
   /** @param decide undefined: there is nothing to do */
-  async #commit(decide: (basis: Basis) => V2Event | undefined): Promise<V2Event | undefined> {
+  async #commit(
+    decide: (basis: Basis) => V2Event | undefined,
+    signal?: AbortSignal,
+  ): Promise<V2Event | undefined> {
     const { access, replica } = this.#options;
-    for (;;) {
+    await this.#fairness.giveWay();
+    // From the second attempt on the replica is at least as new as the request.
+    for (let attempt = 1; ; attempt++) {
       if (this.#isStopped) throw apiError("stopped");
+      signal?.throwIfAborted();
       const { basis } = replica;
       let event: V2Event | undefined;
       try {
         event = decide(basis);
       } catch (error) {
         // What is refused here may be right by a change that this member has not seen yet.
-        if (!(error instanceof V2Error) || (await replica.confirm(basis.index))) throw error;
+        const isFinal = !(error instanceof V2Error) || attempt > 1;
+        if (isFinal || (await replica.confirm(basis.index))) throw error;
         continue;
       }
       if (event === undefined) return undefined;
       const txn = txnOf(basis.index, event, effectsOf(basis.tree, event));
-      const { succeeded, responses } = await access.txn(txn);
+      const { succeeded, responses } = await access.txn(this.#fairness.added(txn, attempt), signal);
       if (succeeded) {
+        this.#fairness.made(event.node.modifiedIndex!, responses);
         await replica.reached(event.node.modifiedIndex!);
         return event;
       }

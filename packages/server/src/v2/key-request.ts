@@ -1,4 +1,5 @@
 import type { Form } from "./form.js";
+import { v2Limits } from "./limits.js";
 import { V2Error } from "./v2-error.js";
 
 /** A request to /v2/keys. */
@@ -51,6 +52,12 @@ export function readKeyRequest(
   const stream = readFlag(form, "stream");
   if (wait && method !== "GET") {
     throw new V2Error(209, '"wait" can only be used with GET requests');
+  }
+  if (
+    (method === "PUT" || method === "POST") &&
+    path.split("/").length - 1 > v2Limits.pathNamesMax
+  ) {
+    throw new V2Error(209, `a key has at most ${v2Limits.pathNamesMax} names between slashes`);
   }
   const prevValue = form.text("prevValue");
   if (form.has("prevValue") && prevValue === "") {

@@ -1,4 +1,4 @@
-import { ApiError } from "@kvorum/api";
+import { ApiError, apiError } from "@kvorum/api";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
 import type { V2Event } from "./event.js";
@@ -45,7 +45,7 @@ export class KeysPage {
       if (access.standing().isAuthEnabled) throw new V2Error(110, "Insufficient credentials");
       await replica.loaded();
       if (request.wait) this.#watch(exchange, request);
-      else this.#answer(exchange, request, await this.#do(request));
+      else this.#answer(exchange, request, await this.#do(exchange, request));
     } catch (error) {
       if (request !== undefined) figures.failed(request);
       refuse(exchange, error);
@@ -61,10 +61,14 @@ export class KeysPage {
     return readKeyRequest({ method, path: key }, form, this.#options.replica.basis.nowMs);
   }
 
-  async #do(request: KeyRequest): Promise<V2Event> {
+  async #do({ response }: Exchange, request: KeyRequest): Promise<V2Event> {
     const { replica, changes } = this.#options;
     const { method, quorum } = request;
-    if (method !== "GET" && method !== "HEAD") return changes.make(request);
+    if (method !== "GET" && method !== "HEAD") {
+      const giveUp = new AbortController();
+      response.on("close", () => giveUp.abort(apiError("contextCanceled")));
+      return changes.make(request, giveUp);
+    }
     if (method === "GET" && quorum) await replica.confirm(replica.basis.index);
     return readKey(replica.basis, request);
   }

@@ -3,6 +3,12 @@ export const v2Limits = {
   historyEvents: 1_000,
   /** Changes of this member's clients that wait for those before them; more are refused. */
   changesWaitingMax: 10_000,
+  /** Attempts of a change before its member asks the others to give way. */
+  quietAttempts: 2,
+  /** How long they wait for its change at most. Source: some round trips between data centres. */
+  giveWayMs: 200,
+  /** Names of a path that is written. Source: two operations each, of 128 in a transaction. */
+  pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */
   formBytesMax: 10 * 1024 * 1024,
   /** How often keys that have expired are looked for. Source: etcd's SYNC entries. */

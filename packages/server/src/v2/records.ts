@@ -13,11 +13,13 @@ import { type Effects, Tree, type V2Node } from "./tree.js";
  *  /v2/nodes/a       {"dir":true,"createdIndex":4,"modifiedIndex":4}
  *  /v2/index         the index of the last change
  *  /v2/events/007    the newest change whose index ends with these digits
+ *  /v2/waiting       there while a member waits for its turn (fairness.ts)
  * ```
  */
 export const PREFIX = "/v2/";
 export const INDEX = "/v2/index";
 export const EVENTS = "/v2/events/";
+export const WAITING = "/v2/waiting";
 const KEYS = "/v2/keys";
 const NODES = "/v2/nodes";
 
@@ -143,16 +145,16 @@ function isAt(index: number): etcdserverpb.Compare {
   return { ...common, target: Target.VALUE, targetUnion };
 }
 
-function rangeOf(request: Partial<etcdserverpb.RangeRequest>): etcdserverpb.RequestOp {
+export function rangeOf(request: Partial<etcdserverpb.RangeRequest>): etcdserverpb.RequestOp {
   return { request: { $case: "requestRange", value: { ...EMPTY_RANGE, ...request } } };
 }
 
-function putOf(key: string, value: string): etcdserverpb.RequestOp {
+export function putOf(key: string, value: string): etcdserverpb.RequestOp {
   const put = { ...EMPTY_PUT, key: utf8(key), value: utf8(value) };
   return { request: { $case: "requestPut", value: put } };
 }
 
-function deletionOf(key: string, isPrefix = false): etcdserverpb.RequestOp {
+export function deletionOf(key: string, isPrefix = false): etcdserverpb.RequestOp {
   const start = utf8(key);
   const rangeEnd = isPrefix ? prefixEnd(start) : NO_BYTES;
   return {

@@ -5,8 +5,8 @@ import type { PutWatch, V2Access } from "./access.js";
 import { INDEX } from "./records.js";
 import { Replica } from "./replica.js";
 
-test("a reading of the content that began before a change does not confirm it", async () => {
-  const clock = new SimulatedClock();
+/** A replica that has begun to read the content when a change is made. */
+function lateReplica(clock: SimulatedClock): Replica {
   let index = 8;
   const access = {
     standing: () => ({ isAuthEnabled: false }),
@@ -20,8 +20,21 @@ test("a reading of the content that began before a change does not confirm it", 
   } as unknown as V2Access;
   const replica = new Replica({ access, clock, logger: recordingLogger(() => {}) });
   index = 9;
+  return replica;
+}
+
+test("a reading of the content that began before a change does not confirm it", async () => {
+  const clock = new SimulatedClock();
+  const replica = lateReplica(clock);
   const seen = replica.confirm(0).then(() => replica.basis.index);
   await clock.run(60_000);
   expect(await seen).toBe(9);
   replica.stop();
+});
+
+test("a stop confirms nothing", async () => {
+  const replica = lateReplica(new SimulatedClock());
+  const confirmed = replica.confirm(0);
+  replica.stop();
+  await expect(confirmed).rejects.toThrow("server stopped");
 });

@@ -71,16 +71,15 @@ export class Replica {
     timer.clear();
   }
 
+  /** Resolves when the change with this index was applied, or after so long. */
+  reachedWithin(index: number, durationMs: number): Promise<void> {
+    return this.#until(() => this.#content.index >= index, durationMs);
+  }
+
   /** Resolves when the content can be used, at the latest after some seconds. */
   async loaded(): Promise<void> {
     if (this.#isLoaded) return;
-    let isLate = false;
-    const timer = this.#options.clock.after(v2Limits.loadWaitMs, () => {
-      isLate = true;
-      this.#wake();
-    });
-    while (!this.#isLoaded && !isLate && !this.#isStopped) await this.#changed();
-    timer.clear();
+    await this.#until(() => this.#isLoaded, v2Limits.loadWaitMs);
     if (!this.#isLoaded)
       throw new ApiError(UNAVAILABLE, "etcdserver: the keys of the v2 API are not loaded");
   }
@@ -94,6 +93,7 @@ export class Replica {
     const { kvs } = await this.#options.access.range({ key: utf8(INDEX) });
     const current = indexOf(kvs);
     await this.catchUp(index, current);
+    if (this.#isStopped && this.#content.index !== current) throw apiError("stopped");
     return current === index;
   }
 
@@ -173,6 +173,16 @@ export class Replica {
       this.#wake();
     };
     await this.#options.access.watchPuts({ prefix: EVENTS, startRevision, signal, take });
+  }
+
+  async #until(isThere: () => boolean, durationMs: number): Promise<void> {
+    let isLate = false;
+    const timer = this.#options.clock.after(durationMs, () => {
+      isLate = true;
+      this.#wake();
+    });
+    while (!isThere() && !isLate && !this.#isStopped) await this.#changed();
+    timer.clear();
   }
 
   #changed(): Promise<void> {

@@ -39,6 +39,11 @@ describe("the v2 API", () => {
     expect((await askV3("kv/range", { key: base64("/v2/keys/a/b") })).kvs).toBeUndefined();
   });
 
+  it("makes the deepest path at once, and refuses a deeper one", async () => {
+    expect((await ask(`/v2/keys${"/d".repeat(60)}`, "PUT", { value: "x" })).status).toBe(201);
+    expect((await ask(`/v2/keys${"/e".repeat(61)}`, "PUT", { value: "x" })).status).toBe(400);
+  });
+
   it("takes changes that come at once one after the other", async () => {
     const before = (await ask("/v2/keys/n", "PUT", { value: "x" })).json.node.modifiedIndex;
     const answers = await Promise.all(
@@ -89,7 +94,9 @@ describe("the v2 API", () => {
     await askV3("auth/enable", {});
     expect(await ask("/v2/keys/new")).toMatchObject({ status: 401, json: { errorCode: 110 } });
     expect((await ask("/v2/keys/new", "PUT", { value: "1" })).status).toBe(401);
-    expect((await ask("/v2/members")).status).toBe(401);
+    for (const path of ["members", "machines", "stats/self", "stats/leader"]) {
+      expect((await ask(`/v2/${path}`)).status).toBe(401);
+    }
   });
 });
 

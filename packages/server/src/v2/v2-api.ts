@@ -84,7 +84,9 @@ export class V2Api {
     if (this.#isStopped) respondMessage(exchange, 503, apiErrorText("stopped"));
     else if (path !== clean) redirect(exchange, clean);
     else if (isUnder(path, KEYS_PATH)) await this.#keys.serve(exchange);
-    else if (isUnder(path, MEMBERS_PATH)) await serveMembers(this.#options.access, exchange);
+    else if (NAMING_MEMBERS.test(path) && this.#options.access.standing().isAuthEnabled) {
+      respondMessage(exchange, 401, "Insufficient credentials");
+    } else if (isUnder(path, MEMBERS_PATH)) await serveMembers(this.#options.access, exchange);
     else if (path.startsWith(STATS_PATH)) await this.#stats.serve(exchange);
     else if (path === "/v2/machines") await this.#machines(exchange);
     else if (path.startsWith("/v2/auth/")) respondMessage(exchange, 403, NO_USERS);
@@ -105,6 +107,9 @@ export class V2Api {
     exchange.response.end(body);
   }
 }
+
+/** Pages beside /v2/members that need the members, whom only users may ask for. */
+const NAMING_MEMBERS = /^\/v2\/(machines|stats\/(self|leader))$/;
 
 /** Status 403, because etcd's client shows the text of a refusal and none of a server's fault. */
 const NO_USERS = "the v2 API has no users here; with those of the v3 API it is closed";

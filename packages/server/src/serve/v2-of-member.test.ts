@@ -1,0 +1,80 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { apiError } from "@kvorum/api";
+import { MemoryFileSystem } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { readProgramOptions } from "../config/program-options.js";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
+import type { V2Access } from "../v2/access.js";
+import { Changes } from "../v2/changes.js";
+import { Form } from "../v2/form.js";
+import { readKeyRequest } from "../v2/key-request.js";
+import { Replica } from "../v2/replica.js";
+import { type RunningNode, startNode } from "./start-node.js";
+import { accessTo } from "./v2-of-member.js";
+
+const { config } = readProgramOptions({ backend: "memory" });
+const logger = recordingLogger(() => {});
+let node: RunningNode;
+let access: V2Access;
+
+beforeEach(async () => {
+  const lockDirectory = async () => ({ release: async () => {} });
+  node = await startNode({
+    ...{ config, logger, commandLine: [], onFault: expect.unreachable as never, onRemoved() {} },
+    disk: { fs: new MemoryFileSystem(), lockDirectory },
+  });
+  access = accessTo(node.member, config);
+});
+afterEach(() => node.stop());
+
+/** The changes of a member that reaches the store in such a way. */
+async function writerWith(own: Partial<V2Access>) {
+  const options = { access: { ...access, ...own }, clock: nodeClock, logger };
+  const replica = new Replica(options);
+  const changes = new Changes({ ...options, replica });
+  onTestFinished(() => {
+    changes.stop();
+    replica.stop();
+  });
+  await replica.loaded();
+  return (path: string, query = "value=x", giveUp = new AbortController()) =>
+    changes.make(readKeyRequest({ method: "PUT", path }, new Form([query]), 0), giveUp);
+}
+
+test("changes that wait are not made once their client has gone, or their time", async () => {
+  let sent = 0;
+  const txn: V2Access["txn"] = async (request) => {
+    sent++;
+    await delay(60);
+    return access.txn(request);
+  };
+  const put = await writerWith({ txn, requestTimeoutMs: 30 });
+  const gone = new AbortController();
+  const answers = Promise.allSettled([put("/first"), put("/gone", "", gone), put("/late")]);
+  gone.abort(apiError("contextCanceled"));
+  expect((await answers).slice(1)).toMatchObject([
+    { reason: { message: "context canceled" } },
+    { reason: { message: "etcdserver: request timed out" } },
+  ]);
+  expect(sent).toBe(1);
+});
+
+test("a far member has its changes and refusals while a near one writes all the time", async () => {
+  const near = await writerWith({});
+  const far = await writerWith({
+    txn: (request) => delay(20).then(() => access.txn(request)),
+    range: (request) => delay(20).then(() => access.range(request)),
+  });
+  let isOver = false;
+  const busy = (async () => {
+    while (!isOver) await near("/busy");
+  })();
+  try {
+    for (let i = 0; i < 3; i++) expect((await far("/lock")).action).toBe("set");
+    await expect(far("/lock", "prevExist=false")).rejects.toMatchObject({ status: 412 });
+  } finally {
+    isOver = true;
+    await busy;
+  }
+});
