@@ -8,6 +8,7 @@ test.each([
   ["https://[::1]:2379", "[::1]:2379", "require"],
   ["unix:///run/etcd.sock", "unix:/run/etcd.sock", "if-configured"],
   ["unixs:///run/etcd.sock:0", "unix:/run/etcd.sock:0", "require"],
+  ["/run/etcd.sock", "unix:/run/etcd.sock", "if-configured"],
   ["unix://local.sock", "unix:local.sock", "if-configured"],
 ])("%s is reached at %s, TLS %s", (text, target, tls) => {
   expect(parseEndpoint(text)).toMatchObject({ text, target, tls });

@@ -13,11 +13,11 @@ export interface Endpoint {
 }
 
 /**
- * Reads `host:port`, `http(s)://host:port` or `unix(s)://path`.
+ * Reads `host:port`, `http(s)://host:port` or `unix(s)://path`; or a socket's path that begins with a slash.
  * The counterpart of clientv3's internal/endpoint.
  */
 export function parseEndpoint(text: string): Endpoint {
-  const unix = /^(unixs?):(?:\/\/)?(.*)$/.exec(text);
+  const unix = /^(unixs?):(?:\/\/)?(.*)$/.exec(text.startsWith("/") ? `unix://${text}` : text);
   if (unix) {
     const path = unix[2]!;
     const tls = unix[1] === "unixs" ? "require" : "if-configured";

@@ -1,9 +1,11 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "./embed.js";
 
 const directories: string[] = [];
@@ -110,3 +112,66 @@ test("a wrong flag is named", async () => {
   const flags = { "heartbeat-interval": "many" };
   await expect(startEmbedded({ dataDir: scratch(), flags })).rejects.toThrow(/heartbeat-interval/);
 });
+
+test.each([null, "", Promise.resolve("d"), pathToFileURL("d")])(
+  "%o is no directory",
+  async (dataDir) => {
+    await expect(startEmbedded({ dataDir: dataDir as never })).rejects.toThrow(/^dataDir /);
+  },
+);
+
+test("a start that waits for a quorum can be given up", async () => {
+  const dataDir = scratch();
+  const [own, absent] = ["http://127.0.0.1:0", `unix://${dataDir}.absent`];
+  const flags = { "initial-cluster": `default=${own},other=${absent}` };
+  for (const signal of [AbortSignal.abort(), AbortSignal.timeout(300), AbortSignal.abort()]) {
+    await expect(startEmbedded({ dataDir, flags, signal })).rejects.toThrow("was given up");
+  }
+});
+
+test("a callback for the log that throws holds up neither start nor stop", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const onLogLine = () => {
+    throw new Error("closed");
+  };
+  await (await startEmbedded({ backend: "memory", onLogLine })).stop();
+  expect(warned.mock.calls).toEqual([["Kvorum's onLogLine threw: closed"]]);
+});
+
+test("a log of its own serves one member, from its first start on", async () => {
+  const [dataDir, other, flags] = [scratch(), scratch(), { "wal-dir": scratch() }];
+  await (await startEmbedded({ dataDir: other })).stop();
+  for (let start = 0; start < 2; start++) {
+    const server = await startEmbedded({ dataDir, flags });
+    const second = startEmbedded({ dataDir: other, flags }).finally(() => server.stop());
+    await expect(second).rejects.toThrow(`${flags["wal-dir"]}: another process uses`);
+  }
+});
+
+const BUILT = JSON.stringify(new URL("../dist/embed.js", import.meta.url).href);
+const run = (...args: string[]) => execFileSync(process.execPath, args, { encoding: "utf8" });
+
+test("a program that is given as a text has the threads of its engine", () => {
+  const program = `import { startEmbedded } from ${BUILT};
+    const server = await startEmbedded({ backend: "sqlite", dataDir: ${JSON.stringify(scratch())} });
+    await server.stop();
+    console.log("stopped");`;
+  expect(run("--input-type=module", "-e", program)).toBe("stopped\n");
+});
+
+test("workers of node:cluster don't share a port", () => {
+  const file = `${scratch()}.mjs`;
+  const program = `import cluster from "node:cluster";
+    import { once } from "node:events";
+    if (cluster.isPrimary) {
+      const workers = [cluster.fork(), cluster.fork()];
+      console.log(new Set((await Promise.all(workers.map((w) => once(w, "message")))).flat().filter(Boolean)).size);
+      for (const worker of workers) worker.process.kill();
+    } else {
+      const { startEmbedded } = await import(${BUILT});
+      process.send((await startEmbedded({ backend: "memory" })).endpoints[0]);
+    }`;
+  writeFileSync(file, program);
+  expect(run(file)).toBe("2\n");
+}, 30_000);

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import { loadEngine } from "@kvorum/backends";
-import { MemoryFileSystem } from "@kvorum/base";
+import { MemoryFileSystem, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { Config } from "./config/config.js";
+import type { Config, TlsConfig } from "./config/config.js";
 import { type ProgramOptions, readProgramOptions } from "./config/program-options.js";
 import { createLogger } from "./observe/logger.js";
 import { REMOVED } from "./serve/start-member.js";
@@ -11,7 +11,10 @@ import { type NodeOptions, type RunningNode, startNode } from "./serve/start-nod
 export { StartError } from "./start-error.js";
 
 export interface EmbedOptions extends ProgramOptions {
-  /** Takes each log line, a JSON object with a newline. Default: nothing is logged. */
+  /**
+   * Takes each log line, a JSON object with a newline. The first error that it throws becomes a warning
+   * of the process. Default: nothing is logged.
+   */
   readonly onLogLine?: (line: string) => void;
   /**
    * The log or the engine failed, or this member was removed from its cluster: it serves no more, and
@@ -19,6 +22,8 @@ export interface EmbedOptions extends ProgramOptions {
    * Default: the error is thrown where nobody can catch it, which ends the process.
    */
   readonly onFault?: (error: unknown) => void;
+  /** Gives up the start, which waits without an end for a quorum. Means nothing once it serves. */
+  readonly signal?: AbortSignal;
 }
 
 /** An etcd-compatible server inside this process. */
@@ -32,17 +37,17 @@ export interface EmbeddedServer {
 /**
  * Starts a member in this process; resolves when it serves. It touches nothing global: several may
  * run side by side, each on its own data directory.
- * @throws StartError naming what failed, or that the member was removed from its cluster; Error for
- *   an option that is wrong, or no `dataDir` for an engine that needs one
+ * @throws StartError naming what failed, or that the member was removed from its cluster, or that the
+ *   start was given up; Error for an option that is wrong, or no `dataDir` for an engine that needs one
  */
 export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServer> {
-  const { onLogLine } = options;
+  const { onLogLine, signal } = options;
   const { config, hasDataDir, commandLine } = readProgramOptions(options);
   const disk = hasDataDir ? undefined : await memoryDisk(config);
   const logger = createLogger({
     config: config.logging,
     clock: nodeClock,
-    sink: { write: (line) => onLogLine?.(line), close: () => {} },
+    sink: { write: logWriter(onLogLine), close: () => {} },
   });
   /** A fault that fails the start is thrown there, and not a second time. */
   const throwOnceStarted = (error: unknown) =>
@@ -69,12 +74,26 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     config: hasDataDir ? withFixedPlaces(config) : config,
     logger,
     onFault,
+    signal,
     commandLine: ["kvorum (embedded)", ...commandLine],
     onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
   });
   const node = await started;
   return { endpoints: node.addresses, stop: () => node.stop() };
+}
+
+/** An error here would break off a start or a stop, and leave a member that nobody can end. */
+function logWriter(onLogLine: EmbedOptions["onLogLine"]): (line: string) => void {
+  let hasThrown = false;
+  return (line) => {
+    try {
+      onLogLine?.(line);
+    } catch (error) {
+      if (!hasThrown) process.emitWarning(`Kvorum's onLogLine threw: ${messageOf(error)}`);
+      hasThrown = true;
+    }
+  };
 }
 
 function throwUncaught(error: unknown): void {
@@ -87,7 +106,18 @@ function throwUncaught(error: unknown): void {
 function withFixedPlaces(config: Config): Config {
   const { dataDir, walDir } = config.member;
   const places = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
-  return { ...config, member: { ...config.member, ...places } };
+  const [clientTls, peerTls] = [withFixedFiles(config.clientTls), withFixedFiles(config.peerTls)];
+  return { ...config, clientTls, peerTls, member: { ...config.member, ...places } };
+}
+
+/** These are read again when they change. */
+function withFixedFiles(tls: TlsConfig): TlsConfig {
+  const fixed = (path: string | undefined) => path && resolve(path);
+  return {
+    ...{ ...tls, certFile: fixed(tls.certFile), keyFile: fixed(tls.keyFile) },
+    ...{ clientCertFile: fixed(tls.clientCertFile), clientKeyFile: fixed(tls.clientKeyFile) },
+    ...{ trustedCaFile: fixed(tls.trustedCaFile), crlFile: fixed(tls.crlFile) },
+  };
 }
 
 /** For a member without a directory. @throws Error when something of it needs one */

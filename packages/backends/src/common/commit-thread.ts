@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { threadOptions } from "@kvorum/base/node";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
@@ -38,7 +39,11 @@ export class CommitThread<Work, Result> {
 
   constructor({ script, workerData, file, warn, onExit }: CommitThreadOptions) {
     this.#file = file;
-    this.#worker = new Worker(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
+    this.#worker = new Worker(script, {
+      ...threadOptions(),
+      workerData,
+      resourceLimits: THREAD_RESOURCE_LIMITS,
+    });
     this.#worker.on("message", (message: CommitAnswer<Result> | CommitWarning) => {
       if ("warning" in message) warn?.(message.warning);
       else this.#settle(message);

@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { threadOptions } from "@kvorum/base/node";
 import type { FastBatch, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
@@ -38,7 +39,11 @@ export class ScanThread {
   constructor(options: ScanThreadOptions) {
     const { script, workerData } = options;
     this.#options = options;
-    this.#worker = new Worker(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
+    this.#worker = new Worker(script, {
+      ...threadOptions(),
+      workerData,
+      resourceLimits: THREAD_RESOURCE_LIMITS,
+    });
     this.#worker.on("message", (answer: ScanAnswer) => this.#receive(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));

@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { threadOptions } from "@kvorum/base/node";
 
 export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
@@ -20,7 +21,8 @@ export class PasswordThread {
 
   constructor() {
     // The built file from both the sources and the build: a worker can't run TypeScript.
-    this.#worker = new Worker(new URL("../../dist/auth/password-worker.js", import.meta.url));
+    const script = new URL("../../dist/auth/password-worker.js", import.meta.url);
+    this.#worker = new Worker(script, threadOptions());
     this.#worker.on("message", (answer: PasswordAnswer) => this.#settle(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));

@@ -118,11 +118,23 @@ const FORMS: Partial<Record<FlagType, string>> = {
 };
 
 function flagValue(flag: Flag, setting: FlagSetting, written: string) {
+  if (!isSetting(setting)) {
+    const kind = setting === null ? "null" : Object.prototype.toString.call(setting).slice(8, -1);
+    throw new Error(`${written} can't be of the type ${kind}: write a text, such as a path`);
+  }
+  if (flag.name === "data-dir" && setting === "")
+    throw new Error(`${written} is empty: name a directory`);
   const read = readSetting(flag, setting);
   if (read.kind === "ok") return read.value;
   const choices = flag.choices.length > 0 ? `write one of ${flag.choices.join(", ")}` : undefined;
   const why = FORMS[flag.type] ?? choices ?? read.message;
   throw new Error(`${written} can't be ${JSON.stringify(shown(flag, setting))}: ${why}`);
+}
+
+/** As a text anything else would name some place, such as a directory "[object Promise]". */
+function isSetting(setting: unknown): boolean {
+  if (setting instanceof URL) return setting.protocol !== "file:";
+  return Array.isArray(setting) || !["object", "function"].includes(typeof setting);
 }
 
 /** A list may have commas in its items; all else is checked as the text it would be. */

@@ -87,7 +87,8 @@ function listenAt(
   );
   return new Promise((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ ...address, backlog }, () => {
+    // Workers of node:cluster would share the port, and a client reach now one store, now another.
+    server.listen({ ...address, backlog, exclusive: true }, () => {
       server.off("error", reject);
       // A connection that could not be accepted, for want of file descriptors say, is its client's
       // loss; without a listener the error would end the process.

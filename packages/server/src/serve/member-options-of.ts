@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import type { Engine } from "@kvorum/backends";
 import { createPrng, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -40,7 +41,8 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
     keepalive: config.grpc.keepalive,
     auth: authOptions(config, logger),
     clock: nodeClock,
-    prng: createPrng(nodeClock.wallMs() % 2 ** 32),
+    // Not the time: members that start together would split their votes again and again.
+    prng: createPrng(randomInt(2 ** 32)),
   };
 }
 
