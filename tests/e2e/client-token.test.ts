@@ -18,6 +18,7 @@ test("streams get a new token where theirs has ended, and older watchers go on",
   const { header } = await client.kv.put("first", "");
   const watch = (key: string, startRevision: number) =>
     nextKey(client.watch(key, { startRevision }));
+  const quiet = client.watch("quiet")[Symbol.asyncIterator]().next();
   const earlier = watch("a", header.revision);
   expect(await watch("first", header.revision)).toBe("first");
   await client.kv.put("first", "");
@@ -29,6 +30,10 @@ test("streams get a new token where theirs has ended, and older watchers go on",
   await client.kv.put("a", "");
   await client.kv.put("b", "");
   expect(await Promise.all([earlier, later])).toEqual(["a", "b"]);
+  const newest = client.watch("b", { startRevision: revision });
+  await newest[Symbol.asyncIterator]().next();
+  newest.requestProgress();
+  expect((await quiet).value).toMatchObject({ events: [] });
   await client.auth.userChangePassword("root", "pw");
   let bytes = 0;
   for await (const { blob } of client.maintenance.snapshot()) bytes += blob.length;

@@ -17,6 +17,9 @@ type Send = <Request, Response>(
   request: Request,
 ) => Promise<Response>;
 
+/** Settles as `promise` does, unless the caller gives up before. */
+type Patience = <Value>(promise: Promise<Value>) => Promise<Value>;
+
 /** Holds the token of the user, fetched once and again when the server calls it stale. */
 export class Authenticator {
   readonly #auth: AuthOptions | undefined;
@@ -28,16 +31,19 @@ export class Authenticator {
     this.#auth = auth;
   }
 
-  /** The token to send along; undefined when there is no user or the store has no users enabled. */
-  token(send: Send): Promise<string | undefined> {
+  /**
+   * The token to send along; undefined when there is no user or the store has no users enabled.
+   * @param patience bounds the wait for the login of another call
+   */
+  token(send: Send, patience: Patience): Promise<string | undefined> {
     const auth = this.#auth;
     if (auth === undefined) return NO_TOKEN;
     if ("token" in auth) return Promise.resolve(auth.token);
     if (this.#token !== undefined) {
-      return this.#token.catch((error: unknown) => {
-        if (!endedByCaller(error)) throw error;
-        return this.token(send);
-      });
+      if (this.#fetched !== undefined) return this.#token;
+      const isGivenUp = this.#token.then(() => false, endedByCaller);
+      const shared = this.#token;
+      return patience(isGivenUp).then((again) => (again ? this.token(send, patience) : shared));
     }
     const fetched = this.#fetch(auth.username, auth.password, send);
     this.#token = fetched;

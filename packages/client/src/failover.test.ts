@@ -231,6 +231,15 @@ test("who gives up takes nobody's token along", async () => {
   expect(logins).toBe(2);
 });
 
+test("who waits for the login of another call keeps to his own time-out and signal", async () => {
+  const endpoint = await server({ authenticate: () => undefined });
+  const { kv } = client({ endpoints: [endpoint], auth: { username: "u", password: "p" } });
+  kv.get("a").catch(() => undefined);
+  await expect(kv.get("a", { timeoutMs: 50 })).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  const signal = AbortSignal.timeout(50);
+  await expect(kv.get("a", { signal })).rejects.toMatchObject({ code: "CANCELLED" });
+});
+
 test("requests under way fail when the client is closed", async () => {
   const endpoint = await server({ range: () => undefined });
   const made = client({ endpoints: [endpoint] });

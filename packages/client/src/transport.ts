@@ -23,6 +23,7 @@ import { isDialing, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import type { Method } from "./method.js";
 import { needsLeader } from "./needs-leader.js";
+import { unlessGivenUp } from "./unless-given-up.js";
 
 /**
  * Whether a request may be sent again after it failed. A "read" may whenever its server was
@@ -238,8 +239,9 @@ export class Transport {
       if (value !== "") metadata.set(name, value);
     }
     if (call.metadata.token !== undefined) return metadata;
-    const token = await this.#authenticator.token((method, request) =>
-      this.#attempt(method, request, { metadata: new Metadata(), call }),
+    const token = await this.#authenticator.token(
+      (method, request) => this.#attempt(method, request, { metadata: new Metadata(), call }),
+      (promise) => unlessGivenUp(promise, call, this.clock),
     );
     if (token !== undefined) metadata.set("token", token);
     return metadata;

@@ -16,6 +16,8 @@ export interface HubOwner {
   created(watcher: Watcher): void;
   /** The watcher is the owner's now, to be failed or given to another hub. */
   refused(hub: WatchHub, watcher: Watcher, reason: ClientError): void;
+  /** Of all hubs. */
+  requestProgress(): void;
 }
 
 /**
@@ -91,6 +93,11 @@ export class WatchHub implements WatcherHost {
   }
 
   requestProgress(): void {
+    this.#owner.requestProgress();
+  }
+
+  /** For the watchers of this stream. */
+  writeProgressRequest(): void {
     this.#stream.write({ requestUnion: { $case: "progressRequest", value: {} } });
   }
 

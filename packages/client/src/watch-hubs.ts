@@ -28,6 +28,10 @@ export class WatchHubs implements HubOwner {
     for (const hub of [...this.#older, this.#newest]) hub.close();
   }
 
+  requestProgress(): void {
+    for (const hub of [...this.#older, this.#newest]) hub.writeProgressRequest();
+  }
+
   created(watcher: Watcher): void {
     this.#renewed.delete(watcher);
   }

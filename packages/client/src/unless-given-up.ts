@@ -1,0 +1,33 @@
+import type { Clock, Timer } from "@kvorum/base";
+import { canceledError, deadlineError } from "./client-error.js";
+
+interface Bounds {
+  readonly signal: AbortSignal | undefined;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number | undefined;
+}
+
+/**
+ * Waits for something that goes on without the call that waits.
+ * @throws ClientError "CANCELLED" | "DEADLINE_EXCEEDED", and what `promise` throws
+ */
+export function unlessGivenUp<Value>(
+  promise: Promise<Value>,
+  { signal, deadlineMs }: Bounds,
+  clock: Clock,
+): Promise<Value> {
+  let timer: Timer | undefined;
+  let onAbort = (): void => undefined;
+  return new Promise<Value>((resolve, reject) => {
+    promise.then(resolve, reject);
+    onAbort = () => reject(canceledError(signal?.reason));
+    if (signal?.aborted) onAbort();
+    signal?.addEventListener("abort", onAbort);
+    if (deadlineMs === undefined) return;
+    const leftMs = Math.max(0, deadlineMs - clock.nowMs());
+    timer = clock.after(leftMs, () => reject(deadlineError(undefined)));
+  }).finally(() => {
+    timer?.clear();
+    signal?.removeEventListener("abort", onAbort);
+  });
+}
