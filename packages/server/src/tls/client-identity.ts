@@ -70,10 +70,12 @@ export class ClientIdentityCheck {
   }
 }
 
+/** Without the root, whose serial number may be that of a certificate that it has issued. */
 function chainOf(leaf: DetailedPeerCertificate): readonly DetailedPeerCertificate[] {
   const chain = [leaf];
   // The root names itself as its issuer.
-  for (let next = leaf.issuerCertificate; next && !chain.includes(next); ) {
+  for (let next = leaf.issuerCertificate; next && next !== next.issuerCertificate; ) {
+    if (chain.includes(next)) break;
     chain.push(next);
     next = next.issuerCertificate;
   }
