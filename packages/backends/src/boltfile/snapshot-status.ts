@@ -107,6 +107,9 @@ class KeySet {
   }
 
   #part(key: Uint8Array): Set<string> {
-    return this.#parts[(key[key.length - 1] ?? 0) & 63]!;
+    // All bytes count: the keys of a store may all end alike.
+    let sum = 0;
+    for (const byte of key) sum = (Math.imul(sum, 31) + byte) | 0;
+    return this.#parts[sum & 63]!;
   }
 }

@@ -24,20 +24,27 @@ export async function runCommand(
   const outputs = await Promise.all(
     [io.stdout, io.stderr].map((sink) => sink.lend?.() ?? ("pipe" as const)),
   );
-  return new Promise((resolve) => {
+  const ended = new Promise<CommandFault | undefined>((resolve, reject) => {
     const child = spawn(file!, args, { env, stdio: ["ignore", ...outputs] });
     child.stdout?.on("data", (chunk: Buffer) => io.stdout.write(chunk));
     child.stderr?.on("data", (chunk: Buffer) => io.stderr.write(chunk));
-    child.once("error", (error) => resolve({ text: startFault(file!, error), exitCode: 1 }));
+    child.once("error", reject);
     child.once("close", (code, signal) => {
       if (signal !== null) resolve({ text: `signal: ${signal}`, exitCode: -1 });
       else if (code === 0) resolve(undefined);
       else resolve({ text: `exit status ${code}`, exitCode: code! });
     });
   });
+  // Some reasons why it can't start are thrown, and some are told later.
+  return ended.catch((error: Error) => ({ text: startFault(file!, error), exitCode: 1 }));
 }
 
 function startFault(file: string, error: Error): string {
-  const isAbsent = "code" in error && error.code === "ENOENT";
-  return isAbsent ? `exec: ${goQuote(file)}: executable file not found in $PATH` : error.message;
+  const code = "code" in error ? error.code : undefined;
+  if (code === "E2BIG") {
+    return `fork/exec ${file}: argument list too long: a value is too large for the environment`;
+  }
+  return code === "ENOENT"
+    ? `exec: ${goQuote(file)}: executable file not found in $PATH`
+    : error.message;
 }

@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import type { CtlContext } from "./context.js";
+import { runCommand } from "./run-command.js";
+
+test("a value that no environment takes is a fault of the command", async () => {
+  const context = { io: { env: {}, stdout: {}, stderr: {} } } as CtlContext;
+  const variables = { ETCD_WATCH_VALUE: "v".repeat(4_000_000) };
+  expect(await runCommand(context, [process.execPath, "-v"], variables)).toEqual({
+    text: expect.stringContaining("argument list too long"),
+    exitCode: 1,
+  });
+});
