@@ -149,6 +149,24 @@ test("a log of its own serves one member, from its first start on", async () => 
   }
 });
 
+test("a log in the directory of a member that runs is not taken", async () => {
+  const [dataDir, other] = [scratch(), scratch()];
+  await (await startEmbedded({ dataDir: other })).stop();
+  const server = await startEmbedded({ dataDir });
+  const flags = { "wal-dir": join(dataDir, "member", "wal") };
+  const second = startEmbedded({ dataDir: other, flags }).finally(() => server.stop());
+  await expect(second).rejects.toThrow("another process uses");
+});
+
+test("of two members that make the same log at once one is refused before it begins", async () => {
+  const flags = { "wal-dir": scratch() };
+  const start = () => startEmbedded({ backend: "memory", dataDir: scratch(), flags });
+  const ends = await Promise.allSettled([start(), start()]);
+  for (const end of ends) if (end.status === "fulfilled") await end.value.stop();
+  const refusals = ends.flatMap((end) => (end.status === "rejected" ? [end.reason.message] : []));
+  expect(refusals).toEqual([expect.stringContaining("data.lock: another process uses")]);
+});
+
 const BUILT = JSON.stringify(new URL("../dist/embed.js", import.meta.url).href);
 const run = (...args: string[]) => execFileSync(process.execPath, args, { encoding: "utf8" });
 

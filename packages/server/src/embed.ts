@@ -71,7 +71,7 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
       () => {},
     );
   const started: Promise<RunningNode> = startNode({
-    config: hasDataDir ? withFixedPlaces(config) : config,
+    config: withFixedFiles(hasDataDir ? withFixedPlaces(config) : config),
     logger,
     onFault,
     signal,
@@ -106,12 +106,15 @@ function throwUncaught(error: unknown): void {
 function withFixedPlaces(config: Config): Config {
   const { dataDir, walDir } = config.member;
   const places = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
-  const [clientTls, peerTls] = [withFixedFiles(config.clientTls), withFixedFiles(config.peerTls)];
-  return { ...config, clientTls, peerTls, member: { ...config.member, ...places } };
+  return { ...config, member: { ...config.member, ...places } };
 }
 
-/** These are read again when they change. */
-function withFixedFiles(tls: TlsConfig): TlsConfig {
+/** The same for certificates, which are read again when they change. */
+function withFixedFiles(config: Config): Config {
+  return { ...config, clientTls: fixedTls(config.clientTls), peerTls: fixedTls(config.peerTls) };
+}
+
+function fixedTls(tls: TlsConfig): TlsConfig {
   const fixed = (path: string | undefined) => path && resolve(path);
   return {
     ...{ ...tls, certFile: fixed(tls.certFile), keyFile: fixed(tls.keyFile) },

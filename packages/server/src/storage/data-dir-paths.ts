@@ -30,7 +30,7 @@ export function restoringPath(dataDir: string): string {
  *                       lock           held while a process uses the directory
  *                       db/            the engine's files
  *                       checkpoint-db.*  the store's index, if that is large: a cache
- *                       wal/           the log, unless --wal-dir names another place; that has a lock
+ *                       wal/           the log and its lock, unless --wal-dir names another place
  *                       snap/          .snap files, databases on their way in, and db, a text
  *                                      that keeps etcd out
  */

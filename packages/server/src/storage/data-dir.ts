@@ -1,5 +1,5 @@
 import { basename, dirname, join } from "node:path";
-import { type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
+import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
 import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
 import {
   CHECKPOINT_PREFIX,
@@ -24,8 +24,8 @@ export interface DataDir extends DataDirPaths {
    */
   useEngineDirectory(name: string): Promise<void>;
   /**
-   * Holds a log that --wal-dir names as well, once it is there: a second start would replace its last
-   * segment. @throws what `lock` throws
+   * Holds the log as well, once it is there: a member of another directory may name it by --wal-dir,
+   * and its start would replace the last segment. @throws what `lock` throws
    */
   lockLog(): Promise<void>;
   /** Gives the directory free for another process; idempotent. */
@@ -72,10 +72,15 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
   } catch (cause) {
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
-  const held = await lock(paths.memberDirectory);
+  const held = [await lock(paths.memberDirectory)];
+  const release = async (): Promise<void> => {
+    for (const each of held.toReversed()) await each.release();
+  };
   try {
     const { isRestart, directory, version } = await prepare(paths, options);
-    let heldLog: DirectoryLock | undefined;
+    // A new log is made beside its place and renamed, which two members must not do at once.
+    if (walDir && !isRestart)
+      held.push(await lock(join(dirname(walDir), `${basename(walDir)}.lock`)));
     return {
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
@@ -85,15 +90,13 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
         await fs.syncDirectory(paths.memberDirectory);
       },
       async lockLog() {
-        if (walDir) heldLog = await lock(walDir);
+        held.push(await lock(paths.walDirectory));
       },
-      async release() {
-        await heldLog?.release();
-        await held.release();
-      },
+      release,
     };
   } catch (cause) {
-    await held.release();
+    await release();
+    if (cause instanceof BackendError) throw cause;
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
 }
