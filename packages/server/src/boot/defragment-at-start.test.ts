@@ -1,3 +1,4 @@
+import { BackendError } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, it } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
@@ -6,12 +7,13 @@ import { defragmentAtStart } from "./defragment-at-start.js";
 const SIZE_BYTES = 5000;
 const IN_USE_BYTES = 2000;
 
-async function start(thresholdBytes: number | undefined): Promise<string[]> {
+async function start(thresholdBytes: number | undefined, refusal?: Error): Promise<string[]> {
   const did: string[] = [];
   let sizeBytes = SIZE_BYTES;
   const backend = {
     stat: () => ({ sizeBytes, sizeInUseBytes: IN_USE_BYTES }),
     defragment: async () => {
+      if (refusal !== undefined) throw refusal;
       did.push("defragmented");
       sizeBytes = IN_USE_BYTES;
     },
@@ -33,4 +35,9 @@ it("gives space back from the threshold on", async () => {
   expect(await start(freeable + 1)).toEqual(["Skipping defragmentation 5000"]);
   expect(await start(0)).toEqual([]);
   expect(await start(undefined)).toEqual([]);
+});
+
+it("goes on without room for it, and not after another error", async () => {
+  expect((await start(1, new BackendError("NO_SPACE", "short"))).at(-1)).toMatch("failed to");
+  await expect(start(1, new BackendError("IO", "broken"))).rejects.toThrow("broken");
 });

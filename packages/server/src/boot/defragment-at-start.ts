@@ -1,4 +1,4 @@
-import type { Backend } from "@kvorum/backends";
+import { type Backend, BackendError } from "@kvorum/backends";
 import type { MemberOptions } from "../member-options.js";
 
 /**
@@ -25,7 +25,15 @@ export async function defragmentAtStart(
   }
   logger.info("starting defragment", fields);
   const startMs = clock.nowMs();
-  await backend.defragment(() => {});
+  try {
+    await backend.defragment(() => {});
+  } catch (error) {
+    if (!(error instanceof BackendError) || error.code !== "NO_SPACE") throw error;
+    // Throws if the store has failed; one that has only refused goes on.
+    backend.stat();
+    logger.warn("failed to defragment", { error: error.message });
+    return;
+  }
   const after = backend.stat();
   logger.info("finished defragment", {
     "current-db-size-bytes": after.sizeBytes,
