@@ -34,3 +34,9 @@ test("a directory that the system doesn't let anyone make is an error, not a wai
   const path = "/proc/kvorum/deep";
   await expect(nodeFileSystem.makeDirectory(path)).rejects.toThrow(/ENOENT|EACCES|EROFS|EPERM/);
 });
+
+test("directories with a new parent in common are made at the same time", async () => {
+  const paths = Array.from({ length: 400 }, (_, i) => join(base, `new${i >> 3}`, "a", `${i}`));
+  await Promise.all(paths.map((path) => nodeFileSystem.makeDirectory(path)));
+  expect(paths.every((path) => statSync(path).isDirectory())).toBe(true);
+});

@@ -79,16 +79,16 @@ async function openFile(path: string, mode: OpenMode): Promise<File> {
  * Not Node's own `recursive`: that tries for ever where the system answers ENOENT although the
  * parent is there, as it does below /proc.
  */
-async function makeDirectory(path: string): Promise<void> {
+async function makeDirectory(path: string, hasParent = false): Promise<void> {
   try {
     await mkdir(path, OWNER_ONLY_DIRECTORY);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EEXIST" && (await isDirectory(path))) return;
     const parent = dirname(path);
-    if (code !== "ENOENT" || parent === path || (await isDirectory(parent))) throw error;
+    if (code !== "ENOENT" || parent === path || hasParent) throw error;
     await makeDirectory(parent);
-    await makeDirectory(path);
+    await makeDirectory(path, true);
   }
 }
 
@@ -114,7 +114,7 @@ export const nodeFileSystem: FileSystem = {
     }
   },
   list: async (path) => (await readdir(path)).sort(),
-  makeDirectory,
+  makeDirectory: (path) => makeDirectory(path),
   rename,
   remove: (path, options) => rm(path, { recursive: options?.recursive ?? false }),
   async stat(path) {

@@ -13,7 +13,7 @@ import {
 import type { Logger } from "../observe/logger.js";
 import { readPemFile } from "../tls/watched-files.js";
 import { openEtcdKv } from "./etcd-kv.js";
-import { joinDiscovery } from "./join-discovery.js";
+import { type JoinDiscoveryOptions, joinDiscovery } from "./join-discovery.js";
 import { discoveryLimits } from "./limits.js";
 import { nodeDns } from "./node-dns.js";
 import { clusterFromSrv } from "./srv-cluster.js";
@@ -23,7 +23,11 @@ import { findUrlMismatch, type NameLookup } from "./url-mismatch.js";
  * The first configuration of a cluster, as it was given or as discovery finds it.
  * @throws Error with etcd's message when it is wrong or can't be found
  */
-export async function initialClusterOf(config: Config, logger: Logger): Promise<InitialCluster> {
+export async function initialClusterOf(
+  config: Config,
+  logger: Logger,
+  signal?: AbortSignal,
+): Promise<InitialCluster> {
   const { name } = config.member;
   const { discovery, advertisePeerUrls, initialCluster, initialClusterState } = config.clustering;
   const own = { name, advertisePeerUrls, mismatch: undefined };
@@ -41,7 +45,7 @@ export async function initialClusterOf(config: Config, logger: Logger): Promise<
       return namedUrls(found, own, verifyJoin);
     }
     case "etcd":
-      return joinedCluster(config, discovery, logger);
+      return joinedCluster(config, discovery, { logger, signal });
   }
 }
 
@@ -54,7 +58,7 @@ export function clusterTokenOf({ clustering }: Config): string {
 async function joinedCluster(
   { member, clustering }: Config,
   service: DiscoveryService,
-  logger: Logger,
+  { logger, signal }: Pick<JoinDiscoveryOptions, "logger" | "signal">,
 ): Promise<InitialCluster> {
   const { name } = member;
   const { advertisePeerUrls } = clustering;
@@ -73,7 +77,7 @@ async function joinedCluster(
   logger.info("Bootstrapping cluster using v3 discovery.");
   try {
     const id = memberId(urls, token);
-    const found = await joinDiscovery({ kv, token, id, self, clock: nodeClock, logger });
+    const found = await joinDiscovery({ kv, token, id, self, clock: nodeClock, logger, signal });
     const own = { name, advertisePeerUrls, mismatch: undefined };
     return namedUrls(found, own, ({ members }) => {
       const all = members.flatMap((each) => each.peerUrls.map((url) => url.href));

@@ -110,3 +110,14 @@ test("a service that doesn't answer is asked again, ever more seldom", async () 
     ...["2s", "4s", "8s", "16s", "32s", "1m4s", "2m8s", "4m16s", "4m16s", "4m16s"],
   ]);
 });
+
+test.each([0, 1_000])("a wait ends with its signal, with %d requests that fail", async (count) => {
+  keys.set(SIZE_KEY, { value: "3", createRevision: ++revision });
+  failures = count;
+  const giveUp = new AbortController();
+  const member = { token: "tok", id: 1n, self: "m=http://10.0.0.1:2380", signal: giveUp.signal };
+  const joined = joinDiscovery({ ...member, kv, clock, logger: recordingLogger(() => {}) });
+  await clock.run(10);
+  giveUp.abort();
+  await expect(joined).rejects.toThrow("given up");
+});

@@ -13,6 +13,8 @@ export interface JoinDiscoveryOptions {
   readonly self: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Ends the waiting. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -59,7 +61,7 @@ class Discovery {
   }
 
   async join(): Promise<string> {
-    const { kv, self, clock, logger } = this.#options;
+    const { kv, self, logger } = this.#options;
     await this.#check();
     await this.#patiently("register member itself", () => kv.put(this.#ownKey, self));
     const info = { memberKey: this.#ownKey, memberInfo: self };
@@ -70,9 +72,7 @@ class Discovery {
       logger.info("waiting for peers from discovery service", counts());
     }
     while (members.length < size) {
-      await new Promise<void>((resolve) => {
-        clock.after(discoveryLimits.memberPollMs, resolve);
-      });
+      await this.#wait(discoveryLimits.memberPollMs);
       members = await this.#patiently("cluster status check", () => this.#members());
     }
     logger.info("found all needed peers from discovery service", counts());
@@ -127,7 +127,7 @@ class Discovery {
   }
 
   async #patiently<Answer>(reason: string, ask: () => Promise<Answer>): Promise<Answer> {
-    const { clock, logger } = this.#options;
+    const { logger } = this.#options;
     for (;;) {
       try {
         const answer = await ask();
@@ -144,9 +144,22 @@ class Discovery {
       const backoffMs = 1_000 * 2 ** Math.min(this.#retries, discoveryLimits.backoffExponentMax);
       const backoff = goDuration(backoffMs);
       logger.warn("retry connecting to discovery service", { reason, backoff });
-      await new Promise<void>((resolve) => {
-        clock.after(backoffMs, resolve);
-      });
+      await this.#wait(backoffMs);
     }
+  }
+
+  /** @throws Refusal when the start is given up */
+  async #wait(durationMs: number): Promise<void> {
+    const { clock, signal } = this.#options;
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        timer.clear();
+        signal?.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = clock.after(signal?.aborted ? 0 : durationMs, end);
+      signal?.addEventListener("abort", end);
+    });
+    if (signal?.aborted) throw new Refusal("the start was given up");
   }
 }

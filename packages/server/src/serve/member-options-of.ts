@@ -22,6 +22,8 @@ export interface HostParts
     "fs" | "lockDirectory" | "metrics" | "logger" | "onFault" | "onRemoved"
   > {
   readonly engine: Engine;
+  /** Gives up the start. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -32,7 +34,7 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
   const { logger } = parts;
   return {
     ...parts,
-    ...clusterOptions(config, logger),
+    ...clusterOptions(config, parts),
     ...consensusOptions(config),
     ...storeOptions(config),
     ...checkOptions(config),
@@ -47,12 +49,12 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
 }
 
 /** Who this member is, and how it finds the others. */
-function clusterOptions(config: Config, logger: Logger) {
+function clusterOptions(config: Config, { logger, signal }: HostParts) {
   const { member, clustering, raft } = config;
   const dialTls = dialsOverTls(config) ? createDialTls(config.peerTls) : undefined;
   return {
     name: member.name,
-    initialCluster: () => initialClusterOf(config, logger),
+    initialCluster: () => initialClusterOf(config, logger, signal),
     initialClusterToken: clusterTokenOf(config),
     initialClusterState: clustering.initialClusterState,
     forceNewCluster: member.forceNewCluster,

@@ -84,18 +84,18 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     figures: () => (member === undefined ? {} : figuresOf(member)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });
-  const { onFault, onRemoved } = options;
+  const { onFault, onRemoved, signal } = options;
   try {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
-    const parts = { ...disk, engine, metrics, logger, onFault, onRemoved };
+    const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
     const handOver = servePeers(peerPorts, options);
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
     };
-    member = await startMember(memberOptionsOf(config, parts), onOpened, options.signal);
+    member = await startMember(memberOptionsOf(config, parts), onOpened, signal);
   } catch (error) {
     close();
     throw new StartError("discovery failed", messageOf(error), { cause: error });
