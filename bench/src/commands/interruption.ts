@@ -1,4 +1,9 @@
+import { nodeClock } from "@kvorum/base/node";
+
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+
+/** A signal to the process group comes again within so long, from npm and others that pass it on. */
+const ECHO_MS = 500;
 
 /** Takes the signals that end a process, so that a long run can end in good order. */
 export interface Interruption {
@@ -12,8 +17,11 @@ export function catchInterruption(): Interruption {
   let isInterrupted = false;
   const before = SIGNALS.map((signal) => [signal, process.listeners(signal)] as const);
   for (const signal of SIGNALS) process.removeAllListeners(signal);
+  let firstMs = 0;
   const note = (): void => {
+    if (isInterrupted && nodeClock.nowMs() - firstMs < ECHO_MS) return;
     if (isInterrupted) process.exit(130);
+    firstMs = nodeClock.nowMs();
     isInterrupted = true;
     process.stderr.write(
       "\nEnding after this step with what was measured; once more ends at once\n",
