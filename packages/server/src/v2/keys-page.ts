@@ -39,13 +39,15 @@ export class KeysPage {
     if (!admitMethods(exchange, ["HEAD", "GET", "PUT", "POST", "DELETE"])) return;
     const { access, replica, figures } = this.#options;
     exchange.response.setHeader("X-Etcd-Cluster-ID", access.clusterId);
+    const giveUp = new AbortController();
+    exchange.response.on("close", () => giveUp.abort(apiError("contextCanceled")));
     let request: KeyRequest | undefined;
     try {
       request = await this.#read(exchange);
       if (access.standing().isAuthEnabled) throw new V2Error(110, "Insufficient credentials");
       await replica.loaded();
       if (request.wait) this.#watch(exchange, request);
-      else this.#answer(exchange, request, await this.#do(exchange, request));
+      else this.#answer(exchange, request, await this.#do(request, giveUp));
     } catch (error) {
       if (request !== undefined) figures.failed(request);
       refuse(exchange, error);
@@ -61,14 +63,10 @@ export class KeysPage {
     return readKeyRequest({ method, path: key }, form, this.#options.replica.basis.nowMs);
   }
 
-  async #do({ response }: Exchange, request: KeyRequest): Promise<V2Event> {
+  async #do(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
     const { replica, changes } = this.#options;
     const { method, quorum } = request;
-    if (method !== "GET" && method !== "HEAD") {
-      const giveUp = new AbortController();
-      response.on("close", () => giveUp.abort(apiError("contextCanceled")));
-      return changes.make(request, giveUp);
-    }
+    if (method !== "GET" && method !== "HEAD") return changes.make(request, giveUp);
     if (method === "GET" && quorum) await replica.confirm(replica.basis.index);
     return readKey(replica.basis, request);
   }
