@@ -1,6 +1,6 @@
 import type { View } from "@kvorum/backends";
 import { rethrowInvariant, utf8 } from "@kvorum/base";
-import type { CheckpointPlace } from "./checkpoint/checkpoint-place.js";
+import { type CheckpointPlace, removeCheckpoint } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
@@ -83,7 +83,7 @@ async function scanAll(records: RecordStore, view: View): Promise<ReadIndex> {
   return { index: await restorer.scan(view), restorer };
 }
 
-/** Goes on from the checkpoint; undefined, with nothing changed, where none can be used. */
+/** Goes on from the checkpoint; undefined where there is none that can be used, and removes another. */
 async function resume(
   { records, checkpoints, log }: RestoreOptions,
   view: View,
@@ -109,6 +109,7 @@ async function resume(
     path: checkpoints.path,
     reason: String(problem),
   });
+  await removeCheckpoint(checkpoints);
   sizes.clear();
   return undefined;
 }
@@ -129,9 +130,13 @@ async function scanRest(
   const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes, appendixEnd };
   const index = await restorer.scan(view);
   if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
+  if (Math.max(restorer.lastMain, scheduled) < loaded.engineRevision) return undefined;
   // What has gone since is still in the checkpoint.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
   for (const _ of index.compact({ at: finished, unitsMax, dead }));
-  return fits(records, index, loaded.someKeys) ? { index, restorer, checkpoint } : undefined;
+  // A key that has changed since fits any engine now; so also then, unless that is compacted.
+  const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];
+  const isOwn = moments.every((at) => at < scheduled || fits(records, index, loaded.someKeys, at));
+  return isOwn ? { index, restorer, checkpoint } : undefined;
 }

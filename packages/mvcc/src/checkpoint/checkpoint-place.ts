@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 
 /**
@@ -32,6 +33,12 @@ export function encodeHeader(header: CheckpointHeader): Buffer {
 export function decodeHeader(payload: Buffer): CheckpointHeader | undefined {
   const header = JSON.parse(payload.toString("utf8")) as CheckpointHeader;
   return header.version === FORMAT_VERSION ? header : undefined;
+}
+
+/** For good: once the store has grown past it, one of another history may seem to fit. */
+export async function removeCheckpoint({ fs, path }: CheckpointPlace): Promise<void> {
+  for (const ending of [INDEX_ENDING, TOMBSTONES_ENDING]) await removeIfPresent(fs, path + ending);
+  await fs.syncDirectory(dirname(path));
 }
 
 /** A file that may be there or not. */

@@ -313,10 +313,39 @@ describe("the whole store is read", () => {
     await older.close();
     await expectWholeScan(older.disk, "another store", 10);
     lines = [];
+    await withCheckpoint();
     const other = await openStore();
     for (let i = 0; i < 30; i++) other.store.put(putOf(`other${i}`, "1"));
     await other.close();
     await expectWholeScan(other.disk, "another store", 30);
+  });
+
+  test("when the store has another history, in which the newest key has changed since", async () => {
+    await withCheckpoint();
+    const other = await openStore();
+    for (let i = 0; i < 19; i++) other.store.put(putOf(`k${i}`, "1"));
+    for (const key of ["own", "k19"]) other.store.put(putOf(key, "1"));
+    await other.close();
+    await expectWholeScan(other.disk, "another store", 21);
+    expect(await fs.list("/")).toEqual([]);
+  });
+
+  test("when the engine is older than a change that came while it was written", async () => {
+    const older = await openStore();
+    older.store.put(putOf("k0", "1"));
+    await older.close();
+    const opened = await open(new MemoryDisk());
+    const fileOpen = fs.open.bind(fs);
+    fs.open = (path, mode) => {
+      fs.open = fileOpen;
+      opened.store.put(putOf("k0", "2"));
+      return fileOpen(path, mode);
+    };
+    opened.store.put(putOf("k0", "1"));
+    expect(await line("wrote a checkpoint")).toMatchObject({ revision: 2 });
+    fs = fs.crash("keep");
+    await opened.close();
+    await expectWholeScan(older.disk, "another store", 1);
   });
 
   test("when what a compaction deletes could not be noted", async () => {
@@ -333,7 +362,7 @@ describe("the whole store is read", () => {
   });
 });
 
-test("damage in what a start has not read is found in the background", async () => {
+test("damage in what a start has not read is found in the background, past other errors", async () => {
   const disk = await withCheckpoint();
   const damage = new BackendError("CORRUPT", "a record of data.mdb is damaged");
   const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
@@ -346,15 +375,21 @@ test("damage in what a start has not read is found in the background", async () 
     };
     return { scan, close: () => whole.close() };
   };
+  let scans = 0;
   async function* damagedScan(): AsyncGenerator<ScanBatch> {
     yield* [];
-    throw damage;
+    throw scans++ === 0 ? new BackendError("IO", "too many open files") : damage;
   }
   let tell = (_: unknown): void => {};
   const told = new Promise<unknown>((resolve) => {
     tell = resolve;
   });
-  const checkpoints = { fs, path: PATH, onDamage: tell };
+  const checkpoints = {
+    fs,
+    path: PATH,
+    onDamage: tell,
+    isDamage: (error: unknown) => error === damage,
+  };
   const opened = await openStore({ disk, buffer: { backend }, store: { checkpoints } });
   expect(opened.store.stat().keys).toBe(20);
   expect(await told).toBe(damage);

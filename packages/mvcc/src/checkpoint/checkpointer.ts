@@ -30,6 +30,8 @@ export interface CheckpointOptions extends CheckpointPlace, DueOptions {
   readonly lookIntervalMs?: number;
   /** A stored record turned out to be damaged, which a start without a checkpoint would have seen. */
   readonly onDamage?: (error: unknown) => void;
+  /** Tells that from an error that may pass, as a lack of descriptors. Default: each is damage. */
+  readonly isDamage?: (error: unknown) => boolean;
 }
 
 /** The checkpoint that the next start would use. */
@@ -203,16 +205,29 @@ export class Checkpointer {
   /** Reads what the start has not, so that the engine finds damage though nobody asks for it. */
   async #checkRecords(upTo: number): Promise<void> {
     const { records, clock } = this.#state;
-    const { fs, path, onDamage } = this.#options.place;
+    const { fs, path, onDamage, isDamage = () => true } = this.#options.place;
     const pace = { pauseFactor: () => limits.pauseFactor, isStopped: () => this.#isStopped };
-    try {
-      for await (const _ of pacedScan({ records, clock, from: 0, upTo, ...pace }));
-    } catch (error) {
-      rethrowInvariant(error);
-      if (this.#isStopped) return;
-      // The next start reads everything, and ends at once with what is wrong.
-      await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
-      onDamage?.(error);
+    let failures = 0;
+    for (let from = 0; !this.#isStopped; await pause(clock, limits.pauseMsMax)) {
+      try {
+        for await (const batch of pacedScan({ records, clock, from, upTo, ...pace })) {
+          batch.moveTo(0);
+          from = batch.main;
+        }
+        return;
+      } catch (error) {
+        rethrowInvariant(error);
+        if (this.#isStopped) return;
+        if (!isDamage(error)) {
+          const text = "failed to check stored records; trying again";
+          if (failures++ === 0) this.#options.log?.(text, { error: String(error) });
+          continue;
+        }
+        // The next start reads everything, and ends at once with what is wrong.
+        await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
+        onDamage?.(error);
+        return;
+      }
     }
   }
 
@@ -309,7 +324,11 @@ export class Checkpointer {
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const appendix = () => this.#handOver(revision);
-    const flush = () => records.flush();
+    const flush = async (): Promise<number> => {
+      const { currentRevision } = this.#state;
+      await records.flush();
+      return currentRevision;
+    };
     const source = { index, sizes: records.sizes, header, slice, flush, appendix };
     const written = await writeCheckpoint(this.#options.place, source);
     if (written === undefined) return;

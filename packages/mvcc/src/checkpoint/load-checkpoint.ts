@@ -19,6 +19,8 @@ export interface LoadedCheckpoint {
   readonly index: TreeIndex;
   /** To look up in the engine, whether the checkpoint is its own. */
   readonly someKeys: readonly string[];
+  /** That the engine had reached when the file was whole; 0 where it does not say. */
+  readonly engineRevision: number;
   /** What compactions have deleted since, by revision. */
   readonly tombstones: readonly Tombstone[];
   /** Without the appendix. */
@@ -83,11 +85,13 @@ async function readIndex(
     if (kind === "header") header = decodeHeader(payload);
     if (header === undefined) return "it has another version";
     if (kind === "end") {
+      const engineRevision = payload.length === 0 ? 0 : new PayloadReader(payload).number();
       const appendix = await readAppendix(frames, { position: end, revision: header.revision });
       return {
         header,
         index: entries.end(),
         someKeys: entries.sample.keys,
+        engineRevision,
         sizeBytes: end,
         appendix,
       };

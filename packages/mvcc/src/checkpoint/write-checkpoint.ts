@@ -27,8 +27,9 @@ export interface CheckpointSource {
   /**
    * Makes all changes so far durable, where the index changes meanwhile. A key that has changed since
    * the revision is written without its lease, so the file is wrong for an engine without that change.
+   * @returns the revision that is durable then
    */
-  readonly flush?: () => Promise<void>;
+  readonly flush?: () => Promise<number>;
   /** What has come while it was written, asked for at the end. */
   readonly appendix?: () => AsyncIterable<AppendixFrame>;
 }
@@ -79,8 +80,9 @@ async function writeAll(
   const sizes = { kind: "sizes", slice: sizeSlices(source) } as const;
   for (const part of [keys, sizes])
     if (!(await writeSlices(output, source, part))) return undefined;
-  await source.flush?.();
-  await output.write("end", Buffer.alloc(0));
+  const end = new PayloadWriter();
+  if (source.flush !== undefined) end.number(await source.flush());
+  await output.write("end", end.take());
   const { sizeBytes } = output;
   let { revision } = source.header;
   for await (const { upTo, payload } of source.appendix?.() ?? []) {

@@ -240,7 +240,7 @@ function checkpointsOf(
 ): CheckpointOptions | undefined {
   if (engineDirectory === undefined) return undefined;
   const path = checkpointPath(engineDirectory);
-  return { fs, path, onDamage: onFault, ...indexCheckpoints };
+  return { fs, path, onDamage: onFault, isDamage, ...indexCheckpoints };
 }
 
 /** What `open` gives; when it fails, the engine is closed first. */
