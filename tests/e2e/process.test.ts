@@ -42,6 +42,8 @@ describe("a hangup", () => {
     await usual.exited;
     expect(usual.process.signalCode).toBe("SIGHUP");
     await write(kept, "v");
+    kept.process.kill("SIGUSR2");
+    await write(kept, "w");
   });
 
   test("leaves a watch of kvorumctl alone that was started with nohup", async () => {

@@ -96,7 +96,11 @@ export function createMetrics(options: MetricsOptions): Metrics {
   let page: Promise<string> | undefined;
   const text = async () => {
     registry ??= registryOf(all);
-    const loaded = await registry;
+    const loaded = await registry.catch((error: unknown) => {
+      // For want of a descriptor, say: the next request tries again.
+      registry = undefined;
+      throw error;
+    });
     if (page === undefined) {
       figures = options.figures();
       facts = options.facts();

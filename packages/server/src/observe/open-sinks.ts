@@ -8,6 +8,7 @@ import { RotatingFile } from "./rotating-file.js";
 
 const STDOUT = 1;
 const STDERR = 2;
+const NEWLINE = 0x0a;
 const FILE_MODE = 0o600;
 
 /** The sinks that the configuration asks for. @throws when a file can't be opened */
@@ -27,27 +28,35 @@ function openSink(output: string, config: LoggingConfig, clock: Clock): LogSink 
   return { write: descriptorSink(descriptor).write, close: () => closeSync(descriptor) };
 }
 
-function descriptorSink(descriptor: number): LogSink {
-  return { write: (line) => writeAll(descriptor, line), close: () => {} };
+/**
+ * Writes whole lines, however often a pipe takes only a part. A reader that is slow (EAGAIN) gets a
+ * little time, and none again until it has taken a line. When it goes on stalling or went away, or the
+ * disk is full, lines are lost, because a node must not stand still for its log.
+ */
+export function descriptorSink(descriptor: number): LogSink {
+  let isStalled = false;
+  let isCut = false;
+  const write = (line: string): void => {
+    const bytes = Buffer.from(isCut ? `\n${line}` : line, "utf8");
+    const done = writeAll(descriptor, bytes, isStalled ? 0 : observeLimits.stalledReaderWaitMsMax);
+    isStalled = done < bytes.length;
+    if (done > 0) isCut = bytes[done - 1] !== NEWLINE;
+  };
+  return { write, close: () => {} };
 }
 
-/**
- * Writes the whole line, however often a pipe takes only a part of it. A reader that is slow
- * (EAGAIN) gets a little time; when it goes on stalling or went away, or the disk is full, the line
- * is lost, because a node must not stand still for its log.
- */
-function writeAll(descriptor: number, line: string): void {
-  const bytes = Buffer.from(line, "utf8");
-  let waitedMs = 0;
-  for (let done = 0; done < bytes.length; ) {
+/** @returns the bytes that were written */
+function writeAll(descriptor: number, bytes: Buffer, waitMsMax: number): number {
+  let done = 0;
+  for (let waitedMs = 0; done < bytes.length; ) {
     try {
       done += writeSync(descriptor, bytes, done);
     } catch (error) {
-      const isStalled = (error as NodeJS.ErrnoException).code === "EAGAIN";
-      if (!isStalled || ++waitedMs > observeLimits.stalledReaderWaitMsMax) return;
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN" || ++waitedMs > waitMsMax) break;
       Atomics.wait(WAITER, 0, 0, 1);
     }
   }
+  return done;
 }
 
 /** Only there to be waited on, a millisecond at a time. */

@@ -1,8 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
-import { expect, onTestFinished, test } from "vitest";
+import { nodeClock } from "@kvorum/base/node";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RotatingFile } from "./rotating-file.js";
 
 test.each(["logs", "logs/a.log"])("the log goes on in a new file after %s was removed", (gone) => {
@@ -22,4 +23,28 @@ test.each(["logs", "logs/a.log"])("the log goes on in a new file after %s was re
   file.write("after\n");
   file.close();
   expect(readFileSync(path, "utf8")).toBe("after\n");
+});
+
+test("old files are put in order at the start, and all keep the rights of the log", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rotating-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [old, recent] = ["a-2020-01-01T00-00-00.000.log", "a-2999-01-01T00-00-00.000.log"];
+  for (const name of ["a.log", old, recent])
+    writeFileSync(join(directory, name), "line\n", { mode: 0o640 });
+  const rotation = {
+    maxSizeBytes: 8,
+    maxAgeMs: 1e9,
+    maxBackups: 0,
+    localTime: false,
+    compress: true,
+  };
+  const file = new RotatingFile({ path: join(directory, "a.log"), rotation, clock: nodeClock });
+  await vi.waitFor(() => expect(readdirSync(directory)).toEqual([`${recent}.gz`, "a.log"]));
+  const { mode } = statSync(join(directory, "a.log"));
+  file.write("next\n");
+  file.close();
+  const packed = expect.stringMatching(/gz$/);
+  await vi.waitFor(() => expect(readdirSync(directory)).toEqual([packed, packed, "a.log"]));
+  for (const name of readdirSync(directory))
+    expect(statSync(join(directory, name)).mode).toBe(mode);
 });

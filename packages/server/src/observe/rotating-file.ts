@@ -2,12 +2,15 @@ import {
   closeSync,
   createWriteStream,
   existsSync,
+  fchmodSync,
+  fchownSync,
   fstatSync,
   mkdirSync,
   openSync,
   readdirSync,
   renameSync,
   rmSync,
+  type Stats,
   writeSync,
 } from "node:fs";
 import { open, rm } from "node:fs/promises";
@@ -45,6 +48,16 @@ export class RotatingFile implements LogSink {
     this.#options = options;
     this.#descriptor = openToAppend(options.path);
     this.#sizeBytes = fstatSync(this.#descriptor).size;
+    try {
+      // A quiet member may not rotate for months.
+      this.#removeOld();
+      const plain = listBackups(options.path).filter(({ file }) => !file.endsWith(".gz"));
+      if (!options.rotation.compress) return;
+      for (const { file } of plain) void pack(join(dirname(options.path), file));
+    } catch (error) {
+      // Files of somebody else, say: they stay, and are no reason not to start.
+      if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+    }
   }
 
   write(line: string): void {
@@ -72,6 +85,7 @@ export class RotatingFile implements LogSink {
     const old = this.#descriptor;
     this.#descriptor = openToAppend(path);
     this.#sizeBytes = 0;
+    if (isThere) giveRights(this.#descriptor, fstatSync(old));
     closeSync(old);
     if (isThere && rotation.compress) void pack(backup);
     this.#removeOld();
@@ -98,6 +112,16 @@ function openToAppend(path: string): number {
   return openSync(path, "a", FILE_MODE);
 }
 
+/** Whoever may read the log, such as a shipper by its group, may read the next file too. */
+function giveRights(descriptor: number, { mode, uid, gid }: Stats): void {
+  try {
+    fchownSync(descriptor, uid, gid);
+    fchmodSync(descriptor, mode);
+  } catch {
+    // Not this user's to give: the file stays his alone.
+  }
+}
+
 /** The rotated files of `path`, oldest first; packed ones too. */
 function listBackups(path: string): { readonly file: string; readonly stamp: string }[] {
   const { dir, name, ext } = parse(path);
@@ -119,11 +143,10 @@ async function pack(path: string): Promise<void> {
   const packed = `${path}.gz`;
   try {
     const source = await open(path);
-    await pipeline(
-      source.createReadStream(),
-      createGzip(),
-      createWriteStream(packed, { mode: FILE_MODE }),
-    );
+    const rights = fstatSync(source.fd);
+    const target = createWriteStream(packed, { mode: FILE_MODE });
+    target.once("open", (descriptor) => giveRights(descriptor, rights));
+    await pipeline(source.createReadStream(), createGzip(), target);
     await rm(path);
   } catch {
     await rm(packed, { force: true }).catch(() => {});

@@ -40,6 +40,8 @@ export class Stopper {
   listen(): void {
     // Set by bin/kvorum.js when SIGHUP was ignored at the start: so it stays.
     if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
+    // etcd ignores it, so a script that rotates logs may send it.
+    process.on("SIGUSR2", () => {});
     for (const signal of STOP_SIGNALS) {
       process.on(signal, () => this.#stopAt(signal).catch(this.#options.onFault));
     }

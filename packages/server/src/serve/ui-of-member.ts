@@ -37,6 +37,7 @@ export function uiOfMember(options: UiOfMemberOptions): MemberUi {
           else host.pages(request, response);
         },
         (error: unknown) => {
+          opened = undefined;
           options.logger.error("failed to load the page", { error });
           respondError(response, 500, "The page can't be loaded; the log says why.");
         },
