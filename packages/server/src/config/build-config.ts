@@ -172,7 +172,7 @@ function serviceParts(values: FlagValues) {
       skipClientSanVerification: values.bool("peer-skip-client-san-verification"),
     },
     grpc: {
-      concurrentStreamsMax: values.number("max-concurrent-streams"),
+      concurrentStreamsMax: values.number("max-concurrent-streams") || 0xffff_ffff,
       keepalive: {
         minTimeMs: values.durationMs("grpc-keepalive-min-time"),
         intervalMs: values.durationMs("grpc-keepalive-interval"),

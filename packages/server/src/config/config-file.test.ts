@@ -26,6 +26,27 @@ describe("a configuration file", () => {
     expect(parse(`name: ${name}`)).toMatchObject({ kind: "run", config: { member: { name } } });
   });
 
+  it("takes what templates and k3s write", () => {
+    const text = `socket-options: {reuse-address: true, reuse-port: true}
+initial-cluster-state: ''
+self-signed-cert-validity: 0
+max-concurrent-streams: 0
+enable-log-rotation: true
+log-outputs: [a.log]
+log-rotation-config-json: '{"MaxBackups": 3, "maxage": null}'
+---
+name: second`;
+    expect(parse(text)).toMatchObject({
+      config: {
+        member: { name: "default" },
+        clustering: { initialClusterState: "new" },
+        clientTls: { selfSignedValidityYears: 1 },
+        grpc: { concurrentStreamsMax: 0xffff_ffff },
+        logging: { rotation: { maxBackups: 3, maxAgeMs: 0 } },
+      },
+    });
+  });
+
   it("is told of keys that mean nothing, wherever they stand", () => {
     const text = "Name: m\nnmae: x\nclient-transport-security: {cert-file: c, cert: {a: b}}\n1: 2";
     const result = parse(text);

@@ -66,7 +66,9 @@ function toDocument(text: string): Json {
   let document: unknown;
   try {
     const parsed = parseDocument(text, { version: "1.1", uniqueKeys: false, logLevel: "error" });
-    if (parsed.errors.length > 0) throw parsed.errors[0];
+    // etcd reads the first document, as of a file that ends with "---".
+    const problem = parsed.errors.find(({ code }) => code !== "MULTIPLE_DOCS");
+    if (problem !== undefined) throw problem;
     visit(parsed, { Scalar: (_key, scalar) => keepText(scalar) });
     document = parsed.toJS();
   } catch (error) {
@@ -84,12 +86,19 @@ function keepText(scalar: import("yaml").Scalar): void {
   if (Number.isNaN(value) || value instanceof Date || format === "TIME") scalar.value = source;
 }
 
+/** Go's zero values, which templates leave and etcd takes for the default. */
+const UNSET = new Map<FlagName, unknown>([
+  ["initial-cluster-state", ""],
+  ["self-signed-cert-validity", 0],
+]);
+
 function readValues(document: Json): FlagValues {
   const values = new FlagValues();
   const rows = flags.filter((flag) => flag.yaml !== null);
   for (const flag of rows.sort((left, right) => (left.yaml! < right.yaml! ? -1 : 1))) {
     const found = find(document, flag.yaml!.split("."));
     if (found === undefined || found === null || isNonsense(flag, found)) continue;
+    if (UNSET.get(flag.name) === found) continue;
     values.set(flag.name, toValue(flag, found));
   }
   return values;

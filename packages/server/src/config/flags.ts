@@ -122,9 +122,6 @@ const g = inSection("General");
 const old = <Name extends string>(name: Name) =>
   inSection("Legacy")(name, "string", "", "Has no effect.", { status: "ignored", yaml: null });
 
-function later(yaml?: string | null, secret = false): FlagOptions {
-  return yaml === undefined ? { ...LATER, secret } : { ...LATER, yaml, secret };
-}
 const inClientTls = (key: string): FlagOptions => ({ yaml: `client-transport-security.${key}` });
 const inPeerTls = (key: string): FlagOptions => ({ yaml: `peer-transport-security.${key}` });
 
@@ -159,7 +156,7 @@ const table = [
   m("grpc-keepalive-min-time", "duration", "5s", "Clients that ping more often than this are disconnected; 0 sets no limit."),
   m("grpc-keepalive-interval", "duration", "2h", "Idle time after which a client is pinged; 0 never."),
   m("grpc-keepalive-timeout", "duration", "20s", "Time a pinged client has to answer; 0 for ever."),
-  m("socket-reuse-port", "bool", "false", "Set SO_REUSEPORT on the listeners.", later("socket-options.reuse-port")),
+  m("socket-reuse-port", "bool", "false", "Set SO_REUSEPORT on the listeners.", { yaml: "socket-options.reuse-port", status: "ignored" }),
   m("socket-reuse-address", "bool", "false", "Set SO_REUSEADDR on the listeners (always set here).", { yaml: "socket-options.reuse-address" }),
   m("enable-grpc-gateway", "bool", "true", "Serve the JSON form of the API under /v3/."),
   m("raft-read-timeout", "duration", "5s", "Read timeout of peer connections, at least 5s.", NO_KEY),

@@ -80,7 +80,9 @@ function readRotation(outputs: readonly string[], json: string): LogRotation | s
   if (typeof parsed !== "object" || parsed === null) {
     return `invalid log rotation config: not an object: ${json}`;
   }
-  const fields = parsed as Readonly<Record<string, unknown>>;
+  // As Go's decoder: names in any case, and null leaves the default.
+  const given = Object.entries(parsed).filter(([, value]) => value !== null);
+  const fields = Object.fromEntries(given.map(([name, value]) => [name.toLowerCase(), value]));
   for (const [name, value] of Object.entries(fields)) {
     const wanted = name === "localtime" || name === "compress" ? "boolean" : "number";
     const known = ["maxsize", "maxage", "maxbackups", "localtime", "compress"].includes(name);
