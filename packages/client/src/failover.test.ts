@@ -240,6 +240,39 @@ test("who waits for the login of another call keeps to his own time-out and sign
   await expect(kv.get("a", { signal })).rejects.toMatchObject({ code: "CANCELLED" });
 });
 
+test("a time-out beyond what gRPC can say is none", async () => {
+  const { kv } = client({ endpoints: [await server(answering)] });
+  await expect(kv.get("a", { timeoutMs: Number.MAX_SAFE_INTEGER })).resolves.toBeDefined();
+});
+
+test("a read goes on at the next endpoint, however late the first has failed", async () => {
+  let calls = 0;
+  const range: typeof answering.range = (call, done) => {
+    if (calls++ > 0) answering.range!(call, done);
+    else setTimeout(() => done({ code: status.UNAVAILABLE, details: "gone" }), 300);
+  };
+  const endpoints = [await server({ range }), await server({ range })];
+  await client({ endpoints, dialTimeoutMs: 200 }).kv.get("a");
+  expect(calls).toBe(2);
+});
+
+test("a lock that is given up does not wait its TTL for a server that stands still", async () => {
+  const giveUp = new AbortController();
+  const granted = etcdserverpb.LeaseGrantResponse.create({
+    header: headerAt(1),
+    ID: 1n,
+    TTL: 3600,
+  });
+  const endpoint = await server({
+    leaseGrant: (_call, done) => done(null, granted),
+    leaseKeepAlive: (stream) => void stream.on("error", () => undefined),
+    txn: () => giveUp.abort(),
+    leaseRevoke: () => undefined,
+  });
+  const locked = client({ endpoints: [endpoint] }).lock("l", { signal: giveUp.signal });
+  await expect(locked).rejects.toMatchObject({ code: "CANCELLED" });
+});
+
 test("requests under way fail when the client is closed", async () => {
   const endpoint = await server({ range: () => undefined });
   const made = client({ endpoints: [endpoint] });

@@ -150,3 +150,13 @@ test("a lease that the user may not renew takes no other along", async () => {
   expect(await Promise.all(outcomes)).toEqual([2n, 3n, 4n, "PERMISSION_DENIED", 7n]);
   expect(await Promise.race([first.ended, "kept"])).toBe("kept");
 });
+
+test("a lease whose time is known outlives a late break before its first renewal", async () => {
+  const clock = new SimulatedClock();
+  const { lease } = client(await leaseServer(["break", 60]), clock);
+  const first = lease.keepAlive(5n, { ttlSeconds: 60 })[Symbol.asyncIterator]().next();
+  clock.advance(2_100);
+  const ticking = setInterval(() => clock.advance(50), 5);
+  closers.push(() => clearInterval(ticking));
+  expect((await first).value).toMatchObject({ TTL: 60 });
+});

@@ -23,10 +23,9 @@ interface Kept {
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
   expiresMs: number;
-  isAnswered: boolean;
   /** How long a renewal may stay unanswered before another endpoint is asked. */
   patienceMs: number;
-  /** Before the first answer: when to stop trying. */
+  /** While nobody knows what the lease has left: when to stop trying. */
   readonly dialDeadlineMs: number;
 }
 
@@ -81,7 +80,6 @@ export class LeaseKeeper {
       listeners: new Set([listener]),
       timer: undefined,
       expiresMs: nowMs + leftMs,
-      isAnswered: false,
       patienceMs: limits.firstRenewalMs,
       dialDeadlineMs: nowMs + this.#transport.dialTimeoutMs,
     };
@@ -145,7 +143,6 @@ export class LeaseKeeper {
       this.#end(kept, undefined);
       return;
     }
-    kept.isAnswered = true;
     const ttlMs = response.TTL * 1_000;
     kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
     kept.timer?.clear();
@@ -161,7 +158,7 @@ export class LeaseKeeper {
     const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
-      const isLate = !kept.isAnswered && now >= kept.dialDeadlineMs;
+      const isLate = kept.expiresMs === Number.POSITIVE_INFINITY && now >= kept.dialDeadlineMs;
       const isSuspect = isOfOne && asked.has(kept.id);
       if (isSuspect) this.#suspects.add(kept.id);
       const isHopeless = isOfOne ? isSuspect && asked.size === 1 : isFinal || isLate;

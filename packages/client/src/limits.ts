@@ -1,5 +1,7 @@
 /** Limits and periods of the client; the sources are the defaults of etcd's clientv3. */
 export const limits = {
+  /** A longer time-out is one without an end; the most that gRPC's header says, 99,999,999 hours. */
+  timeoutMsMax: 99_999_999 * 3_600_000,
   /** Attempts of one request that may have reached a server; clientv3's defaultUnaryMaxRetries. */
   attemptsMax: 100,
   /** Wait after every endpoint has failed once; clientv3's defaultBackoffWaitBetween. */

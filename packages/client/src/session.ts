@@ -66,8 +66,8 @@ export class Session {
       return await use(session, given === undefined ? lost : AbortSignal.any([given, lost]));
     } catch (error) {
       const why = session.lost.aborted ? session.lost.reason : error;
-      // Where that can't be done either, the keys go when the lease runs out.
-      await session.end().catch(() => undefined);
+      // Where that can't be done soon, the keys go when the lease runs out.
+      await session.end({ timeoutMs: limits.dialTimeoutMs }).catch(() => undefined);
       throw asClientError(why);
     }
   }
@@ -81,11 +81,11 @@ export class Session {
    * Revokes the lease, and with it deletes its keys; of one that is gone already, nothing is left
    * to do. Should it fail, it may be called again, and the lease runs out within its TTL.
    */
-  async end(): Promise<void> {
+  async end({ timeoutMs = this.#ttlMs } = {}): Promise<void> {
     this.#isEnded = true;
     this.#keepAlive.stop();
     try {
-      await this.#client.lease.revoke(this.lease, { timeoutMs: this.#ttlMs });
+      await this.#client.lease.revoke(this.lease, { timeoutMs });
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== "NOT_FOUND") throw error;
     }

@@ -22,6 +22,9 @@ type Unary<Request, Response> = handleUnaryCall<Request, Response>;
 type Bidi<Request, Response> = handleBidiStreamingCall<Request, Response>;
 
 export interface FakeHandlers {
+  readonly leaseGrant?: Unary<etcdserverpb.LeaseGrantRequest, etcdserverpb.LeaseGrantResponse>;
+  readonly leaseRevoke?: Unary<etcdserverpb.LeaseRevokeRequest, etcdserverpb.LeaseRevokeResponse>;
+  readonly txn?: Unary<etcdserverpb.TxnRequest, etcdserverpb.TxnResponse>;
   readonly range?: Unary<etcdserverpb.RangeRequest, etcdserverpb.RangeResponse>;
   readonly rangeStream?: handleServerStreamingCall<
     etcdserverpb.RangeRequest,

@@ -221,7 +221,8 @@ export class Transport {
   #begin(options: RelayedOptions, wantsLeader = () => true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
-    const timeoutMs = options.timeoutMs ?? this.#requestTimeoutMs;
+    const givenMs = options.timeoutMs ?? this.#requestTimeoutMs;
+    const timeoutMs = givenMs !== undefined && givenMs > limits.timeoutMsMax ? Infinity : givenMs;
     const now = this.clock.nowMs();
     return {
       endpoint: options.endpoint,
@@ -317,9 +318,10 @@ export class Transport {
   /** Waits a little once every endpoint has failed. @throws ClientError when time is up */
   async #beforeRetry(call: Call, error: ClientError, attempt: number): Promise<void> {
     const now = this.clock.nowMs();
-    if (call.deadlineMs === undefined && now >= call.dialDeadlineMs) throw error;
     const { count } = this.#connections;
     const rounds = call.endpoint === undefined ? attempt / count : attempt;
+    // Each endpoint has its try, however long another has taken.
+    if (call.deadlineMs === undefined && now >= call.dialDeadlineMs && rounds >= 1) throw error;
     if (!Number.isInteger(rounds)) return;
     const leftMs = (call.deadlineMs ?? call.dialDeadlineMs) - now;
     const waitMs = Math.min(limits.retryWaitMs * 2 ** (rounds - 1), limits.retryWaitMsMax, leftMs);
