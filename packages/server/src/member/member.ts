@@ -301,7 +301,10 @@ export class Member {
       send: (messages) => this.#peers.send(messages),
       onLateHeartbeat: (to, exceededMs) => this.#log.lateHeartbeat(to, exceededMs),
       snapshots: {
-        save: (snapshot) => this.#snapshots.taker.save(snapshot),
+        save: (snapshot) => {
+          this.#membership.changes.snapshotCame();
+          return this.#snapshots.taker.save(snapshot);
+        },
         install: async (snapshot) => {
           await this.#snapshots.taker.install(snapshot);
           this.#membership.publisher.repeat();

@@ -171,3 +171,19 @@ test("changes beyond the bound are refused, until one of those that wait is over
   await clock.run(0);
   expect(taken.outcome).toBe("waiting");
 });
+
+test("an update that is silent is not proposed again, since both would be applied", async () => {
+  const change = { type: ConfChangeType.UpdateNode, nodeId: 5n, context: new Uint8Array(0) };
+  const outcome = changes.propose(change, { check: () => undefined, caller }).catch(String);
+  await clock.run(3 * TIMEOUT_MS);
+  expect(proposedIds()).toEqual([5n]);
+  expect(await outcome).toMatch("request timed out");
+});
+
+test("what may stand in a snapshot is neither proposed again nor called refused", async () => {
+  const [first, second] = [remove(5n), remove(6n)];
+  changes.snapshotCame();
+  await clock.run(TIMEOUT_MS / 2);
+  expect([first.outcome, second.outcome]).toEqual(["etcdserver: request timed out", "waiting"]);
+  expect(proposedIds()).toEqual([5n, 6n]);
+});

@@ -1,6 +1,6 @@
 import { type ApiErrorName, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
-import type { ConfChange, RawNode } from "@kvorum/raft";
+import { type ConfChange, ConfChangeType, type RawNode } from "@kvorum/raft";
 import type { ProposalIds } from "../consensus/proposal-ids.js";
 import { serverLimits } from "../limits.js";
 import type { ConfChangeOutcome } from "./change-members.js";
@@ -58,7 +58,8 @@ const AFTER_LOSS_MS = 250;
  * right behind another member's becomes an empty entry, and in etcd its caller waits in vain. Here
  * it is proposed again, after the checks have been made anew, as the change before may have made it
  * one that must be refused. Should the first proposal turn up after all, it is refused when it is
- * applied, like any second change of the same kind.
+ * applied, like any second change of the same kind. A second update would not be, and might undo a
+ * later one: so an update that is only silent is not proposed again.
  */
 export class ConfChanges {
   readonly #options: ConfChangesOptions;
@@ -134,6 +135,11 @@ export class ConfChanges {
     }
   }
 
+  /** A leader's snapshot has come, in which what is on its way may have happened unseen. */
+  snapshotCame(): void {
+    for (const [id, { againMs }] of this.#waiting) if (againMs > 0) this.#settle(id, "timeout");
+  }
+
   stop(): void {
     for (const id of [...this.#waiting.keys()]) this.#settle(id, "stopped");
   }
@@ -145,7 +151,8 @@ export class ConfChanges {
   }
 
   #offerAgain(id: bigint, waiting: Waiting): void {
-    const refusal = waiting.check();
+    const mayDouble = waiting.isUnderWay && waiting.change.type === ConfChangeType.UpdateNode;
+    const refusal = mayDouble ? "timeout" : waiting.check();
     if (refusal === undefined) this.#offer(waiting);
     // A refusal says that nothing will happen. But "not leader" sends a promotion on to the next.
     else this.#settle(id, waiting.isUnderWay && refusal !== "notLeader" ? "timeout" : refusal);
