@@ -1,5 +1,5 @@
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
-import { createPrng, MemoryFileSystem } from "@kvorum/base";
+import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { importBolt } from "./import-bolt.js";
 import { saveSnapshot } from "./save-snapshot.js";
@@ -161,4 +161,16 @@ describe("importing", () => {
       importBolt({ file: await fs.open(PATH, "read"), backend: target }),
     ).rejects.toThrow(`${PATH}: page ${page}: `);
   });
+});
+
+test("a small store on a disk that is nearly full is sent without a spool", async () => {
+  const { backend, view, state } = await watchedView();
+  const plain = await collect(await saveSnapshot(await backend.view()));
+  Object.assign(fs, { freeBytes: async () => 1_000_000 });
+  fs.inject({ operation: "write", code: "ENOSPC", pathPart: "tmp1" });
+  const classes = [{ atMostBytes: Number.POSITIVE_INFINITY, count: 3_000, bytes: 1_000_000 }];
+  const bucket = { bucket: "key", keyBytesMax: 18, classes, onExceeded() {} } as const;
+  const bounded = { bucket, clock: new SimulatedClock() };
+  const sent = await collect(await saveSnapshot(view, { fs, path: "/snapshots/tmp1" }, bounded));
+  expect([sent.equals(plain), state.closed]).toEqual([true, 1]);
 });

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { View } from "@kvorum/backends";
 import {
   type BoltStream,
@@ -11,6 +12,7 @@ import {
 import type { Clock, File } from "@kvorum/base";
 import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
+import { SPOOL_FREE_BYTES_MIN } from "./limits.js";
 import { runAhead } from "./run-ahead.js";
 import { createAnew, type SpoolPlace } from "./spool-place.js";
 
@@ -37,7 +39,7 @@ export type SnapshotProgress = (progress: {
  * - with a bound of its largest bucket that is of use, the stream begins at once, and what the
  *   receiver has not taken waits in memory and then in the spool, see `runAhead`;
  * - without one, the database is made in the spool and the stream begins when it is whole, because
- *   its first page says how long it is.
+ *   its first page says how long it is; on a disk that is nearly full a scan finds that out instead.
  *
  * Without a spool the view is scanned twice and needs no disk; it is closed when the stream ends.
  *
@@ -98,6 +100,10 @@ async function saveThrough(
   let stream: BoltStream | undefined;
   try {
     stream = await snapshotStreamWithin(view, bounded.bucket);
+    // A spool that fills the disk would end the member.
+    const freeBytes = await spool.fs.freeBytes?.(dirname(spool.path));
+    if (freeBytes !== undefined && freeBytes < SPOOL_FREE_BYTES_MIN)
+      stream ??= await snapshotStream(view);
   } catch (error) {
     await view.close();
     throw error;

@@ -43,8 +43,17 @@ export async function secureLog(fs: FileSystem, directory: string): Promise<void
 async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<void> {
   const path = join(directory, name);
   const temporary = join(directory, "0.tmp");
-  if ((await fs.stat(temporary)) !== undefined) await fs.remove(temporary);
-  await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
+  // The disk may be full, and a segment that was made ahead has the room that is needed.
+  for (const each of [temporary, join(directory, "1.tmp")]) {
+    if ((await fs.stat(each)) !== undefined) await fs.remove(each);
+  }
+  try {
+    await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
+  } catch (error) {
+    // Of two errors the first says what is wrong.
+    await fs.remove(temporary).catch(() => {});
+    throw error;
+  }
   await fs.rename(temporary, path);
 }
 
