@@ -56,6 +56,11 @@ export class ScanThread {
     return this.#references === 0;
   }
 
+  /** It has failed, as for want of a descriptor, or was closed; another one may serve. */
+  get isGone(): boolean {
+    return this.#gone !== undefined;
+  }
+
   /** Keeps the process alive until `work` of the thread has settled. */
   async held<T>(work: Promise<T>): Promise<T> {
     this.#hold();

@@ -20,6 +20,7 @@ export class ViewThread {
 
   /** The store as it is now; to be called while nothing is written. */
   async view(health: Health, onClose: (view: ThreadView) => void): Promise<ThreadView> {
+    if (this.#thread?.isGone) this.#thread = undefined;
     this.#thread ??= new ScanThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/define/view-worker.js", import.meta.url),

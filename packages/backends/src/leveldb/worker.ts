@@ -39,7 +39,7 @@ const OWN_REQUESTS: ReadonlySet<ThreadRequest["kind"]> = new Set([
   "closeStore",
 ]);
 /**
- * Set by the first failure; everything after it is refused, because it was asked without knowing.
+ * Set by the first failure of a commit, or by damage; everything after it is refused, because it was asked without knowing.
  */
 let failure: SentError | undefined;
 /**
@@ -95,6 +95,7 @@ async function answer(request: ThreadRequest): Promise<void> {
   let share: number | undefined;
   let backlog: Backlog | undefined;
   let tables: LiveTable[] | undefined;
+  let error: SentError | undefined;
   try {
     if (request.kind === "span") isSpanning = request.isOn;
     else if (request.kind === "cut") bounds = boundsOfParts(manifest!.read(), request.partBytes);
@@ -103,10 +104,12 @@ async function answer(request: ThreadRequest): Promise<void> {
     else if (request.kind === "unused") share = unusedIn(request);
     else if (request.kind === "closeStore") await close();
     else if (failure === undefined) await write(Buffer.from(request.packed, 0, request.length));
-  } catch (error) {
-    failure ??= sentError(error, directory);
+  } catch (cause) {
+    error = sentError(cause, directory);
+    // A look that fails, as for want of a descriptor, has changed nothing.
+    if (request.kind === "commit" || error.code === "CORRUPT") failure ??= error;
   }
-  const answered = { packed, bounds, unusedShare: share, backlog, tables, error: failure };
+  const answered = { packed, bounds, unusedShare: share, backlog, tables, error: failure ?? error };
   const message: ThreadAnswer = { kind: "done", id: request.id, ...answered };
   port!.postMessage(message, packed === undefined ? [] : [packed]);
 }

@@ -265,6 +265,7 @@ export class LmdbBackend implements FastBackend {
   /** Started with the first use, as that for commits is: a store that is only written needs none. */
   #thread(): ScanThread {
     this.#idleCheck.used();
+    if (this.#startedThread?.isGone) this.#startedThread = undefined;
     this.#startedThread ??= new ScanThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/lmdb/worker.js", import.meta.url),

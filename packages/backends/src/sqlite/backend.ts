@@ -210,6 +210,7 @@ export class SqliteBackend implements FastBackend {
 
   #scans(): ScanThread {
     this.#idleCheck.used();
+    if (this.#startedScans?.isGone) this.#startedScans = undefined;
     this.#startedScans ??= this.#startScans();
     return this.#startedScans;
   }
