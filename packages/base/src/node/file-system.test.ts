@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { fileSystemSuite } from "../sim/test-file-system.js";
 import { nodeFileSystem } from "./file-system.js";
@@ -35,8 +35,14 @@ test("a directory that the system doesn't let anyone make is an error, not a wai
   await expect(nodeFileSystem.makeDirectory(path)).rejects.toThrow(/ENOENT|EACCES|EROFS|EPERM/);
 });
 
-test("directories with a new parent in common are made at the same time", async () => {
-  const paths = Array.from({ length: 400 }, (_, i) => join(base, `new${i >> 3}`, "a", `${i}`));
-  await Promise.all(paths.map((path) => nodeFileSystem.makeDirectory(path)));
-  expect(paths.every((path) => statSync(path).isDirectory())).toBe(true);
+test("a directory is made although somebody else makes its parent at the same time", async () => {
+  for (let round = 0; round < 20; round++) {
+    const path = join(base, `new${round}`, "child");
+    const made = nodeFileSystem.makeDirectory(path);
+    // Its first try fails meanwhile, and it hears of that only afterwards.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
+    mkdirSync(dirname(path));
+    await made;
+    expect(statSync(path).isDirectory()).toBe(true);
+  }
 });
