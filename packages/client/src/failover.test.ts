@@ -258,6 +258,7 @@ test("a read goes on at the next endpoint, however late the first has failed", a
 
 test("a lock that is given up does not wait its TTL for a server that stands still", async () => {
   const giveUp = new AbortController();
+  const revocations: { getDeadline(): Date | number }[] = [];
   const granted = etcdserverpb.LeaseGrantResponse.create({
     header: headerAt(1),
     ID: 1n,
@@ -267,10 +268,11 @@ test("a lock that is given up does not wait its TTL for a server that stands sti
     leaseGrant: (_call, done) => done(null, granted),
     leaseKeepAlive: (stream) => void stream.on("error", () => undefined),
     txn: () => giveUp.abort(),
-    leaseRevoke: () => undefined,
+    leaseRevoke: (call) => void revocations.push(call),
   });
   const locked = client({ endpoints: [endpoint] }).lock("l", { signal: giveUp.signal });
   await expect(locked).rejects.toMatchObject({ code: "CANCELLED" });
+  expect(Number(revocations[0]!.getDeadline())).toBeGreaterThan(Date.now() + 600_000);
 });
 
 test("requests under way fail when the client is closed", async () => {

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { asClientError, ClientError } from "./client-error.js";
 import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
@@ -66,8 +67,9 @@ export class Session {
       return await use(session, given === undefined ? lost : AbortSignal.any([given, lost]));
     } catch (error) {
       const why = session.lost.aborted ? session.lost.reason : error;
-      // Where that can't be done soon, the keys go when the lease runs out.
-      await session.end({ timeoutMs: limits.dialTimeoutMs }).catch(() => undefined);
+      // That goes on in the background if it takes long. Where it fails, the lease runs out.
+      const ended = session.end().catch(() => undefined);
+      await Promise.race([ended, once(AbortSignal.timeout(limits.dialTimeoutMs), "abort")]);
       throw asClientError(why);
     }
   }
@@ -81,11 +83,11 @@ export class Session {
    * Revokes the lease, and with it deletes its keys; of one that is gone already, nothing is left
    * to do. Should it fail, it may be called again, and the lease runs out within its TTL.
    */
-  async end({ timeoutMs = this.#ttlMs } = {}): Promise<void> {
+  async end(): Promise<void> {
     this.#isEnded = true;
     this.#keepAlive.stop();
     try {
-      await this.#client.lease.revoke(this.lease, { timeoutMs });
+      await this.#client.lease.revoke(this.lease, { timeoutMs: this.#ttlMs });
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== "NOT_FOUND") throw error;
     }
