@@ -165,6 +165,7 @@ test("of two members that make the same log at once one is refused before it beg
   for (const end of ends) if (end.status === "fulfilled") await end.value.stop();
   const refusals = ends.flatMap((end) => (end.status === "rejected" ? [end.reason.message] : []));
   expect(refusals).toEqual([expect.stringContaining("data.lock: another process uses")]);
+  expect(existsSync(`${flags["wal-dir"]}.lock`)).toBe(false);
 });
 
 const BUILT = JSON.stringify(new URL("../dist/embed.js", import.meta.url).href);

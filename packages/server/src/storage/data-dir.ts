@@ -73,14 +73,17 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
   const held = [await lock(paths.memberDirectory)];
+  let making: DirectoryLock | undefined;
   const release = async (): Promise<void> => {
-    for (const each of held.toReversed()) await each.release();
+    try {
+      await making?.release();
+    } finally {
+      for (const each of held.toReversed()) await each.release();
+    }
   };
   try {
     const { isRestart, directory, version } = await prepare(paths, options);
-    // A new log is made beside its place and renamed, which two members must not do at once.
-    if (walDir && !isRestart)
-      held.push(await lock(join(dirname(walDir), `${basename(walDir)}.lock`)));
+    if (walDir && !isRestart) making = await lockMaking(fs, walDir, lock);
     return {
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
@@ -91,6 +94,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       },
       async lockLog() {
         held.push(await lock(paths.walDirectory));
+        await making?.release();
       },
       release,
     };
@@ -99,6 +103,31 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     if (cause instanceof BackendError) throw cause;
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
+}
+
+/**
+ * A new log is made beside its place and renamed, which two members must not do at once. The lock is a
+ * directory beside it too, and goes when it is released.
+ */
+async function lockMaking(
+  fs: FileSystem,
+  walDir: string,
+  lock: (directory: string) => Promise<DirectoryLock>,
+): Promise<DirectoryLock> {
+  const path = join(dirname(walDir), `${basename(walDir)}.lock`);
+  const held = await lock(path);
+  let isHeld = true;
+  return {
+    async release() {
+      if (!isHeld) return;
+      isHeld = false;
+      try {
+        if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
+      } finally {
+        await held.release();
+      }
+    },
+  };
 }
 
 /**
