@@ -109,7 +109,8 @@ async function resume(
     path: checkpoints.path,
     reason: String(problem),
   });
-  await removeCheckpoint(checkpoints);
+  // One that could not be read may be sound.
+  if (typeof problem === "string") await removeCheckpoint(checkpoints);
   sizes.clear();
   return undefined;
 }

@@ -330,6 +330,13 @@ describe("the whole store is read", () => {
     expect(await fs.list("/")).toEqual([]);
   });
 
+  test("when it can't be opened for once; it stays for the next start", async () => {
+    const disk = await withCheckpoint();
+    fs.inject({ operation: "open", code: "EIO", pathPart: "index" });
+    await expectWholeScan(disk, "EIO");
+    expect(await fs.list("/")).toEqual(["checkpoint-db.index"]);
+  });
+
   test("when the engine is older than a change that came while it was written", async () => {
     const older = await openStore();
     older.store.put(putOf("k0", "1"));
