@@ -28,6 +28,7 @@ export interface RotatingFileOptions {
 }
 
 const FILE_MODE = 0o600;
+const GROUP_RIGHTS = 0o070;
 const STAMP = /^(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3})$/;
 
 /**
@@ -39,6 +40,7 @@ export class RotatingFile implements LogSink {
   readonly #options: RotatingFileOptions;
   #descriptor: number;
   #sizeBytes: number;
+  #packing = Promise.resolve();
 
   /**
    * Makes the directories above the file that are missing, as lumberjack does.
@@ -53,7 +55,7 @@ export class RotatingFile implements LogSink {
       this.#removeOld();
       const plain = listBackups(options.path).filter(({ file }) => !file.endsWith(".gz"));
       if (!options.rotation.compress) return;
-      for (const { file } of plain) void pack(join(dirname(options.path), file));
+      for (const { file } of plain) this.#pack(join(dirname(options.path), file));
     } catch (error) {
       // Files of somebody else, say: they stay, and are no reason not to start.
       if ((error as NodeJS.ErrnoException).code === undefined) throw error;
@@ -87,8 +89,13 @@ export class RotatingFile implements LogSink {
     this.#sizeBytes = 0;
     if (isThere) giveRights(this.#descriptor, fstatSync(old));
     closeSync(old);
-    if (isThere && rotation.compress) void pack(backup);
+    if (isThere && rotation.compress) this.#pack(backup);
     this.#removeOld();
+  }
+
+  /** One file at a time: the threads and descriptors are those of the store, too. */
+  #pack(path: string): void {
+    this.#packing = this.#packing.then(() => pack(path));
   }
 
   #removeOld(): void {
@@ -115,10 +122,13 @@ function openToAppend(path: string): number {
 /** Whoever may read the log, such as a shipper by its group, may read the next file too. */
 function giveRights(descriptor: number, { mode, uid, gid }: Stats): void {
   try {
+    const own = fstatSync(descriptor);
+    fchmodSync(descriptor, own.gid === gid ? mode : mode & ~GROUP_RIGHTS);
+    if (own.uid === uid && own.gid === gid) return;
     fchownSync(descriptor, uid, gid);
     fchmodSync(descriptor, mode);
   } catch {
-    // Not this user's to give: the file stays his alone.
+    // Not this user's to give: no other group gets the rights of that one.
   }
 }
 
@@ -137,17 +147,19 @@ function listBackups(path: string): { readonly file: string; readonly stamp: str
 
 /**
  * Beside the event loop, which a hundred megabytes would hold up for seconds. When it fails, for a
- * full disk say, or because the file was too old and went meanwhile, nothing packed is left.
+ * full disk say, nothing packed is left.
  */
 async function pack(path: string): Promise<void> {
   const packed = `${path}.gz`;
+  const source = await open(path).catch(() => undefined);
+  // Too old meanwhile, or packed by another process.
+  if (source === undefined) return;
   try {
-    const source = await open(path);
     const rights = fstatSync(source.fd);
     const target = createWriteStream(packed, { mode: FILE_MODE });
     target.once("open", (descriptor) => giveRights(descriptor, rights));
     await pipeline(source.createReadStream(), createGzip(), target);
-    await rm(path);
+    await rm(path, { force: true });
   } catch {
     await rm(packed, { force: true }).catch(() => {});
   }
