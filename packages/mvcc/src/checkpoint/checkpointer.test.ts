@@ -337,24 +337,6 @@ describe("the whole store is read", () => {
     expect(await fs.list("/")).toEqual(["checkpoint-db.index"]);
   });
 
-  test("when the engine is older than a change that came while it was written", async () => {
-    const older = await openStore();
-    older.store.put(putOf("k0", "1"));
-    await older.close();
-    const opened = await open(new MemoryDisk());
-    const fileOpen = fs.open.bind(fs);
-    fs.open = (path, mode) => {
-      fs.open = fileOpen;
-      opened.store.put(putOf("k0", "2"));
-      return fileOpen(path, mode);
-    };
-    opened.store.put(putOf("k0", "1"));
-    expect(await line("wrote a checkpoint")).toMatchObject({ revision: 2 });
-    fs = fs.crash("keep");
-    await opened.close();
-    await expectWholeScan(older.disk, "another store", 1);
-  });
-
   test("when what a compaction deletes could not be noted", async () => {
     const opened = await open(await withCheckpoint(), {});
     opened.store.deleteRange(deleteOf({ key: "k0" }));

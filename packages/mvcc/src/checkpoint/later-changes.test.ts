@@ -45,3 +45,31 @@ test.each(["put", "deleted"])(
     ]).toContainEqual(found);
   },
 );
+
+test("an engine that is older than such a change does not use the checkpoint", async () => {
+  const putFirst = putOf("a", "1", { lease: LEASE });
+  const older = await openStore({ leases: leasesWithOne() });
+  older.store.put(putFirst);
+  await older.close();
+  const fs = new MemoryFileSystem();
+  const log = vi.fn();
+  const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+  const first = await openStore({ leases: leasesWithOne(), store: { log, checkpoints } });
+  const fileOpen = fs.open.bind(fs);
+  vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
+    first.store.put(putOf("a", "2"));
+    return fileOpen(path, mode);
+  });
+  const written = new Promise<MemoryFileSystem>((resolve) =>
+    log.mockImplementation((text) => text.includes("wrote a") && resolve(fs.crash("keep"))),
+  );
+  first.store.put(putFirst);
+  const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
+  await first.close();
+  const { leases, close } = await openStore({
+    ...{ disk: older.disk, leases: leasesWithOne() },
+    store: { checkpoints: kept },
+  });
+  expect([...leases.keys.get(LEASE)!]).toEqual(["a"]);
+  await close();
+});
