@@ -97,6 +97,7 @@ describe.each([
     const space = client.namespace("l/");
     const lock = await space.lock("job", { ttlSeconds: 5 });
     expect(await names("l/")).toEqual([`l/${lock.key}`]);
+    await client.kv.put("outside", "", { lease: lock.lease });
     expect((await space.lease.timeToLive(lock.lease, { keys: true })).keys).toEqual([lock.key]);
     expect((await space.kv.txn({ compare: [lock.owner] })).succeeded).toBe(true);
     expect(await space.tryLock("job")).toBeUndefined();

@@ -55,6 +55,10 @@ export class KeyPrefix {
     }
   }
 
+  has(key: Uint8Array): boolean {
+    return Buffer.compare(key.subarray(0, this.#prefix.length), this.#prefix) === 0;
+  }
+
   stripped<Key extends Uint8Array>(key: Key): Key {
     return key.subarray(this.#prefix.length) as Key;
   }

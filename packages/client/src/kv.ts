@@ -98,11 +98,21 @@ export class Kv {
   }
 
   /** Puts a value as JSON. */
-  putJson(key: Bytes, value: unknown, options: PutOptions & CallOptions = {}) {
-    const text = JSON.stringify(value);
+  async putJson(
+    key: Bytes,
+    value: unknown,
+    options: PutOptions & CallOptions = {},
+  ): Promise<PutResponse> {
+    let text: string | undefined;
+    try {
+      text = JSON.stringify(value);
+    } catch (cause) {
+      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for it: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
     if (text === undefined) {
-      const error = new ClientError("INVALID_ARGUMENT", `JSON has no form for ${typeof value}`);
-      return Promise.reject<PutResponse>(error);
+      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for ${typeof value}`);
     }
     return this.put(key, text, options);
   }

@@ -3,7 +3,7 @@ import type { Timer } from "@kvorum/base";
 import { type ClientError, closedError } from "./client-error.js";
 import { LastingStream } from "./lasting-stream.js";
 import { limits } from "./limits.js";
-import { method } from "./method.js";
+import { method, whyUnsendable } from "./method.js";
 import { type LeaseKeepAliveResponse, received } from "./responses.js";
 import type { Transport } from "./transport.js";
 
@@ -64,8 +64,9 @@ export class LeaseKeeper {
    * @param leftMs what the lease has now; else that is known with the first answer
    */
   keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
-    if (this.#transport.isClosed) {
-      listener.onEnd(closedError());
+    const fault = this.#transport.isClosed ? closedError() : whyUnsendable(KEEP_ALIVE, { ID: id });
+    if (fault !== undefined) {
+      listener.onEnd(fault);
       return;
     }
     const known = this.#kept.get(id);

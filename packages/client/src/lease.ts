@@ -55,7 +55,8 @@ export class Lease {
   ): Promise<LeaseTimeToLiveResponse> {
     const request = { ID: id, keys: options.keys ?? false };
     const response = received(await this.#transport.unary(TIME_TO_LIVE, request, "read", options));
-    return { ...response, keys: response.keys.map((key) => this.#keys.stripped(key)) };
+    const own = response.keys.filter((key) => this.#keys.has(key));
+    return { ...response, keys: own.map((key) => this.#keys.stripped(key)) };
   }
 
   async leases(options: CallOptions = {}): Promise<LeaseLeasesResponse> {
@@ -86,6 +87,7 @@ export class Lease {
     });
   }
 
+  /** Ends all keep-alives of the client, in whichever namespace. */
   close(): void {
     this.#keeper.close();
   }

@@ -31,6 +31,8 @@ export const limits = {
   reopenWaitMsMax: 3_000,
   /** Responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueMax: 1_024,
+  /** The same in bytes of their values. */
+  watchQueueBytesMax: 16 * 1024 ** 2,
   /** A keepalive is sent when a third of the TTL has gone by; clientv3's `TTL / 3`. */
   keepalivesPerTtl: 3,
   /** The wait for the first answer, which tells the TTL, before another endpoint is asked. */

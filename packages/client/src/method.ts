@@ -1,5 +1,6 @@
 import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "@kvorum/api";
-import { asBuffer } from "@kvorum/base";
+import { asBuffer, messageOf } from "@kvorum/base";
+import { ClientError } from "./client-error.js";
 
 /** One method of a generated service definition. */
 interface Definition<Request, Response> {
@@ -26,4 +27,18 @@ export function method<Request, Response>(
     serialize: (request) => asBuffer(encodeMessage(requestType, request)),
     deserialize: (bytes) => decodeMessage(responseType, bytes),
   };
+}
+
+/** Asked before a request goes onto a stream that others share: grpc-js would end the stream. */
+export function whyUnsendable<Request, Response>(
+  { serialize }: Method<Request, Response>,
+  request: Request,
+): ClientError | undefined {
+  try {
+    serialize(request);
+    return undefined;
+  } catch (cause) {
+    const text = `the request has a number or an id that can't be sent: ${messageOf(cause)}`;
+    return new ClientError("INVALID_ARGUMENT", text, { cause });
+  }
 }

@@ -124,5 +124,11 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcds
 }
 
 export function deleteRequest(key: Bytes, options: DeleteOptions): etcdserverpb.DeleteRangeRequest {
+  if (options.rangeEnd !== undefined && (options.prefix === true || options.fromKey === true)) {
+    throw new ClientError(
+      "OPTIONS",
+      "prefix and fromKey would delete beyond rangeEnd: give one of them",
+    );
+  }
   return DeleteRangeRequest.create({ ...keyRange(key, options), prevKv: options.prevKv ?? false });
 }

@@ -1,10 +1,11 @@
-import { once } from "node:events";
+import { nodeClock } from "@kvorum/base/node";
 import { asClientError, ClientError } from "./client-error.js";
 import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
 import type { LeaseKeepAlive } from "./lease-keep-alive.js";
 import { limits } from "./limits.js";
 import type { Bytes } from "./ops.js";
+import { unlessGivenUp } from "./unless-given-up.js";
 import type { WatchOptions } from "./watch.js";
 import type { Watcher } from "./watcher.js";
 
@@ -68,8 +69,8 @@ export class Session {
     } catch (error) {
       const why = session.lost.aborted ? session.lost.reason : error;
       // That goes on in the background if it takes long. Where it fails, the lease runs out.
-      const ended = session.end().catch(() => undefined);
-      await Promise.race([ended, once(AbortSignal.timeout(limits.dialTimeoutMs), "abort")]);
+      const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
+      await unlessGivenUp(session.end(), bounds, nodeClock).catch(() => undefined);
       throw asClientError(why);
     }
   }

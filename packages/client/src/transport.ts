@@ -12,7 +12,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Authenticator } from "./authenticator.js";
 import {
   asClientError,
-  type ClientError,
+  ClientError,
   canceledError,
   closedError,
   deadlineError,
@@ -132,37 +132,48 @@ export class Transport {
     }
   }
 
-  /** One request, a stream of responses; no failover. @throws (while iterating) ClientError */
+  /**
+   * One request, a stream of responses; each endpoint is tried once, until the first of them has come.
+   * @throws (while iterating) ClientError
+   */
   async *responses<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     options: EndpointCallOptions = {},
   ): AsyncGenerator<Response, void, undefined> {
-    for (let mayRenew = true; ; mayRenew = false) {
+    const call = this.#begin(options, () => needsLeader(method.path, request));
+    let othersLeft = call.endpoint === undefined ? this.#connections.count - 1 : 0;
+    let mayRenew = true;
+    for (let hasBegun = false; ; ) {
       try {
-        for await (const response of await this.#serverStream(method, request, options)) {
-          mayRenew = false;
+        for await (const response of await this.#serverStream(method, request, call, othersLeft)) {
+          hasBegun = true;
           yield response as Response;
         }
         return;
       } catch (cause) {
+        if (this.#isClosed) throw closedError();
         const error = asClientError(cause);
-        if (!mayRenew || !this.forgetTokenOf(error)) throw error;
+        if (hasBegun) throw error;
+        if (mayRenew && this.forgetTokenOf(error)) mayRenew = false;
+        else if (!(mayRetry(error, "read") || this.isForAnother(error)) || othersLeft-- === 0)
+          throw error;
       }
     }
   }
 
+  /** @param othersLeft endpoints to try after this one */
   async #serverStream<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    options: EndpointCallOptions,
+    call: Call,
+    othersLeft: number,
   ): Promise<ClientReadableStream<Response>> {
-    const call = this.#begin(options, () => needsLeader(method.path, request));
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
-    if (options.signal?.aborted) throw canceledError(options.signal.reason);
-    // Until its deadline a call waits for a connection; without one it fails with the first refusal.
-    metadata.setOptions({ waitForReady: call.deadlineMs !== undefined });
+    if (call.signal?.aborted) throw canceledError(call.signal.reason);
+    // At the last endpoint a call waits for a connection until its deadline, if it has one.
+    metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && othersLeft === 0 });
     const stream = channel.makeServerStreamRequest(
       method.path,
       method.serialize,
@@ -174,7 +185,7 @@ export class Transport {
     stream.once("status", ({ code }) => this.#note(channel, code));
     // A reader that leaves early destroys the stream, which alone would not end the call.
     stream.once("close", () => stream.on("error", () => undefined).cancel());
-    this.#watchOver(stream, options.signal);
+    this.#watchOver(stream, call.signal);
     return stream;
   }
 
@@ -222,6 +233,8 @@ export class Transport {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
     const givenMs = options.timeoutMs ?? this.#requestTimeoutMs;
+    if (Number.isNaN(givenMs))
+      throw new ClientError("OPTIONS", "a time-out is NaN: give milliseconds");
     const timeoutMs = givenMs !== undefined && givenMs > limits.timeoutMsMax ? Infinity : givenMs;
     const now = this.clock.nowMs();
     return {

@@ -2,8 +2,7 @@ import { status as GrpcStatus } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import { ClientError, closedError } from "./client-error.js";
 import { LastingStream } from "./lasting-stream.js";
-import { limits } from "./limits.js";
-import { method } from "./method.js";
+import { method, whyUnsendable } from "./method.js";
 import { received, type WatchResponse } from "./responses.js";
 import type { Transport } from "./transport.js";
 import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
@@ -59,7 +58,10 @@ export class WatchHub implements WatcherHost {
 
   add(options: WatcherOptions): Watcher {
     const watcher = new Watcher(options, this);
+    const value = options.request;
+    const fault = whyUnsendable(WATCH, { requestUnion: { $case: "createRequest", value } });
     if (options.signal?.aborted) watcher.cancel();
+    else if (fault !== undefined) watcher.fail(fault);
     else if (this.#transport.isClosed) watcher.fail(closedError());
     else this.#start(watcher);
     return watcher;
@@ -191,7 +193,8 @@ export class WatchHub implements WatcherHost {
   #deliver(id: bigint, watcher: Watcher, response: WatchResponse): void {
     const last = response.events.at(-1)?.kv?.modRevision ?? response.header.revision;
     watcher.request.startRevision = Math.max(watcher.request.startRevision, last + 1);
-    if (watcher.push(response) < limits.watchQueueMax) return;
+    watcher.push(response);
+    if (!watcher.isFull) return;
     this.#behind.add(watcher);
     this.#cancelAt(id);
   }

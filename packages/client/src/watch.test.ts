@@ -144,6 +144,22 @@ test("a slow reader is taken off the stream and misses nothing", async () => {
   expect(starts.length).toBeGreaterThan(1);
 });
 
+test("a reader who leaves large values unread is taken off the stream, too", async () => {
+  let isTakenOff = false;
+  const endpoint = await watchServer(({ stream, request: { watchId } }) => {
+    stream.on("data", () => {
+      isTakenOff = true;
+    });
+    const value = Buffer.alloc(limits.watchQueueBytesMax / 8);
+    for (let revision = 11; revision < 20; revision++) {
+      const events = [{ kv: { key: Buffer.from("k"), modRevision: revision, value } }];
+      stream.write(WatchResponse.fromPartial({ header: headerAt(revision), watchId, events }));
+    }
+  });
+  client(endpoint).watch("k");
+  await expect.poll(() => isTakenOff, { timeout: 10_000 }).toBe(true);
+});
+
 /** Until what the server has sent has arrived: many rounds of the event loop. */
 async function untilQuiet(): Promise<void> {
   for (let i = 0; i < 3_000; i++) await new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,8 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { type Change, changesOf } from "./change.js";
-import type { ClientError } from "./client-error.js";
+import { ClientError } from "./client-error.js";
 import type { KeyPrefix } from "./key-prefix.js";
+import { limits } from "./limits.js";
 import type { WatchResponse } from "./responses.js";
 
 /** What a watcher asks of the hub that feeds it. */
@@ -35,6 +36,8 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = () => this.cancel();
   readonly #queue: WatchResponse[] = [];
+  #queuedBytes = 0;
+  #isCancelled = false;
   #waiting: { resolve(result: Step): void; reject(error: ClientError): void } | undefined;
   #end: { readonly error: ClientError | undefined } | undefined;
 
@@ -52,8 +55,10 @@ export class Watcher implements AsyncIterable<WatchResponse> {
 
   /** Ends the watch; what was received and not read is dropped. */
   cancel(): void {
+    this.#isCancelled = true;
     if (this.#end !== undefined) return;
     this.#queue.length = 0;
+    this.#queuedBytes = 0;
     this.fail(undefined);
     this.host.remove(this);
   }
@@ -65,7 +70,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
 
   /** The same changes one by one, for who needs no more of a response than its events. */
   async *changes(): AsyncGenerator<Change, void, undefined> {
-    for await (const { events } of this) yield* changesOf(events);
+    for await (const { events } of this) {
+      for (const change of changesOf(events)) {
+        if (this.#isCancelled) return;
+        yield change;
+      }
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -73,6 +83,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchResponse, void, undefined> {
+    if (this.#waiting !== undefined) {
+      throw new ClientError(
+        "FAILED_PRECONDITION",
+        "another loop reads this watcher: make a second",
+      );
+    }
     try {
       for (let step = await this.#next(); step !== undefined; step = await this.#next()) yield step;
     } finally {
@@ -80,14 +96,23 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
   }
 
-  /** For the hub. @returns how many responses wait to be read */
-  push(response: WatchResponse): number {
-    if (this.#end !== undefined) return 0;
+  /** For the hub: so much waits to be read that no more should come. */
+  get isFull(): boolean {
+    const { watchQueueMax, watchQueueBytesMax } = limits;
+    return this.#queue.length >= watchQueueMax || this.#queuedBytes >= watchQueueBytesMax;
+  }
+
+  /** For the hub. */
+  push(response: WatchResponse): void {
+    if (this.#end !== undefined) return;
     for (const { kv, prevKv } of response.events) this.#keys.strip([kv, prevKv]);
-    if (this.#waiting === undefined) return this.#queue.push(response);
+    if (this.#waiting === undefined) {
+      this.#queue.push(response);
+      this.#queuedBytes += valueBytesOf(response);
+      return;
+    }
     this.#waiting.resolve(response);
     this.#waiting = undefined;
-    return 0;
   }
 
   /** For the hub: ends the watch once all that was received has been read. */
@@ -104,6 +129,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   #next(): Promise<Step> {
     const response = this.#queue.shift();
     if (response !== undefined) {
+      this.#queuedBytes -= valueBytesOf(response);
       if (this.#queue.length === 0) this.host.drained(this);
       return Promise.resolve(response);
     }
@@ -113,6 +139,13 @@ export class Watcher implements AsyncIterable<WatchResponse> {
       this.#waiting = { resolve, reject };
     });
   }
+}
+
+function valueBytesOf({ events }: WatchResponse): number {
+  let bytes = 0;
+  for (const { kv, prevKv } of events)
+    bytes += (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+  return bytes;
 }
 
 /** Undefined at the end. */

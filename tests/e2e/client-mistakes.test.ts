@@ -1,0 +1,52 @@
+import { Client } from "@kvorum/client";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type ServerProcess, startKvorum } from "../support/processes.js";
+
+/** What a program gets wrong fails that call, and no other. */
+
+let node: ServerProcess;
+let client: Client;
+beforeAll(async () => {
+  node = await startKvorum("memory");
+  client = new Client({ endpoints: [node.endpoint] });
+});
+afterAll(async () => {
+  client.close();
+  await node.stop();
+});
+
+const INVALID = { code: "INVALID_ARGUMENT" };
+
+test("what can't be sent leaves the streams of watches and leases to the others", async () => {
+  const bad = client.watch("a", { startRevision: Number.NaN }).changes();
+  await expect(bad.next()).rejects.toMatchObject(INVALID);
+  await expect(client.lease.keepAliveOnce(2n ** 63n)).rejects.toMatchObject(INVALID);
+  await expect(client.kv.putJson("a", 1n)).rejects.toMatchObject(INVALID);
+});
+
+test("a time-out that is no number, and a deletion with two ends, are refused", async () => {
+  const refused = { code: "OPTIONS" };
+  await expect(client.kv.get("a", { timeoutMs: Number.NaN })).rejects.toMatchObject(refused);
+  const twoEnds = { fromKey: true, rangeEnd: "c" };
+  await expect(client.kv.delete("a", twoEnds)).rejects.toMatchObject(refused);
+});
+
+test("a watcher has one reader, and tells nothing more once it is cancelled", async () => {
+  const { header } = await client.kv.put("w", "1");
+  await client.kv.put("w", "2");
+  const watcher = client.watch("w", { startRevision: header.revision });
+  const changes = watcher.changes();
+  const first = changes.next();
+  await expect(watcher.changes().next()).rejects.toThrow("another loop");
+  expect((await first).done).toBe(false);
+  watcher.cancel();
+  expect((await changes.next()).done).toBe(true);
+});
+
+test.each([undefined, 10_000])("a stream passes a dead endpoint, in %s ms", async (timeoutMs) => {
+  await client.kv.put("s", "");
+  await using two = new Client({ endpoints: [node.endpoint, `unix://${node.dataDir}/none`] });
+  for (let i = 0; i < 4; i++) {
+    expect((await two.kv.getStream("s", { timeoutMs }).next()).value?.kvs).toHaveLength(1);
+  }
+});
