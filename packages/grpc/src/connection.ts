@@ -20,7 +20,7 @@ import { Sender } from "./sender.js";
 import type { ServerContext } from "./server-context.js";
 import type { Stream } from "./stream.js";
 import { StreamTable } from "./stream-table.js";
-import type { Peer } from "./types.js";
+import type { Method, Peer } from "./types.js";
 
 /** Tells the acknowledgement of the drain's PING from that of a keepalive PING. */
 const DRAIN_PING = Buffer.from("kv-drain", "latin1");
@@ -97,8 +97,10 @@ export class Connection implements Reader {
     this.#listen();
   }
 
-  get isOverloaded(): boolean {
-    return this.sender.queuedBytes > this.context.limits.queuedReplySoftBytesMax;
+  isOverloadedFor(method: Method | undefined): boolean {
+    const { queuedReplySoftBytesMax: soft, queuedReplyHardBytesMax: hard } = this.context.limits;
+    const { queuedBytes } = this.sender;
+    return queuedBytes > soft && (!method?.isRefusedLast || queuedBytes > (soft + hard) / 2);
   }
 
   /** There is output: `flush` comes at the end of this turn. */
@@ -239,7 +241,9 @@ export class Connection implements Reader {
     this.#phase = "draining";
     this.#goAway(STREAM_ID_MAX, ErrorCode.NO_ERROR, "graceful_stop");
     this.#ping(DRAIN_PING);
-    this.#setTimer(this.context.limits.drainPingTimeoutMs, () => this.#refuseNew());
+    const { drainPingTimeoutMs, drainBehindRepliesMs, outputChunkBytes } = this.context.limits;
+    const mayLag = this.#socket.bytesWritten > outputChunkBytes;
+    this.#setTimer(mayLag ? drainBehindRepliesMs : drainPingTimeoutMs, () => this.#refuseNew());
   }
 
   /** Ends the connection for `error`. */

@@ -264,6 +264,10 @@ describe("sending", () => {
 
   it("refuses new streams while too many replies wait, and ends a client that goes on", async () => {
     const methods = echoMethods();
+    methods.set("/test.Echo/Write", {
+      ...{ kind: "unary", isRefusedLast: true },
+      handle: (call) => call.fail(5, "served"),
+    });
     methods.set("/test.Echo/Flood", {
       kind: "stream",
       open: (call) => {
@@ -286,6 +290,9 @@ describe("sending", () => {
     };
     for (const id of [3, 5, 7]) large(id);
     expect(await client.reset(7)).toBe(ErrorCode.REFUSED_STREAM);
+    client.send(headersFrame(9, requestFields("/test.Echo/Write")));
+    client.send(dataFrame(9, grpcMessage(Buffer.alloc(1)), 1));
+    expect((await client.trailers(9)).get("grpc-message")).toBe("served");
     // An open stream may still add to the queue, up to the hard limit.
     for (let i = 0; i < 12; i++) client.send(dataFrame(1, grpcMessage(Buffer.alloc(16_000))));
     expect(await client.goAway()).toMatchObject({ errorCode: ErrorCode.ENHANCE_YOUR_CALM });

@@ -4,10 +4,16 @@ import { createServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
 import { GrpcServer } from "./grpc-server.js";
-import { CLIENT_PREFACE, Flag, FrameType, STREAM_ID_MAX } from "./http2/frame.js";
+import { CLIENT_PREFACE, Flag, FrameType, Setting, STREAM_ID_MAX } from "./http2/frame.js";
 import { sniffProtocol } from "./sniff.js";
 import { echoMethods, FakeClock, type Harness, listen, startHarness } from "./testing/harness.js";
-import { frame, RawClient, settingsFrame, unaryRequest } from "./testing/raw-client.js";
+import {
+  frame,
+  RawClient,
+  settingsFrame,
+  unaryRequest,
+  windowUpdate,
+} from "./testing/raw-client.js";
 import type { Method, Peer, UnaryCall } from "./types.js";
 
 const UNARY = "/test.Echo/Unary";
@@ -72,6 +78,24 @@ describe("drain", () => {
     late.send(Buffer.from(CLIENT_PREFACE), settingsFrame());
     await late.goAway();
     late.close();
+  });
+
+  it("waits longer for the ping's answer behind a long reply", async () => {
+    const clock = new FakeClock();
+    const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
+    const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
+    harness = await startHarness({ clock, methods });
+    const client = await RawClient.handshake(harness.port, [Setting.INITIAL_WINDOW_SIZE, 1 << 20]);
+    client.send(windowUpdate(0, 1 << 20), unaryRequest(1, "/test.Echo/Long", Buffer.from("x")));
+    await client.trailers(1);
+    const drained = harness.server.drain();
+    await client.goAway();
+    clock.advance(3_000);
+    client.send(unaryRequest(3, UNARY, Buffer.from("x")));
+    expect((await client.trailers(3)).get("grpc-status")).toBe("0");
+    clock.advance(2_001);
+    await client.closed();
+    await drained;
   });
 
   it("resolves at once without connections", async () => {

@@ -42,7 +42,11 @@ export interface TransportLimits {
   readonly openStreamsMax: number;
   /** Received bytes of unfinished or undelivered messages, a connection; more fails the call. */
   readonly heldReceiveBytesMax: number;
-  /** Reply bytes queued for one connection above which new streams are REFUSED_STREAM. */
+  /**
+   * Reply bytes queued for one connection above which new streams are REFUSED_STREAM. Those of a method
+   * that `isRefusedLast` are taken up to half the way to the hard limit: behind a proxy the connection
+   * is that of many clients, and the reads of some must not fail the writes of others.
+   */
   readonly queuedReplySoftBytesMax: number;
   /** Reply bytes queued for one connection above which it is closed: a reader that stands still. */
   readonly queuedReplyHardBytesMax: number;
@@ -81,6 +85,8 @@ export interface TransportLimits {
   readonly lingerMs: number;
   /** How long `drain` waits for the PING that proves the first GOAWAY arrived (RFC 9113 6.8). */
   readonly drainPingTimeoutMs: number;
+  /** The same where a long reply may stand before the PING, in the kernel. Source: grpc-go. */
+  readonly drainBehindRepliesMs: number;
   /** Width of one slot of the deadline wheel. */
   readonly deadlineSlotMs: number;
   /** Replies up to this size are copied into the pooled output; larger ones go by reference. */
@@ -150,6 +156,7 @@ export const defaultLimits: TransportLimits = {
   settingsAckTimeoutMs: 30_000,
   lingerMs: 1_000,
   drainPingTimeoutMs: 1_000,
+  drainBehindRepliesMs: 5_000,
   deadlineSlotMs: 10,
   copyReplyBytesMax: 8 * KIB,
   outputChunkBytes: 64 * KIB,

@@ -20,7 +20,7 @@ export interface RequestHost extends StreamHost {
   /** New streams above this id are ignored: the final GOAWAY named it. */
   readonly lastAcceptedStreamId: number;
   /** Too many reply bytes wait for this client to take on more. */
-  readonly isOverloaded: boolean;
+  isOverloadedFor(method: RequestHead["method"]): boolean;
   /** Resets a stream for what the client did. @throws Http2Error when it does so too often */
   resetStream(streamId: number, errorCode: ErrorCode): void;
 }
@@ -157,7 +157,7 @@ export class RequestReceiver {
     const head = this.#readHead(bytes, start, end);
     if (streamId > host.lastAcceptedStreamId) return;
     if (head === undefined) host.resetStream(streamId, ErrorCode.ENHANCE_YOUR_CALM);
-    else if (host.streams.size >= this.#streamsMax || host.isOverloaded) {
+    else if (host.streams.size >= this.#streamsMax || host.isOverloadedFor(head.method)) {
       host.resetStream(streamId, ErrorCode.REFUSED_STREAM);
     } else if (head.malformed !== undefined || (endsStream && head.contentLength > 0)) {
       host.resetStream(streamId, ErrorCode.PROTOCOL_ERROR);

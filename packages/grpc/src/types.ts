@@ -187,11 +187,14 @@ export type Method =
       readonly kind: "unary";
       readonly handle: (call: UnaryCall, message: Buffer) => void;
       readonly observer?: CallObserver;
+      /** See `queuedReplySoftBytesMax`. */
+      readonly isRefusedLast?: boolean;
     }
   | {
       readonly kind: "stream";
       readonly open: (call: StreamCall) => void;
       readonly observer?: CallObserver;
+      readonly isRefusedLast?: boolean;
     };
 
 /** Told of what happens on a method's calls, for metrics and logs. One object a method, not a call. */

@@ -106,6 +106,7 @@ const fails = (message: string) => async () => {
 describe("pages of a healthy node", () => {
   it.each([
     ["/health", "text/plain; charset=utf-8", '{"health":"true","reason":""}'],
+    ["http://x/health", "text/plain; charset=utf-8", '{"health":"true","reason":""}'],
     ["/livez", "text/plain; charset=utf-8", "ok\n"],
     ["/livez?verbose", "text/plain; charset=utf-8", "[+]serializable_read ok\nok\n"],
     ["/livez/serializable_read", "text/plain; charset=utf-8", "ok\n"],

@@ -31,6 +31,7 @@ const UI = "/ui/";
 export function createClientHttp(options: ClientHttpOptions): Pages {
   const access = new AccessControl(options);
   return (request, response) => {
+    dropOrigin(request);
     if (request.url?.startsWith(OLD_GATEWAY)) {
       request.url = GATEWAY + request.url.slice(OLD_GATEWAY.length);
     }
@@ -55,6 +56,7 @@ export function createClientHttp(options: ClientHttpOptions): Pages {
 /** The pages of --listen-metrics-urls: metrics and health alone, without CORS and host check. */
 export function createMetricsHttp(options: HealthOptions): Pages {
   return (request, response) => {
+    dropOrigin(request);
     const exchange = { request, response, ...readTarget(request) };
     settle(options, response, serveObserved(options, exchange));
   };
@@ -98,6 +100,11 @@ async function serveObserved(options: HealthOptions, exchange: Exchange): Promis
     if (probe === undefined) respondNotFound(response);
     else await serveProbe(options, probe, exchange);
   }
+}
+
+/** A target may be a whole URL, as in some probes of proxies (RFC 9112 3.2.2). */
+function dropOrigin(request: PageRequest): void {
+  request.url = request.url?.replace(/^https?:\/\/[^/?]*\/?/i, "/");
 }
 
 /** Path without escapes, and query. */

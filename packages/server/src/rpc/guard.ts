@@ -46,6 +46,8 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
   const observer = calls.observerOf(path, method.kind);
+  // Clients ask again for a read that is refused, and for nothing else.
+  const isRefusedLast = !path.startsWith(RANGE);
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;
     observer.begun(metadata.get("client-api-version"));
@@ -59,6 +61,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
     return {
       kind: "unary",
       observer,
+      isRefusedLast,
       handle: (call, message) => {
         call.startMs = clock.nowMs();
         try {
@@ -76,6 +79,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const { open } = method;
   return {
     kind: "stream",
+    isRefusedLast,
     observer: {
       received: () => observer.received(),
       sent: (count) => observer.sent(count),
