@@ -277,6 +277,11 @@ export class Store implements WatchSource {
     return this.#compactor.schedule(revision);
   }
 
+  /** A compaction waits for the end of another. */
+  get hasWaitingCompaction(): boolean {
+    return this.#compactor.hasWaiting;
+  }
+
   /** Resolves when no compaction is scheduled or running. */
   compactionsDone(): Promise<void> {
     return this.#compactor.idle();

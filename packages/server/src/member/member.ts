@@ -1,9 +1,9 @@
 import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
-import { Applier } from "../apply/applier.js";
 import { ApplyFigures } from "../apply/apply-figures.js";
 import { ApplyLoop } from "../apply/apply-loop.js";
+import { outrunsCompactions } from "../apply/outruns-compactions.js";
 import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
 import { Passwords } from "../auth/passwords.js";
@@ -17,7 +17,6 @@ import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
 import { applyConfChange } from "../membership/apply-conf-change.js";
 import { PeerLink } from "../membership/peer-link.js";
-import { isStorageVersion } from "../membership/version-monitor.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
 import type { LocalClient } from "../rpc/local-client.js";
@@ -34,6 +33,7 @@ import { MemberLog } from "./member-log.js";
 import { statusFacts } from "./member-status.js";
 import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
+import { wireApplier } from "./wire-applier.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
 
@@ -319,17 +319,11 @@ export class Member {
 
   #wireApplyLoop(): ApplyLoop {
     const { options, disk, opened, cluster, position } = this.#parts;
-    const applier = new Applier({
-      opened,
-      cluster,
-      quota: this.quota,
-      logger: options.logger,
+    const applier = wireApplier(this.#parts, {
+      ...{ quota: this.quota, log: this.#log, maintenance: this.maintenance },
       onQuotaExceeded: () => this.#noSpace.raise(),
-      onClusterVersion: (version, previous) => {
-        this.#log.clusterVersion(version, previous);
-        if (isStorageVersion(version)) this.maintenance.setStorageVersion(version);
-      },
     });
+    const catchesUp = ({ node }: Consensus) => !node.isLeader || position.current.term < node.term;
     return new ApplyLoop({
       clock: options.clock,
       consistentIndex: disk.position.index,
@@ -359,7 +353,9 @@ export class Member {
       onEntry: (entry) => {
         position.current = entry;
       },
-      underPressure: () => opened.buffered.pressure,
+      underPressure: () =>
+        opened.buffered.pressure ||
+        (outrunsCompactions(opened, this.quota.quotaBytes) && catchesUp(this.consensus)),
       onApplied: (index) => {
         this.consensus.applied(index);
         this.#membership.changes.retry();

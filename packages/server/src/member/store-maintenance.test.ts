@@ -1,12 +1,12 @@
 import { apiErrorText } from "@kvorum/api";
 import type { Backend } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { MemberOptions } from "../member-options.js";
 import { openContent } from "../testing/open-content.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 
-test("a defragmentation under way ends at its next step when the member stops", async () => {
+test("a defragmentation waits for a compaction, and ends at its next step with a stop", async () => {
   const clock = new SimulatedClock();
   const opened = await openContent(clock);
   let steps = 0;
@@ -31,7 +31,16 @@ test("a defragmentation under way ends at its next step when the member stops", 
     opened: { ...opened, backend: { ...opened.backend, ...backend } },
     snapDirectory: "/snap",
   });
+  let endCompaction = (): void => {};
+  const compaction = new Promise<void>((resolve) => {
+    endCompaction = resolve;
+  });
+  vi.spyOn(opened.store, "compactionsDone").mockReturnValue(compaction);
   const defragmentation = maintenance.defragment();
+  await clock.run(100);
+  expect(maintenance.defragmentProgress).toBeUndefined();
+  endCompaction();
+  await clock.run(0);
   nextStep();
   await Promise.resolve();
   expect(maintenance.isDefragmenting).toBe(true);

@@ -24,6 +24,7 @@ export class StoreMaintenance {
   #isDefragmenting = false;
   #progress: DefragmentProgress | undefined;
   #isStopping = false;
+  #endWait = (): void => {};
   #snapshotsOpened = 0;
   readonly #bound: RecordBound;
 
@@ -49,6 +50,7 @@ export class StoreMaintenance {
     const startMs = clock.nowMs();
     logger.info("starting defragment");
     try {
+      await this.#compactionsDone();
       await this.#options.opened.backend.defragment((progress) => {
         this.#refuseWhenStopping();
         this.#progress = progress;
@@ -68,6 +70,17 @@ export class StoreMaintenance {
   /** Ends a defragmentation at its next step: the call would keep the server from draining. */
   stop(): void {
     this.#isStopping = true;
+    this.#endWait();
+  }
+
+  /** `--physical` waits only at the member that was asked; here the history may still be there. */
+  async #compactionsDone(): Promise<void> {
+    this.#refuseWhenStopping();
+    await new Promise<void>((resolve) => {
+      this.#endWait = resolve;
+      void this.#options.opened.store.compactionsDone().then(resolve);
+    });
+    this.#refuseWhenStopping();
   }
 
   #refuseWhenStopping(): void {
