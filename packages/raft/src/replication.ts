@@ -38,9 +38,11 @@ export function handleHeartbeatResponse(core: Core, response: Message): void {
   const { log, tracker } = core;
   const progress = tracker.progress.get(response.from)!;
   progress.recentActive = true;
-  progress.resume();
+  const isProbed = progress.state === "probe";
+  // A probe carries entries: one for each read would fill a slow link with copies.
+  if (!isProbed || progress.mayRetry) progress.resume();
   // With a full window the MsgApp is empty: it finds out whether all that filled it was lost.
-  if (progress.state === "probe" || (progress.match < log.lastIndex && progress.mayRetry)) {
+  if ((isProbed || progress.match < log.lastIndex) && progress.mayRetry) {
     progress.mayRetry = false;
     want(core, progress);
   }

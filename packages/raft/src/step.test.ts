@@ -69,6 +69,16 @@ describe("messages that nobody should send", () => {
     expect(host.node.status().progress.get(3n)).toMatchObject({ state: "probe", next: 4 });
   });
 
+  it("probes once a tick, however many heartbeats are answered for reads", () => {
+    const { node } = leader();
+    let probes = 0;
+    for (let i = 0; i < 10; i++) {
+      node.step(createMessage(MessageType.HeartbeatResp, { from: 2n, to: 1n, term: 1 }));
+      probes += node.ready().messages.filter(({ type }) => type === MessageType.App).length;
+    }
+    expect(probes).toBe(1);
+  });
+
   it("reads no context but one of 8 bytes", () => {
     const host = leader();
     const ack = createMessage(MessageType.AppResp, { from: 2n, to: 1n, term: 1 });
