@@ -71,7 +71,7 @@ export class Peer {
     // Every request under way listens: posts, snapshots, streams and a probe.
     setMaxListeners(peerLimits.pipelinePostsMax + peerLimits.snapshotsInFlightMax + 8, signal);
     const shared = this.#shared();
-    this.#pipeline = new Pipeline({ ...shared, signal });
+    this.#pipeline = new Pipeline({ ...shared, signal, hasStreams: () => this.hasAllStreams });
     const onLost = () => host.reportUnreachable(id);
     const writer = (kind: StreamKind) =>
       new StreamWriter({ ...shared, kind, localId: local.memberId, onLost });

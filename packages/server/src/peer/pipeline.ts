@@ -12,6 +12,8 @@ import type { PeerRoute } from "./peer-route.js";
 
 export interface PipelineOptions extends PeerRoute {
   readonly host: PeerHost;
+  /** Whether the streams stand, both ways. */
+  readonly hasStreams: () => boolean;
 }
 
 /** Posts messages one by one, for the time without streams; few at once, few in waiting. */
@@ -85,7 +87,9 @@ export class Pipeline {
       if (isSnapshot) host.reportSnapshot(peerId, true);
       return;
     }
-    status.deactivate({ source: "pipeline", action: "write", reason: failure.message });
+    // A post may fail long after they have come up, and nothing would bring the peer up again.
+    if (!this.#options.hasStreams())
+      status.deactivate({ source: "pipeline", action: "write", reason: failure.message });
     cells.sendFailures.value++;
     host.reportUnreachable(peerId);
     if (isSnapshot) host.reportSnapshot(peerId, false);
