@@ -160,6 +160,8 @@ test("while a member gets a snapshot, the entries behind it stay", async () => {
     "release 101",
   ]);
   isLogNeeded = false;
+  await reach(compactor, COUNT + 2);
+  expect(events.at(-1)).toBe(`compact ${101 - CATCH_UP}`);
   await reach(compactor, 2 * COUNT + 2);
   expect(events.at(-2)).toBe(`compact ${202 - CATCH_UP}`);
 });

@@ -40,6 +40,8 @@ export class LogCompactor {
   readonly #purgeTimer: Timer;
   #snapshotIndex: LogIndex;
   /** Of the last snapshot that was not made for long entries. */
+  /** Of a compaction that waits for a snapshot under way; one that fails may be followed by the next. */
+  #dueTo = 0;
   #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;
@@ -61,6 +63,7 @@ export class LogCompactor {
     node.unload(serverLimits.logMemoryBytesMax);
     if (!isPersistent) return;
     this.#trim(index);
+    if (this.#dueTo > 0 && !this.#options.isLogNeeded()) this.#compact();
     if (this.#running !== undefined) return;
     const isCountReached = index - this.#countedIndex > member.snapshotCountEntries;
     const isLong = wal.segmentsBetween(this.#snapshotIndex, index) >= serverLimits.snapshotSegments;
@@ -88,6 +91,7 @@ export class LogCompactor {
     await this.#running;
     this.#snapshotIndex = index;
     this.#countedIndex = index;
+    this.#dueTo = 0;
     await snaps.save({ index, term, confState, ...decodeMembership(data) });
     await wal.saveSnapshot({ index, term, confState });
   }
@@ -134,11 +138,17 @@ export class LogCompactor {
   }
 
   #compactAt(index: LogIndex): void {
-    const { member, node, isLogNeeded, spareFollowers } = this.#options;
+    const { member, isLogNeeded } = this.#options;
     this.#countedIndex = index;
-    const compactTo = index - member.snapshotCatchUpEntries;
+    this.#dueTo = index - member.snapshotCatchUpEntries;
     if (isLogNeeded()) member.logger.info("skip compaction since there is an inflight snapshot");
-    else if (compactTo > 0) node.compact(spareFollowers(compactTo));
+    else this.#compact();
+  }
+
+  #compact(): void {
+    const { node, spareFollowers } = this.#options;
+    if (this.#dueTo > 0) node.compact(spareFollowers(this.#dueTo));
+    this.#dueTo = 0;
   }
 
   #purge(): void {
