@@ -3,7 +3,7 @@ import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 
-const QUOTA_BYTES = 32 << 20;
+const QUOTA_BYTES = 48 << 20;
 
 test("a member that catches up stays below a quota that the others never reached", async () => {
   const args = [`--quota-backend-bytes=${QUOTA_BYTES}`];
@@ -13,13 +13,14 @@ test("a member that catches up stays below a quota that the others never reached
   await away.stop();
   await using client = new Client({ endpoints: [leader.endpoint] });
   const value = randomBytes(200_000);
-  for (let round = 0; round < 28; round++) {
-    const puts = await Promise.all(Array.from({ length: 10 }, () => client.kv.put("k", value)));
+  for (let round = 0; round < 6; round++) {
+    const puts = await Promise.all(Array.from({ length: 50 }, () => client.kv.put("k", value)));
     const revision = Math.max(...puts.map(({ header }) => header.revision));
     await client.kv.compact(revision, { physical: true });
   }
   away.launch();
   await away.serving();
   await using late = new Client({ endpoints: [away.endpoint] });
-  expect((await late.maintenance.status()).dbSize).toBeLessThan(QUOTA_BYTES);
+  const { dbSize, errors } = await late.maintenance.status();
+  expect([dbSize < QUOTA_BYTES, errors]).toEqual([true, []]);
 }, 120_000);

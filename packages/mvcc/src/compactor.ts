@@ -74,11 +74,6 @@ export class Compactor {
     return this.#unfinished > 0;
   }
 
-  /** One was asked for while another goes on. */
-  get hasWaiting(): boolean {
-    return this.#unfinished > 1;
-  }
-
   /** The revision was found to be above compactRevision and not above the current one. */
   schedule(revision: MainRevision): Compaction {
     const { records } = this.#state;

@@ -277,9 +277,8 @@ export class Store implements WatchSource {
     return this.#compactor.schedule(revision);
   }
 
-  /** A compaction waits for the end of another. */
-  get hasWaitingCompaction(): boolean {
-    return this.#compactor.hasWaiting;
+  get isCompacting(): boolean {
+    return this.#compactor.isRunning;
   }
 
   /** Resolves when no compaction is scheduled or running. */

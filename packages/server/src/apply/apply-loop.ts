@@ -25,8 +25,8 @@ export interface ApplyLoopOptions {
   readonly onEmptyEntry: (entry: { readonly term: Term; readonly opensTerm: boolean }) => void;
   /** Told of each entry just before its effects, so that both reach the engine together. */
   readonly onEntry: (entry: Entry) => void;
-  /** The engine can't keep up: entries wait until it has caught up. */
-  readonly underPressure: () => boolean;
+  /** The store can't keep up: entries wait until it has caught up. */
+  readonly underPressure: (queuedBytes: () => number) => boolean;
   /** Entries up to here are applied; called once a batch. */
   readonly onApplied: (index: LogIndex) => void;
   /** How long it took, in milliseconds. @param response undefined: the request was refused */
@@ -109,7 +109,7 @@ export class ApplyLoop {
         this.#install(next);
         return;
       }
-      if (budget <= 0 || underPressure()) {
+      if (budget <= 0 || underPressure(this.#queuedBytes)) {
         this.#continueLater(budget <= 0);
         break;
       }
@@ -121,6 +121,16 @@ export class ApplyLoop {
       }
     }
     onApplied(this.#appliedIndex);
+  };
+
+  /** Of the entries that wait; counted when asked, which is seldom. */
+  #queuedBytes = (): number => {
+    let bytes = 0;
+    for (const [at, next] of this.#queue.entries()) {
+      if ("install" in next) continue;
+      for (let i = at === 0 ? this.#head : 0; i < next.length; i++) bytes += next[i]!.data.length;
+    }
+    return bytes;
   };
 
   /** Whoever waits for an install would keep the member from stopping. */

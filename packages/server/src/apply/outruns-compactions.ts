@@ -1,15 +1,22 @@
 import type { OpenedStore } from "../state/open-store.js";
 
+/** What bytes of entries may take in an engine, with the pages that its commits copy. */
+const ENGINE_FACTOR = 3;
+
 /**
- * Whether a member that catches up should let its entries wait. It applies writes faster than it does
- * the compactions between them; so it would hold more history than the others ever did, and raise
- * NOSPACE for all.
+ * Whether a follower's entries should wait for the compaction under way. One that catches up applies
+ * writes faster than it does the compactions between them; so it would hold more history than the
+ * others ever did, and raise NOSPACE for all. Its reads wait with the entries: so only when these would
+ * bring it to the quota.
  * @param quotaBytes 0 for none
+ * @param queuedBytes of the entries that wait
  */
 export function outrunsCompactions(
   { store, buffered }: Pick<OpenedStore, "store" | "buffered">,
   quotaBytes: number,
+  queuedBytes: () => number,
 ): boolean {
-  if (!store.hasWaitingCompaction || quotaBytes === 0) return false;
-  return buffered.stat().sizeInUseBytes + buffered.bufferedBytes > quotaBytes / 2;
+  if (!store.isCompacting) return false;
+  const roomBytes = quotaBytes - buffered.stat().sizeInUseBytes;
+  return roomBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes()) >= roomBytes;
 }

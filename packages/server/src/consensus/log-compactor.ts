@@ -39,9 +39,9 @@ export class LogCompactor {
   readonly #options: LogCompactorOptions;
   readonly #purgeTimer: Timer;
   #snapshotIndex: LogIndex;
-  /** Of the last snapshot that was not made for long entries. */
   /** Of a compaction that waits for a snapshot under way; one that fails may be followed by the next. */
   #dueTo = 0;
+  /** Of the last snapshot that was not made for long entries. */
   #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;

@@ -323,7 +323,6 @@ export class Member {
       ...{ quota: this.quota, log: this.#log, maintenance: this.maintenance },
       onQuotaExceeded: () => this.#noSpace.raise(),
     });
-    const catchesUp = ({ node }: Consensus) => !node.isLeader || position.current.term < node.term;
     return new ApplyLoop({
       clock: options.clock,
       consistentIndex: disk.position.index,
@@ -353,9 +352,10 @@ export class Member {
       onEntry: (entry) => {
         position.current = entry;
       },
-      underPressure: () =>
+      underPressure: (queuedBytes) =>
         opened.buffered.pressure ||
-        (outrunsCompactions(opened, this.quota.quotaBytes) && catchesUp(this.consensus)),
+        (!this.consensus.node.isLeader &&
+          outrunsCompactions(opened, this.quota.quotaBytes, queuedBytes)),
       onApplied: (index) => {
         this.consensus.applied(index);
         this.#membership.changes.retry();
