@@ -31,14 +31,19 @@ test("a time-out that is no number, and a deletion with two ends, are refused", 
   await expect(client.kv.delete("a", twoEnds)).rejects.toMatchObject(refused);
 });
 
-test("a watcher has one reader, and tells nothing more once it is cancelled", async () => {
+test("a second loop over a watcher fails, and the first does not hang", async () => {
+  const watcher = client.watch("none");
+  const first = watcher.changes().next();
+  await expect(watcher.changes().next()).rejects.toThrow("another loop");
+  expect((await first).done).toBe(true);
+});
+
+test("a watcher tells nothing more once it is cancelled", async () => {
   const { header } = await client.kv.put("w", "1");
   await client.kv.put("w", "2");
   const watcher = client.watch("w", { startRevision: header.revision });
   const changes = watcher.changes();
-  const first = changes.next();
-  await expect(watcher.changes().next()).rejects.toThrow("another loop");
-  expect((await first).done).toBe(false);
+  expect((await changes.next()).done).toBe(false);
   watcher.cancel();
   expect((await changes.next()).done).toBe(true);
 });
@@ -46,7 +51,6 @@ test("a watcher has one reader, and tells nothing more once it is cancelled", as
 test.each([undefined, 10_000])("a stream passes a dead endpoint, in %s ms", async (timeoutMs) => {
   await client.kv.put("s", "");
   await using two = new Client({ endpoints: [node.endpoint, `unix://${node.dataDir}/none`] });
-  for (let i = 0; i < 4; i++) {
-    expect((await two.kv.getStream("s", { timeoutMs }).next()).value?.kvs).toHaveLength(1);
-  }
+  const firsts = [1, 2, 3, 4].map(() => two.kv.getStream("s", { timeoutMs }).next());
+  for (const { value } of await Promise.all(firsts)) expect(value?.kvs).toHaveLength(1);
 });

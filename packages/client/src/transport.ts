@@ -133,7 +133,7 @@ export class Transport {
   }
 
   /**
-   * One request, a stream of responses; each endpoint is tried once, until the first of them has come.
+   * One request, a stream of responses; other endpoints are tried until the first of them has come.
    * @throws (while iterating) ClientError
    */
   async *responses<Request, Response>(
@@ -142,11 +142,10 @@ export class Transport {
     options: EndpointCallOptions = {},
   ): AsyncGenerator<Response, void, undefined> {
     const call = this.#begin(options, () => needsLeader(method.path, request));
-    let othersLeft = call.endpoint === undefined ? this.#connections.count - 1 : 0;
     let mayRenew = true;
-    for (let hasBegun = false; ; ) {
+    for (let attempt = 1, hasBegun = false; ; attempt++) {
       try {
-        for await (const response of await this.#serverStream(method, request, call, othersLeft)) {
+        for await (const response of await this.#serverStream(method, request, call)) {
           hasBegun = true;
           yield response as Response;
         }
@@ -155,25 +154,31 @@ export class Transport {
         if (this.#isClosed) throw closedError();
         const error = asClientError(cause);
         if (hasBegun) throw error;
-        if (mayRenew && this.forgetTokenOf(error)) mayRenew = false;
-        else if (!(mayRetry(error, "read") || this.isForAnother(error)) || othersLeft-- === 0)
-          throw error;
+        if (mayRenew && this.forgetTokenOf(error)) {
+          mayRenew = false;
+          continue;
+        }
+        const isPassing = mayRetry(error, "read") || this.isForAnother(error);
+        if (!isPassing || !this.#hasChoice(call) || attempt >= limits.attemptsMax) throw error;
+        await this.#beforeRetry(call, error, attempt);
       }
     }
   }
 
-  /** @param othersLeft endpoints to try after this one */
+  #hasChoice(call: Call): boolean {
+    return call.endpoint === undefined && this.hasSeveralEndpoints;
+  }
+
   async #serverStream<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     call: Call,
-    othersLeft: number,
   ): Promise<ClientReadableStream<Response>> {
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    // At the last endpoint a call waits for a connection until its deadline, if it has one.
-    metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && othersLeft === 0 });
+    // At its only endpoint a call waits for a connection until its deadline, if it has one.
+    metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && !this.#hasChoice(call) });
     const stream = channel.makeServerStreamRequest(
       method.path,
       method.serialize,
@@ -267,7 +272,7 @@ export class Transport {
    * @throws ClientError
    */
   async #channel(call: Call, use: Use): Promise<GrpcClient> {
-    const hasChoice = call.endpoint === undefined && this.hasSeveralEndpoints;
+    const hasChoice = this.#hasChoice(call);
     const { deadlineMs = Number.POSITIVE_INFINITY } = call;
     for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
       // After so long any connection that stands is better than one that may come.

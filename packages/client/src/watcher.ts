@@ -83,12 +83,6 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchResponse, void, undefined> {
-    if (this.#waiting !== undefined) {
-      throw new ClientError(
-        "FAILED_PRECONDITION",
-        "another loop reads this watcher: make a second",
-      );
-    }
     try {
       for (let step = await this.#next(); step !== undefined; step = await this.#next()) yield step;
     } finally {
@@ -135,6 +129,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
     if (this.#end?.error !== undefined) return Promise.reject(this.#end.error);
     if (this.#end !== undefined) return Promise.resolve(undefined);
+    if (this.#waiting !== undefined) {
+      throw new ClientError(
+        "FAILED_PRECONDITION",
+        "another loop reads this watcher: make a second",
+      );
+    }
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };
     });
