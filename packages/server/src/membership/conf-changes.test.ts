@@ -175,7 +175,6 @@ test("changes beyond the bound are refused, until one of those that wait is over
 test("an update that is silent is not proposed again, since both would be applied", async () => {
   const change = { type: ConfChangeType.UpdateNode, nodeId: 5n, context: new Uint8Array(0) };
   const outcome = changes.propose(change, { check: () => undefined, caller }).catch(String);
-  changes.emptyEntry({ opensTerm: false });
   await clock.run(3 * TIMEOUT_MS);
   expect(proposedIds()).toEqual([5n]);
   expect(await outcome).toMatch("request timed out");

@@ -59,7 +59,7 @@ const AFTER_LOSS_MS = 250;
  * it is proposed again, after the checks have been made anew, as the change before may have made it
  * one that must be refused. Should the first proposal turn up after all, it is refused when it is
  * applied, like any second change of the same kind. A second update would not be, and might undo a
- * later one: so an update is proposed again only when it is known to be lost.
+ * later one: so an update that is only silent is not proposed again.
  */
 export class ConfChanges {
   readonly #options: ConfChangesOptions;
@@ -129,8 +129,6 @@ export class ConfChanges {
     const againMs = this.#options.clock.nowMs() + AFTER_LOSS_MS;
     for (const waiting of this.#waiting.values()) {
       if (waiting.isInLog && !opensTerm) continue;
-      // Nobody knows whether one that was forwarded is lost.
-      if (!waiting.isInLog && isUpdate(waiting)) continue;
       waiting.isInLog = false;
       waiting.isUnderWay = false;
       waiting.againMs = Math.min(waiting.againMs, againMs);
@@ -153,7 +151,7 @@ export class ConfChanges {
   }
 
   #offerAgain(id: bigint, waiting: Waiting): void {
-    const mayDouble = waiting.isUnderWay && isUpdate(waiting);
+    const mayDouble = waiting.isUnderWay && waiting.change.type === ConfChangeType.UpdateNode;
     const refusal = mayDouble ? "timeout" : waiting.check();
     if (refusal === undefined) this.#offer(waiting);
     // A refusal says that nothing will happen. But "not leader" sends a promotion on to the next.
@@ -180,8 +178,4 @@ export class ConfChanges {
     if (error === undefined) waiting.resolve();
     else waiting.reject(apiError(error));
   }
-}
-
-function isUpdate({ change }: Waiting): boolean {
-  return change.type === ConfChangeType.UpdateNode;
 }
