@@ -185,7 +185,8 @@ test("workers of node:cluster don't share a port", () => {
     import { once } from "node:events";
     if (cluster.isPrimary) {
       const workers = [cluster.fork(), cluster.fork()];
-      console.log(new Set((await Promise.all(workers.map((w) => once(w, "message")))).flat().filter(Boolean)).size);
+      const told = await Promise.all(workers.map((worker) => once(worker, "message")));
+      console.log(new Set(told.map(([endpoint]) => endpoint)).size);
       for (const worker of workers) worker.process.kill();
     } else {
       const { startEmbedded } = await import(${BUILT});

@@ -39,7 +39,8 @@ const OWN_REQUESTS: ReadonlySet<ThreadRequest["kind"]> = new Set([
   "closeStore",
 ]);
 /**
- * Set by the first failure of a commit, or by damage; everything after it is refused, because it was asked without knowing.
+ * Set by the first failure of a commit, or by damage; everything after it is refused, because it was
+ * asked without knowing.
  */
 let failure: SentError | undefined;
 /**

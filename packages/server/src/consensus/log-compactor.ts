@@ -39,7 +39,7 @@ export class LogCompactor {
   readonly #options: LogCompactorOptions;
   readonly #purgeTimer: Timer;
   #snapshotIndex: LogIndex;
-  /** Of a compaction that waits for a snapshot under way; one that fails may be followed by the next. */
+  /** Of a compaction that waits for a snapshot under way; 0 for none. */
   #dueTo = 0;
   /** Of the last snapshot that was not made for long entries. */
   #countedIndex: LogIndex;
