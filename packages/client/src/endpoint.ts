@@ -13,7 +13,7 @@ export interface Endpoint {
 }
 
 /**
- * Reads `host:port`, `http(s)://host:port` or `unix(s)://path` or the absolute path of a socket.
+ * Reads `host:port`, `http(s)://host:port`, `unix(s)://path`, or the absolute path of a socket.
  * The counterpart of clientv3's internal/endpoint.
  */
 export function parseEndpoint(text: string): Endpoint {

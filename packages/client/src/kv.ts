@@ -97,7 +97,7 @@ export class Kv {
     return response;
   }
 
-  /** Puts a value as JSON. */
+  /** Puts a value as JSON. @throws ClientError "INVALID_ARGUMENT" for one that JSON has no form for */
   async putJson(
     key: Bytes,
     value: unknown,
@@ -117,6 +117,7 @@ export class Kv {
     return this.put(key, text, options);
   }
 
+  /** @throws ClientError "OPTIONS" for `rangeEnd` together with `prefix` or `fromKey` */
   async delete(key: Bytes, options: DeleteOptions & CallOptions = {}): Promise<DeleteResponse> {
     const request = this.#keys.range(deleteRequest(key, options));
     const response = received(await this.#transport.unary(DELETE_RANGE, request, "write", options));

@@ -48,7 +48,7 @@ export class Lease {
     return received(await this.#transport.unary(REVOKE, { ID: id }, "write", options));
   }
 
-  /** The TTL is -1 when the lease is gone. @param options keys: list the attached keys */
+  /** The TTL is -1 when the lease is gone. @param options keys: list the attached keys of this namespace */
   async timeToLive(
     id: bigint,
     options: { readonly keys?: boolean } & CallOptions = {},

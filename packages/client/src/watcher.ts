@@ -25,7 +25,8 @@ export interface WatcherOptions {
  * One watch: an async iterable of responses, each with the events of at least one whole revision,
  * in order, none twice and none left out, over any number of reconnections. Iterating throws the
  * ClientError that ended the watch: of a start that was compacted, one with `compactRevision`.
- * Leaving the loop, `cancel`, or the signal that it was made with ends the watch.
+ * Leaving the loop, `cancel`, or the signal that it was made with ends the watch. So does a second
+ * loop that waits beside the first: it throws ClientError "FAILED_PRECONDITION".
  */
 export class Watcher implements AsyncIterable<WatchResponse> {
   /** For the hub: what to ask for, with `startRevision` moved on by every response. */

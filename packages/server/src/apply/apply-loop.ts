@@ -123,7 +123,7 @@ export class ApplyLoop {
     onApplied(this.#appliedIndex);
   };
 
-  /** Of the entries that wait; counted when asked, which is seldom. */
+  /** Of the entries that wait; counted when asked, which only a follower that compacts does. */
   #queuedBytes = (): number => {
     let bytes = 0;
     for (const [at, next] of this.#queue.entries()) {

@@ -46,7 +46,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
   const observer = calls.observerOf(path, method.kind);
-  // Clients ask again for a read that is refused, and for nothing else.
+  // Clients ask again for a range that is refused, and not for a write.
   const isRefusedLast = !path.startsWith(RANGE);
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;

@@ -40,7 +40,9 @@ export class KeysPage {
     const { access, replica, figures } = this.#options;
     exchange.response.setHeader("X-Etcd-Cluster-ID", access.clusterId);
     const giveUp = new AbortController();
-    exchange.response.on("close", () => giveUp.abort(apiError("contextCanceled")));
+    if (exchange.method !== "GET") {
+      exchange.response.on("close", () => giveUp.abort(apiError("contextCanceled")));
+    }
     let request: KeyRequest | undefined;
     try {
       request = await this.#read(exchange);

@@ -13,7 +13,7 @@ import { type Effects, Tree, type V2Node } from "./tree.js";
  *  /v2/nodes/a       {"dir":true,"createdIndex":4,"modifiedIndex":4}
  *  /v2/index         the index of the last change
  *  /v2/events/007    the newest change whose index ends with these digits
- *  /v2/waiting       there while a member waits for its turn (fairness.ts)
+ *  /v2/waiting       put by a member that waits for its turn (fairness.ts)
  * ```
  */
 export const PREFIX = "/v2/";
