@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { FirstTries } from "./tests/support/first-tries.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
@@ -47,7 +48,7 @@ export default defineConfig({
     // How long an `expect.poll` waits; a second is over soon where many processes share a processor.
     expect: { poll: { timeout: 10_000 } },
     // Real processes on a shared machine: one that starved is given a second try, and the report says
-    // so. At a desk every failure shows at once.
-    retry: process.env.CI ? 1 : 0,
+    // why. At a desk every failure shows at once.
+    ...(process.env.CI ? { retry: 1, reporters: ["default", new FirstTries()] } : {}),
   },
 });
