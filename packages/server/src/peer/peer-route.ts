@@ -16,6 +16,8 @@ export interface PeerRoute {
   readonly dialer: Dialer;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Whether the streams stand, both ways. Then a post that fails says nothing of the peer. */
+  readonly hasStreams: () => boolean;
   /** Ends what is under way when the peer is given up. */
   readonly signal: AbortSignal;
 }

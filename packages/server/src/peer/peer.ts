@@ -71,7 +71,7 @@ export class Peer {
     // Every request under way listens: posts, snapshots, streams and a probe.
     setMaxListeners(peerLimits.pipelinePostsMax + peerLimits.snapshotsInFlightMax + 8, signal);
     const shared = this.#shared();
-    this.#pipeline = new Pipeline({ ...shared, signal, hasStreams: () => this.hasAllStreams });
+    this.#pipeline = new Pipeline({ ...shared, signal });
     const onLost = () => host.reportUnreachable(id);
     const writer = (kind: StreamKind) =>
       new StreamWriter({ ...shared, kind, localId: local.memberId, onLost });
@@ -177,7 +177,9 @@ export class Peer {
 
   #shared() {
     const { context, cells } = this.#options;
-    return { ...context, peerId: this.id, picker: this.#picker, status: this.status, cells };
+    const { id: peerId, status } = this;
+    const hasStreams = () => this.hasAllStreams;
+    return { ...context, peerId, picker: this.#picker, status, cells, hasStreams };
   }
 
   #probe(urls: readonly string[]): void {

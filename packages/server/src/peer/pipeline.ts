@@ -12,8 +12,6 @@ import type { PeerRoute } from "./peer-route.js";
 
 export interface PipelineOptions extends PeerRoute {
   readonly host: PeerHost;
-  /** Whether the streams stand, both ways. */
-  readonly hasStreams: () => boolean;
 }
 
 /** Posts messages one by one, for the time without streams; few at once, few in waiting. */

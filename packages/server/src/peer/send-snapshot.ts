@@ -63,7 +63,9 @@ export async function sendSnapshot(
   }
   logger.warn("failed to send database snapshot", { ...fields, error: failure });
   if (url !== undefined) picker.markUnreachable(url);
-  status.deactivate({ source: "sendMsgSnap", action: "post", reason: failure.message });
+  // While the streams stand nothing but another snapshot would bring the peer up again.
+  if (!options.hasStreams())
+    status.deactivate({ source: "sendMsgSnap", action: "post", reason: failure.message });
   cells.sendFailures.value++;
   cells.snapshotSendFailures.value++;
   host.reportUnreachable(peerId);

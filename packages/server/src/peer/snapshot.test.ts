@@ -125,6 +125,16 @@ describe("a snapshot", () => {
     expect(String(line?.fields?.error)).toMatch(/status 500 .*: failed to save .*\(disk full\)$/);
   });
 
+  it("that fails leaves a peer active whose streams stand", async () => {
+    two.transport.addPeer(1n, [one.url]);
+    const streams = () => one.log.filter(({ message }) => message.startsWith("established TCP"));
+    await expect.poll(streams).toHaveLength(4);
+    two.host.onDb = () => Promise.reject(new Error("disk full"));
+    one.transport.sendSnapshot(message, dbOf(0).db);
+    await expect.poll(() => one.host.snapshots).toEqual([{ id: 2n, arrived: false }]);
+    expect(one.transport.connectedSinceMs(2n)).toBeDefined();
+  });
+
   it("whose db can't be read to its end is not taken", async () => {
     const { db, read } = dbOf(TOTAL_BYTES, 10 * CHUNK_BYTES);
     const failures: unknown[] = [];
