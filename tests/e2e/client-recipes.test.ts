@@ -1,3 +1,4 @@
+import { getEventListeners } from "node:events";
 import { Client, type ClientOptions, type Lock } from "@kvorum/client";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
@@ -43,6 +44,22 @@ describe.each([
   async function queued(name: string, count: number): Promise<void> {
     await expect.poll(() => keysOf(name), { timeout: 20_000 }).toHaveLength(count);
   }
+
+  it("one signal bounds many calls without a warning, and keeps none of them", async () => {
+    const warnings: string[] = [];
+    const note = ({ name }: Error) => warnings.push(name);
+    const { signal } = new AbortController();
+    const client = open();
+    process.on("warning", note);
+    try {
+      const lockOnce = async (i: number) => (await client.lock(`many${i}`, { signal })).unlock();
+      await Promise.all(Array.from({ length: 20 }, (_, i) => lockOnce(i)));
+    } finally {
+      process.off("warning", note);
+    }
+    expect(warnings).not.toContain("MaxListenersExceededWarning");
+    expect(getEventListeners(signal, "abort")).toEqual([]);
+  });
 
   it("one client at a time holds a lock, in the order of arrival", async () => {
     const order: number[] = [];

@@ -1,5 +1,6 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { ClientError, canceledError } from "./client-error.js";
+import { listenForAbort } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
 import type { RecipeClient } from "./session.js";
@@ -83,7 +84,7 @@ export async function* abortable<Item>(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Item, void, undefined> {
   const cancel = () => watcher.cancel();
-  signal?.addEventListener("abort", cancel);
+  listenForAbort(signal, cancel);
   try {
     if (signal?.aborted) cancel();
     yield* watcher;

@@ -4,6 +4,7 @@ import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
 import type { LeaseKeepAlive } from "./lease-keep-alive.js";
 import { limits } from "./limits.js";
+import { listenForAbort } from "./listen-for-abort.js";
 import type { Bytes } from "./ops.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 import type { WatchOptions } from "./watch.js";
@@ -63,15 +64,22 @@ export class Session {
   ): Promise<Result> {
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
     const session = new Session(client, await client.lease.grant(ttl, { signal: given }));
+    // AbortSignal.any would leave a trace of every session in a signal that lives long.
+    const waits = new AbortController();
+    const signals = given === undefined ? [session.lost] : [given, session.lost];
+    const endWaits = () => waits.abort(signals.find(({ aborted }) => aborted)?.reason);
+    for (const signal of signals) listenForAbort(signal, endWaits);
+    if (signals.some(({ aborted }) => aborted)) endWaits();
     try {
-      const { lost } = session;
-      return await use(session, given === undefined ? lost : AbortSignal.any([given, lost]));
+      return await use(session, waits.signal);
     } catch (error) {
       const why = session.lost.aborted ? session.lost.reason : error;
       // That goes on in the background if it takes long. Where it fails, the lease runs out.
       const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
       await unlessGivenUp(session.end(), bounds, nodeClock).catch(() => undefined);
       throw asClientError(why);
+    } finally {
+      for (const signal of signals) signal.removeEventListener("abort", endWaits);
     }
   }
 

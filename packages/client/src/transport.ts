@@ -21,6 +21,7 @@ import type { CallOptions, ClientOptions, EndpointCallOptions } from "./client-o
 import { Connections, type Use } from "./connections.js";
 import { isDialing, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
+import { listenForAbort } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
 import { needsLeader } from "./needs-leader.js";
 import { unlessGivenUp } from "./unless-given-up.js";
@@ -326,7 +327,7 @@ export class Transport {
   #watchOver(call: Cancellable, signal: AbortSignal | undefined): void {
     const cancel = () => call.cancel();
     this.#underWay.add(call);
-    signal?.addEventListener("abort", cancel, { once: true });
+    listenForAbort(signal, cancel);
     call.once("status", () => {
       this.#underWay.delete(call);
       signal?.removeEventListener("abort", cancel);

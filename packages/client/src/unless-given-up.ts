@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { canceledError, deadlineError } from "./client-error.js";
+import { listenForAbort } from "./listen-for-abort.js";
 
 interface Bounds {
   readonly signal: AbortSignal | undefined;
@@ -22,7 +23,7 @@ export function unlessGivenUp<Value>(
     promise.then(resolve, reject);
     onAbort = () => reject(canceledError(signal?.reason));
     if (signal?.aborted) onAbort();
-    signal?.addEventListener("abort", onAbort);
+    listenForAbort(signal, onAbort);
     if (deadlineMs === undefined) return;
     const leftMs = Math.max(0, deadlineMs - clock.nowMs());
     timer = clock.after(leftMs, () => reject(deadlineError(undefined)));

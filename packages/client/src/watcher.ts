@@ -3,6 +3,7 @@ import { type Change, changesOf } from "./change.js";
 import { ClientError } from "./client-error.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { limits } from "./limits.js";
+import { listenForAbort } from "./listen-for-abort.js";
 import type { WatchResponse } from "./responses.js";
 
 /** What a watcher asks of the hub that feeds it. */
@@ -47,7 +48,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     this.host = host;
     this.#keys = keys;
     this.#signal = signal;
-    signal?.addEventListener("abort", this.#onAbort, { once: true });
+    listenForAbort(signal, this.#onAbort);
   }
 
   get isEnded(): boolean {
