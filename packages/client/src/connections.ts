@@ -177,6 +177,12 @@ export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"):
   const given = tls?.[name];
   if (given === undefined) return null;
   const decoded = decodePem(given, name === "key" ? "private key" : "certificate");
-  if (decoded.kind === "pem") return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
-  throw new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${decoded.message}`);
+  const refusal = (reason: string) =>
+    new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${reason}`);
+  if (decoded.kind !== "pem") throw refusal(decoded.message);
+  try {
+    return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
+  } catch (error) {
+    throw refusal(messageOf(error));
+  }
 }

@@ -125,6 +125,8 @@ export interface MemberOptions {
 
   readonly clock: Clock;
   readonly fs: FileSystem;
+  /** Whether `fs` is memory that ends with the member, so that nothing is kept for a next start. */
+  readonly isEphemeral?: boolean;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly metrics: Metrics;

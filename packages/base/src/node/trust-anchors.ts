@@ -14,18 +14,21 @@ const PURPOSES = [
  *
  * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers pass over.
  * @param pem as `decodePem` gives it
+ * @throws Error whose message goes on from the name of the file, for a certificate that can't be read
  */
 export function asTrustAnchors(pem: Buffer): Buffer {
-  return Buffer.from(pem.toString("latin1").replace(CERTIFICATE, marked), "latin1");
+  let count = 0;
+  const text = pem.toString("latin1").replace(CERTIFICATE, (one) => marked(one, ++count));
+  return Buffer.from(text, "latin1");
 }
 
-function marked(text: string): string {
+function marked(text: string, number: number): string {
   let certificate: X509Certificate;
   try {
     certificate = new X509Certificate(text);
-  } catch {
-    // What can't be read is OpenSSL's to judge, as in a file without marks.
-    return text;
+  } catch (cause) {
+    // OpenSSL would stop there without a word, and trust none of those behind it.
+    throw new Error(`has a damaged certificate, number ${number}: replace or remove it`, { cause });
   }
   // The mark takes the place of the certificate's own purposes, so it names no others.
   const own: readonly string[] | undefined = certificate.keyUsage;

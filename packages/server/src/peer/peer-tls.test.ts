@@ -6,6 +6,7 @@ import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { TlsConfig } from "../config/config.js";
 import type { LogFields } from "../observe/logger.js";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { createDialTls } from "../tls/dial-tls.js";
 import type { HostResolver } from "../tls/san-check.js";
 import { createServerTls } from "../tls/server-tls.js";
@@ -61,7 +62,7 @@ async function start(
     endpoint: "peer",
     resolver: config.resolver ?? NO_NAMES,
   });
-  const dialTls = createDialTls(config.dial ?? config.server ?? BASE);
+  const dialTls = createDialTls(config.dial ?? config.server ?? BASE, recordingLogger());
   return { ...(await cluster.start({ id, serverTls, dialTls })), tlsLog };
 }
 
@@ -108,20 +109,26 @@ describe("members with certificates", () => {
       for (const path of [certFile, keyFile]) utimesSync(path, seconds, seconds);
     };
     place("server", 1000);
-    const dial = createDialTls({ ...BASE, certFile, keyFile });
+    const dial = createDialTls({ ...BASE, certFile, keyFile }, recordingLogger());
     const before = dial.options();
     expect(dial.options()).toBe(before);
     place("server-next", 2000);
     expect(dial.options().cert).not.toEqual(before.cert);
     expect(before.secureContext).toBeDefined();
     expect(dial.options().secureContext).not.toBe(before.secureContext);
+    const lastGood = dial.options();
+    copyFileSync(tlsFile("server.pem"), certFile);
+    expect(dial.options()).toBe(lastGood);
+    expect(() => createDialTls({ ...BASE, certFile, keyFile }, recordingLogger())).toThrow(
+      `key values mismatch (${certFile}, ${keyFile}`,
+    );
     rmSync(certFile);
-    expect(() => dial.options()).toThrow("no such file");
+    expect(dial.options()).toBe(lastGood);
     place("server", 3000);
     expect(dial.options().cert).toEqual(before.cert);
-    expect(() => createDialTls({ ...BASE, certFile: join(directory, "none") })).toThrow(
-      /^open .*none: no such file or directory$/,
-    );
+    expect(() =>
+      createDialTls({ ...BASE, certFile: join(directory, "none") }, recordingLogger()),
+    ).toThrow(/^open .*none: no such file or directory$/);
   });
 });
 

@@ -19,7 +19,7 @@ import { memorySharesOf, sharedMemoryBytes } from "./memory-shares.js";
 export interface HostParts
   extends Pick<
     MemberOptions,
-    "fs" | "lockDirectory" | "metrics" | "logger" | "onFault" | "onRemoved"
+    "fs" | "isEphemeral" | "lockDirectory" | "metrics" | "logger" | "onFault" | "onRemoved"
   > {
   readonly engine: Engine;
   /** Gives up the start. */
@@ -51,7 +51,7 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
 /** Who this member is, and how it finds the others. */
 function clusterOptions(config: Config, { logger, signal }: HostParts) {
   const { member, clustering, raft } = config;
-  const dialTls = dialsOverTls(config) ? createDialTls(config.peerTls) : undefined;
+  const dialTls = dialsOverTls(config) ? createDialTls(config.peerTls, logger) : undefined;
   return {
     name: member.name,
     initialCluster: () => initialClusterOf(config, logger, signal),

@@ -1,21 +1,42 @@
+import { X509Certificate } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { DetailedPeerCertificate } from "node:tls";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { MUTUAL_TLS, tlsFile } from "./testing/test-tls.js";
 
-const REVOKED = "FF2002";
+const blocksOf = (name: string) =>
+  readFileSync(tlsFile(name), "latin1").split(/(?=-----BEGIN)/) as [string, string, string, string];
 
-/** From the leaf to the root. */
-function refusalOf(...serials: string[]): string | undefined {
-  const chain = serials.map((serialNumber) => ({ serialNumber }) as DetailedPeerCertificate);
-  for (const [i, each] of chain.entries()) each.issuerCertificate = chain[i + 1] ?? each;
-  return new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile: tlsFile("crl.der") }).refusalOf(
-    chain[0]!,
+const [FIRST, SECOND, MIDDLE, ROOT] = blocksOf("tiers.pem");
+const [FIRST_REVOKED, MIDDLE_REVOKED, ANOTHER_OF_ROOT] = blocksOf("tiers-crls.pem");
+
+/** @param certificates from the leaf to the root */
+function refusalOf(certificates: string[], lists: string[]): string | undefined {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-crl-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const crlFile = join(directory, "crl");
+  writeFileSync(crlFile, lists.join(""));
+  const chain = certificates.map(
+    (pem) => new X509Certificate(pem).toLegacyObject() as DetailedPeerCertificate,
   );
+  for (const [i, each] of chain.entries()) each.issuerCertificate = chain[i + 1] ?? each;
+  return new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile }).refusalOf(chain[0]!);
 }
 
-test("a revocation is one of a leaf or of an intermediate, not of the root with that number", () => {
-  expect(refusalOf("01", "02", REVOKED)).toBeUndefined();
-  expect(refusalOf("01", REVOKED, "02")).toMatch("revoked");
-  expect(refusalOf(REVOKED)).toMatch("revoked");
+test("a revocation is of one certificate, not of others of the chain with its number", () => {
+  expect(refusalOf([FIRST, MIDDLE, ROOT], [FIRST_REVOKED])).toMatch("1000 revoked");
+  expect(refusalOf([SECOND, MIDDLE, ROOT], [FIRST_REVOKED])).toBeUndefined();
+  expect(refusalOf([SECOND, MIDDLE, ROOT], [ANOTHER_OF_ROOT])).toBeUndefined();
+  expect(refusalOf([SECOND, MIDDLE, ROOT], [MIDDLE_REVOKED])).toMatch("1000 revoked");
+});
+
+test("the list of an authority that is not in the chain is taken by its numbers", () => {
+  expect(refusalOf([SECOND], [ANOTHER_OF_ROOT])).toMatch("1001 revoked");
+});
+
+test("every list of a file counts", () => {
+  expect(refusalOf([FIRST, MIDDLE, ROOT], [ANOTHER_OF_ROOT, FIRST_REVOKED])).toMatch("revoked");
 });

@@ -2,7 +2,12 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import type { TlsConfig } from "../config/config.js";
-import { normalizeSerial, parseRevokedSerials } from "./revocation-list.js";
+import {
+  issuerOf,
+  normalizeSerial,
+  parseRevocationLists,
+  type RevocationList,
+} from "./revocation-list.js";
 import { readConfiguredFile, WatchedFiles } from "./watched-files.js";
 
 const REFUSED = "client certificate authentication failed";
@@ -14,7 +19,7 @@ const REFUSED = "client certificate authentication failed";
 export class ClientIdentityCheck {
   readonly #config: TlsConfig;
   readonly #crl: WatchedFiles | undefined;
-  #revoked: ReadonlySet<string> = new Set();
+  #lists: readonly RevocationList[] = [];
 
   constructor(config: TlsConfig) {
     this.#config = config;
@@ -54,20 +59,34 @@ export class ClientIdentityCheck {
     if (this.#crl === undefined) return undefined;
     try {
       if (this.#crl.haveChanged()) {
-        this.#revoked = parseRevokedSerials(readConfiguredFile(this.#config.crlFile!));
+        this.#lists = parseRevocationLists(readConfiguredFile(this.#config.crlFile!));
       }
     } catch (error) {
       this.#crl.forget();
       return (error as Error).message;
     }
-    for (const certificate of chainOf(leaf)) {
-      const serial = normalizeSerial(certificate.serialNumber);
-      if (this.#revoked.has(serial)) {
-        return `transport: certificate serial ${serial.toLowerCase()} revoked`;
-      }
-    }
-    return undefined;
+    const serial = findRevoked(chainOf(leaf), this.#lists);
+    return serial && `transport: certificate serial ${serial.toLowerCase()} revoked`;
   }
+}
+
+/**
+ * Each authority counts its serial numbers by itself, so the list of one in the chain is about its
+ * own certificates alone. Any other list is about all of them, as in etcd.
+ */
+function findRevoked(
+  chain: readonly DetailedPeerCertificate[],
+  lists: readonly RevocationList[],
+): string | undefined {
+  const issuers = chain.map(({ raw }) => issuerOf(raw));
+  return chain
+    .map(({ serialNumber }) => normalizeSerial(serialNumber))
+    .find((serial, i) =>
+      lists.some(
+        ({ issuer, serials }) =>
+          serials.has(serial) && (issuer === issuers[i] || !issuers.includes(issuer)),
+      ),
+    );
 }
 
 /** Without the root, whose serial number may be that of a certificate that it has issued. */

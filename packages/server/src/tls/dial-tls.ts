@@ -1,29 +1,30 @@
 import {
   type ConnectionOptions,
   checkServerIdentity,
-  createSecureContext,
   type DetailedPeerCertificate,
 } from "node:tls";
 import type { TlsConfig } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
+import type { Logger } from "../observe/logger.js";
+import { checkedContext } from "./checked-context.js";
 import { ClientIdentityCheck } from "./client-identity.js";
-import { nodeVersion } from "./server-tls.js";
+import { nodeVersion, warnOfOldFiles } from "./server-tls.js";
 import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a member needs to call others over TLS. */
 export interface DialTls {
-  /** For one connection, with the certificates as they are on disk. @throws Error when unreadable */
+  /** For one connection, with the certificates as they are on disk, or else the last good ones. */
   options(): ConnectionOptions;
 }
 
 /**
  * Prepares the calling side of TLS between members: it presents the client certificate, or else the
- * server's, and verifies the far end against the CA file, or else against the system's authorities;
+ * server's, and verifies the far end against the CA file, or else against Node's authorities;
  * common name, host name and revocation are checked as for clients. Certificates that
  * `--peer-auto-tls` made are signed by themselves, so with it nothing is verified.
- * @throws Error when files are missing, with etcd's message where it has one
+ * @throws Error when files are missing or don't fit together, with etcd's message where it has one
  */
-export function createDialTls(config: TlsConfig): DialTls {
+export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
   const certFile = config.clientCertFile ?? config.certFile;
   const keyFile = config.clientKeyFile ?? config.keyFile;
   const { trustedCaFile } = config;
@@ -44,26 +45,27 @@ export function createDialTls(config: TlsConfig): DialTls {
     },
     ...(ciphers === undefined ? {} : { ciphers }),
   };
-  const read = (): ConnectionOptions => ({
-    ...fixed,
-    ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
-    ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
-    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
-  });
+  const read = (): ConnectionOptions => {
+    const options = {
+      ...fixed,
+      ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
+      ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
+      ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
+    };
+    // Node would parse key and certificates for each connection, which costs more than the handshake.
+    const secureContext = checkedContext(options, [certFile, keyFile, trustedCaFile]);
+    return { ...options, secureContext };
+  };
   let current = read();
   files.haveChanged();
   return {
     options() {
-      if (files.haveChanged()) {
-        try {
-          current = read();
-        } catch (error) {
-          files.forget();
-          throw error;
-        }
+      try {
+        if (files.haveChanged()) current = read();
+      } catch (error) {
+        files.forget();
+        warnOfOldFiles(logger, { certFile, keyFile }, error);
       }
-      // Node would parse key and certificates for each connection, which costs more than the handshake.
-      current.secureContext ??= createSecureContext(current);
       return current;
     },
   };

@@ -1,20 +1,42 @@
 import { decodePem } from "@kvorum/base";
 
+/** Which certificates an authority has revoked. */
+export interface RevocationList {
+  /** The authority's name, as `issuerOf` gives it. */
+  readonly issuer: string;
+  /** In upper-case hex without leading zeros, as node:tls shows them. */
+  readonly serials: ReadonlySet<string>;
+}
+
 /**
- * Reads which serial numbers a certificate revocation list names (RFC 5280, section 5.1), in DER or
- * PEM. Like etcd it looks at nothing else: the list is a file its owner trusts, so neither
- * signature nor dates are checked.
+ * Reads a certificate revocation list in DER, or any number in PEM (RFC 5280, section 5.1). It is a
+ * file that its owner trusts, so as in etcd neither signature nor dates are checked.
  *
  *   CertificateList ::= SEQUENCE { tbsCertList, signatureAlgorithm, signature }
  *   TBSCertList     ::= SEQUENCE { version INTEGER OPTIONAL, signature SEQUENCE, issuer SEQUENCE,
  *                       thisUpdate Time, nextUpdate Time OPTIONAL,
  *                       revokedCertificates SEQUENCE OF SEQUENCE { serial INTEGER, … } OPTIONAL,
  *                       crlExtensions [0] OPTIONAL }
- * @returns serial numbers in upper-case hex without leading zeros, as node:tls shows them
  * @throws Error when the bytes are no such list
  */
-export function parseRevokedSerials(bytes: Uint8Array): ReadonlySet<string> {
-  const list = readElement(toDer(bytes), 0);
+export function parseRevocationLists(bytes: Uint8Array): readonly RevocationList[] {
+  return toDer(bytes).map(parseList);
+}
+
+/**
+ * The name of who has issued a certificate: its DER in hex.
+ *
+ *   TBSCertificate ::= SEQUENCE { version [0] OPTIONAL, serial INTEGER, signature SEQUENCE,
+ *                      issuer SEQUENCE, … }
+ * @param raw the certificate in DER
+ */
+export function issuerOf(raw: Buffer): string {
+  const parts = readAll(readElement(readElement(raw, 0).content, 0).content);
+  return parts[parts[0]?.tag === INTEGER ? 2 : 3]?.content.toString("hex") ?? "";
+}
+
+function parseList(der: Buffer): RevocationList {
+  const list = readElement(der, 0);
   const body = readElement(list.content, 0);
   if (list.tag !== SEQUENCE || body.tag !== SEQUENCE) throw malformed();
   const parts = readAll(body.content);
@@ -25,7 +47,7 @@ export function parseRevokedSerials(bytes: Uint8Array): ReadonlySet<string> {
   }
   if (isTime(rest[0])) rest.shift();
   const revoked = rest[0]?.tag === SEQUENCE ? readAll(rest[0].content) : [];
-  return new Set(revoked.map(serialOf));
+  return { issuer: issuer.content.toString("hex"), serials: new Set(revoked.map(serialOf)) };
 }
 
 const SEQUENCE = 0x30;
@@ -33,7 +55,7 @@ const INTEGER = 0x02;
 const UTC_TIME = 0x17;
 const GENERALIZED_TIME = 0x18;
 const LENGTH_BYTES_MAX = 4;
-const PEM = /-----BEGIN X509 CRL-----([\s\S]+?)-----END X509 CRL-----/;
+const PEM = /-----BEGIN X509 CRL-----([\s\S]+?)-----END X509 CRL-----/g;
 
 interface Element {
   readonly tag: number;
@@ -42,13 +64,13 @@ interface Element {
   readonly end: number;
 }
 
-function toDer(bytes: Uint8Array): Buffer {
-  if (bytes[0] === SEQUENCE) return Buffer.from(bytes);
+function toDer(bytes: Uint8Array): Buffer[] {
+  if (bytes[0] === SEQUENCE) return [Buffer.from(bytes)];
   const decoded = decodePem(bytes, "revocation list");
   if (decoded.kind !== "pem") throw malformed(`: it ${decoded.message}`);
-  const pem = PEM.exec(decoded.bytes.toString("latin1"));
-  if (pem === null) throw malformed();
-  return Buffer.from(pem[1]!, "base64");
+  const blocks = [...decoded.bytes.toString("latin1").matchAll(PEM)];
+  if (blocks.length === 0) throw malformed();
+  return blocks.map(([, base64]) => Buffer.from(base64!, "base64"));
 }
 
 function readElement(bytes: Buffer, at: number): Element {

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { findSanMismatch, type HostResolver } from "./san-check.js";
+import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.js";
 
 const rawOf = (name: string) => {
   const path = fileURLToPath(new URL(`testdata/${name}.pem`, import.meta.url));
@@ -44,4 +44,8 @@ describe("the names in a peer's certificate", () => {
   ] as const)("%s from %s", async (name, address, names, reason) => {
     expect(await findSanMismatch(rawOf(name), address, names)).toBe(reason);
   });
+});
+
+it("the first name of a line in the hosts file is among those of its address", async () => {
+  expect(await systemResolver.namesOf("127.0.0.1")).toContain("localhost");
 });

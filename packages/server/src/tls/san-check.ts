@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { lookup, reverse } from "node:dns/promises";
+import { lookup, lookupService, reverse } from "node:dns/promises";
 
 /** The name service as the check needs it. */
 export interface HostResolver {
@@ -11,7 +11,14 @@ export interface HostResolver {
 
 /** The machine's name service. */
 export const systemResolver: HostResolver = {
-  namesOf: (address) => reverse(address),
+  // `reverse` leaves out the first name of a line of the hosts file, and the other gives no further one.
+  namesOf: async (address) => {
+    const first = lookupService(address, 0).then(({ hostname }) => [hostname]);
+    const answers = await Promise.allSettled([reverse(address), first]);
+    const names = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+    if (names.length === 0 && answers[0].status === "rejected") throw answers[0].reason;
+    return names;
+  },
   addressesOf: async (name) => {
     const found = await lookup(name, { all: true });
     return found.map(({ address }) => address);

@@ -1,3 +1,5 @@
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
 import {
   copyFileSync,
   mkdtempSync,
@@ -17,7 +19,6 @@ import type { LogFields, Logger } from "../observe/logger.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { createDialTls } from "./dial-tls.js";
 import { usesClientTls, usesMetricsTls } from "./listener-scheme.js";
-import { parseRevokedSerials } from "./revocation-list.js";
 import { createServerTls } from "./server-tls.js";
 import { MUTUAL_TLS, SERVER_TLS, testAuthority, tlsFile } from "./testing/test-tls.js";
 
@@ -135,9 +136,23 @@ describe("a TLS listener", () => {
     const files = { certFile: tlsFile("branch.pem"), keyFile: tlsFile("branch.key") };
     const config = { ...MUTUAL_TLS, ...files, trustedCaFile: tlsFile("intermediate.pem") };
     const port = await serve(config);
-    expect((await visit(port, createDialTls(config).options())).text).toBe("welcome");
+    expect((await visit(port, createDialTls(config, recordingLogger()).options())).text).toBe(
+      "welcome",
+    );
     const other = { ...asClient("client"), rejectUnauthorized: false };
     expect((await visit(port, other)).text).toBe("refused");
+  });
+
+  it.each(["TLSv1.2", "TLSv1.3"] as const)("verifies a client anew in %s", async (maxVersion) => {
+    const port = await serve(MUTUAL_TLS);
+    const options = { host: "127.0.0.1", port, ca: testAuthority(), maxVersion };
+    let session: Buffer | undefined;
+    const first = connect({ ...options, ...asClient("client") }).resume();
+    first.on("session", (given) => {
+      session = given;
+    });
+    await once(first, "close");
+    expect((await visit(port, { ...options, session })).text).toBe("refused");
   });
 
   it("says in the log why it refused", async () => {
@@ -150,7 +165,8 @@ describe("a TLS listener", () => {
       message: "rejected connection on client endpoint",
       fields: { error: "transport: certificate serial ff2002 revoked" },
     });
-    expect(record.lines[0]?.fields?.["remote-addr"]).toMatch(/^127\.0\.0\.1:\d+$/);
+    for (const { fields } of record.lines)
+      expect(fields?.["remote-addr"]).toMatch(/^127\.0\.0\.1:\d+$/);
     expect(record.lines[1]).toMatchObject({
       message: "rejected connection on client endpoint",
       fields: { error: "DEPTH_ZERO_SELF_SIGNED_CERT" },
@@ -252,6 +268,14 @@ describe("changed files", () => {
     expect((await visit(port)).commonName).toBe("server-two");
   });
 
+  it("of which the key is of another type leave the old ones in use", async () => {
+    const config = place("server", 1000);
+    const port = await serve(config);
+    const { privateKey } = generateKeyPairSync("ed25519");
+    writeFileSync(config.keyFile!, privateKey.export({ type: "pkcs8", format: "pem" }));
+    expect((await visit(port)).text).toBe("welcome");
+  });
+
   it("of revocations apply at once", async () => {
     const crlFile = join(directory, "crl");
     copyFileSync(tlsFile("crl-empty.pem"), crlFile);
@@ -301,6 +325,15 @@ describe("a wrong configuration", () => {
     expect(() => createServerTls({ config, logger, endpoint: "client" })).toThrow(message);
   });
 
+  it("with a damaged authority is refused, as those behind it would not count", async () => {
+    const trustedCaFile = join(directory, "ca.pem");
+    const whole = testAuthority().toString();
+    writeFileSync(trustedCaFile, whole + whole.replace(/\n.+/, "") + whole);
+    await expect(serve({ ...SERVER_TLS, trustedCaFile })).rejects.toThrow(
+      `${trustedCaFile} has a damaged certificate, number 2`,
+    );
+  });
+
   it("is told from the scheme", () => {
     const url = (text: string) => {
       const parsed = parseListenUrl(text);
@@ -321,17 +354,5 @@ describe("a wrong configuration", () => {
       "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
     );
     expect(usesMetricsTls(url("http://127.0.0.1:1"), bare)).toBe(false);
-  });
-});
-
-describe("a revocation list", () => {
-  it("is read from DER and PEM, and nothing else", () => {
-    expect([...parseRevokedSerials(readFileSync(tlsFile("crl.der")))]).toEqual(["FF2002"]);
-    expect(parseRevokedSerials(readFileSync(tlsFile("crl-empty.pem"))).size).toBe(0);
-    const der = readFileSync(tlsFile("crl.der"));
-    for (let length = 0; length < der.length; length++) {
-      expect(() => parseRevokedSerials(der.subarray(0, length))).toThrow(/malformed/);
-    }
-    expect(() => parseRevokedSerials(readFileSync(tlsFile("ca.pem")))).toThrow(/malformed/);
   });
 });

@@ -1,5 +1,6 @@
+import { constants } from "node:crypto";
+import type { Socket } from "node:net";
 import {
-  createSecureContext,
   createServer,
   type SecureContextOptions,
   type Server,
@@ -10,6 +11,7 @@ import { messageOf } from "@kvorum/base";
 import type { TlsConfig, TlsVersion } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import type { Logger } from "../observe/logger.js";
+import { checkedContext } from "./checked-context.js";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import { LateHandshakes } from "./late-handshakes.js";
@@ -67,7 +69,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
   };
   const logRejection = (socket: TLSSocket, reason: string) =>
     logger.warn(`rejected connection on ${endpoint} endpoint`, {
-      "remote-addr": `${socket.remoteAddress ?? ""}:${socket.remotePort ?? ""}`,
+      "remote-addr": addressOf(socket),
       error: reason,
     });
   return {
@@ -89,7 +91,11 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
         else void admitByOrigin(socket, { certificate, resolver, admit });
       });
       // Before the server's own listener, which takes the secure context for this connection.
-      server.prependListener("connection", () => refresh(server, { config, files, logger }));
+      server.prependListener("connection", (plain: Socket) => {
+        refresh(server, { config, files, logger });
+        // A socket remembers its far end once it was asked for it, see `addressOf`.
+        if (demandsCertificate(config)) void plain.remoteAddress;
+      });
       server.on("tlsClientError", (error, socket) => {
         const fail = () => {
           const reason = handshakeFailure(error, socket);
@@ -126,6 +132,14 @@ async function admitByOrigin(
   if (!socket.destroyed) admit(socket, mismatch);
 }
 
+/** Node tells of a refused certificate when the socket is closed: then only the plain one knows. */
+function addressOf(socket: TLSSocket & { readonly _parent?: Socket | null }): string {
+  const { remoteAddress = "", remotePort = "" } = socket.remoteAddress
+    ? socket
+    : (socket._parent ?? socket);
+  return `${remoteAddress}:${remotePort}`;
+}
+
 function demandsCertificate(config: TlsConfig): boolean {
   return config.clientCertAuth || config.trustedCaFile !== undefined;
 }
@@ -160,15 +174,10 @@ function readContext(config: TlsConfig): SecureContextOptions {
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
     ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
     ...(ciphers === undefined ? {} : { ciphers }),
+    // A resumed session is not verified again, and would outlive its certificate.
+    ...(demandsCertificate(config) ? { secureOptions: constants.SSL_OP_NO_TICKET } : {}),
   };
-  try {
-    // A key that doesn't fit is found here rather than in the first handshake.
-    createSecureContext(context);
-  } catch (cause) {
-    // OpenSSL says what is wrong, but not in which file.
-    const files = [config.certFile, config.keyFile, config.trustedCaFile].filter(Boolean);
-    throw new Error(`${messageOf(cause)} (${files.join(", ")})`, { cause });
-  }
+  checkedContext(context, [config.certFile, config.keyFile, trustedCaFile]);
   return context;
 }
 
@@ -185,12 +194,17 @@ function refresh(
   try {
     if (files.haveChanged()) server.setSecureContext(readContext(config));
   } catch (error) {
-    // While the files are being replaced they may not fit together: the last good ones serve on.
     files.forget();
-    logger.warn("failed to reload certificate files, keeping the old ones", {
-      "cert-file": config.certFile,
-      "key-file": config.keyFile,
-      error,
-    });
+    warnOfOldFiles(logger, config, error);
   }
+}
+
+/** While the files are being replaced they may not fit together: the last good ones serve on. */
+export function warnOfOldFiles(
+  logger: Logger,
+  { certFile, keyFile }: Pick<TlsConfig, "certFile" | "keyFile">,
+  error: unknown,
+): void {
+  const fields = { "cert-file": certFile, "key-file": keyFile, error };
+  logger.warn("failed to reload certificate files, keeping the old ones", fields);
 }

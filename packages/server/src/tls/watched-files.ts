@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
-import { decodePem, type PemContent } from "@kvorum/base";
+import { decodePem, messageOf, type PemContent } from "@kvorum/base";
 import { asTrustAnchors } from "@kvorum/base/node";
 
 /**
@@ -53,5 +53,10 @@ export function readPemFile(path: string, wanted: PemContent): Buffer {
 
 /** The certificates that vouch for others, roots or not. @throws as `readPemFile` */
 export function readAuthorities(path: string): Buffer {
-  return asTrustAnchors(readPemFile(path, "certificate"));
+  const pem = readPemFile(path, "certificate");
+  try {
+    return asTrustAnchors(pem);
+  } catch (cause) {
+    throw new Error(`${path} ${messageOf(cause)}`, { cause });
+  }
 }
