@@ -32,6 +32,9 @@ export type JwtMethod = keyof typeof METHODS;
 const MISSING_KEY = "auth: missing key data";
 const KEY_MISMATCH = "auth: public and private keys don't match";
 
+/** With less no token is signed or accepted. Source: RFC 7518, 3.3. */
+const RSA_BITS_MIN = 2048;
+
 export function isJwtMethod(method: string): method is JwtMethod {
   return Object.hasOwn(METHODS, method);
 }
@@ -67,6 +70,10 @@ export function readJwtKeys(options: {
 }
 
 function checked(key: KeyObject, type: string): KeyObject {
-  if (key.asymmetricKeyType === type) return key;
-  throw new Error(`key is of type ${key.asymmetricKeyType ?? "unknown"}, not ${type}`);
+  if (key.asymmetricKeyType !== type) {
+    throw new Error(`key is of type ${key.asymmetricKeyType ?? "unknown"}, not ${type}`);
+  }
+  const bits = key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN;
+  if (bits >= RSA_BITS_MIN) return key;
+  throw new Error(`key has ${bits} bits: make one of ${RSA_BITS_MIN} or more`);
 }

@@ -117,6 +117,12 @@ test.each([
   expect(() => read(text)).toThrow(reason);
 });
 
+test("an RSA key that is too short for any token is refused", () => {
+  const { publicKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
+  files.set("short.pub", Buffer.from(publicKey.export({ type: "spki", format: "pem" })));
+  expect(() => read("jwt,sign-method=RS256,pub-key=short.pub")).toThrow("key has 1024 bits");
+});
+
 test("keys that don't belong together are refused", () => {
   const { publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   files.set("other.pub", Buffer.from(publicKey.export({ type: "spki", format: "pem" })));
