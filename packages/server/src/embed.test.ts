@@ -1,5 +1,7 @@
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -103,6 +105,39 @@ test("a server in memory needs no directory and makes none", async () => {
   expect(["undefined", "memory", "/memory", "default.etcd"].filter(existsSync)).toEqual([]);
   await Promise.all(servers.map((server) => server.stop()));
 });
+
+test("a server in memory gives up old entries, and one that joins gets a snapshot", async () => {
+  const [first, second] = [await freeUrl(), await freeUrl()];
+  const log: string[] = [];
+  const start = async (url: string, flags: Record<string, string>) => {
+    const server = await startEmbedded({
+      backend: "memory",
+      flags: {
+        ...{ "listen-peer-urls": url, "initial-advertise-peer-urls": url },
+        ...{ "snapshot-count": 5, "snapshot-catchup-entries": 1, ...flags },
+      },
+      onLogLine: (line) => log.push(line),
+    });
+    onTestFinished(() => server.stop());
+    return server.endpoints[0]!;
+  };
+  const endpoint = await start(first, { name: "a", "initial-cluster": `a=${first}` });
+  for (let i = 0; i < 20; i++) await roundTrip(endpoint, `${i}`);
+  const body = JSON.stringify({ peerURLs: [second] });
+  await fetch(`http://${endpoint}/v3/cluster/member/add`, { method: "POST", body });
+  const joining = { name: "b", "initial-cluster-state": "existing" };
+  const joined = await start(second, { ...joining, "initial-cluster": `a=${first},b=${second}` });
+  expect(await roundTrip(joined, "next")).toBe("next");
+  expect(log.join("")).toContain("applied snapshot");
+});
+
+async function freeUrl(): Promise<string> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), "close");
+  return `http://127.0.0.1:${port}`;
+}
 
 test("an engine that keeps files asks for a directory", async () => {
   await expect(startEmbedded({})).rejects.toThrow("dataDir is missing: the engine lmdb is kept");

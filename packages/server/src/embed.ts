@@ -132,5 +132,6 @@ async function memoryDisk(config: Config): Promise<NodeOptions["disk"]> {
     const why = hasAutoTls ? "generated certificates are" : `the engine ${engine} is`;
     throw new Error(`dataDir is missing: ${why} kept in files; only "memory" does without`);
   }
-  return { fs: new MemoryFileSystem(), lockDirectory: async () => ({ release: async () => {} }) };
+  const lockDirectory = async () => ({ release: async () => {} });
+  return { fs: new MemoryFileSystem(), lockDirectory, isEphemeral: true };
 }

@@ -11,7 +11,7 @@ export interface LogCompactorOptions {
   readonly node: RawNode;
   readonly wal: Wal;
   readonly snaps: SnapStore;
-  /** False for an engine that forgets: then the log is all there is and must be kept whole. */
+  /** False for an engine that forgets: then the next start has only the log, and needs all of it. */
   readonly isPersistent: boolean;
   /** A member that has just been sent a snapshot goes on from the entries behind it. */
   readonly isLogNeeded: () => boolean;
@@ -61,12 +61,13 @@ export class LogCompactor {
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
     node.unload(serverLimits.logMemoryBytesMax);
-    if (!isPersistent) return;
+    if (!isPersistent && !member.isEphemeral) return;
     this.#trim(index);
     if (this.#dueTo > 0 && !this.#options.isLogNeeded()) this.#compact();
     if (this.#running !== undefined) return;
     const isCountReached = index - this.#countedIndex > member.snapshotCountEntries;
-    const isLong = wal.segmentsBetween(this.#snapshotIndex, index) >= serverLimits.snapshotSegments;
+    const segmentsMax = member.isEphemeral ? 1 : serverLimits.snapshotSegments;
+    const isLong = wal.segmentsBetween(this.#snapshotIndex, index) >= segmentsMax;
     if (!isCountReached && !isLong) return;
     this.#running = this.#snapshot(isCountReached)
       .catch((error: unknown) => member.onFault(error))
@@ -135,6 +136,7 @@ export class LogCompactor {
     if (isCountReached) this.#compactAt(index);
     // A start needs none before `index`, but followers may, and memory hasn't all of them.
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
+    if (member.isEphemeral) this.#purge();
   }
 
   #compactAt(index: LogIndex): void {
@@ -153,7 +155,8 @@ export class LogCompactor {
 
   #purge(): void {
     const { wal, snaps, member } = this.#options;
-    const purged = [wal.purge(member.walsMax), snaps.purge(member.snapshotsMax, member.clock)];
+    const walsMax = member.isEphemeral ? 1 : member.walsMax;
+    const purged = [wal.purge(walsMax), snaps.purge(member.snapshotsMax, member.clock)];
     Promise.all(purged).catch((error: unknown) =>
       member.logger.warn("failed to purge old files of the log", { error: String(error) }),
     );

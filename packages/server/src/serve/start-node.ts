@@ -48,7 +48,7 @@ export interface NodeOptions {
   /** Gives up the start. */
   readonly signal?: AbortSignal | undefined;
   /** Where the data directory is; absent: on this machine's disk. */
-  readonly disk?: Pick<MemberOptions, "fs" | "lockDirectory">;
+  readonly disk?: Pick<MemberOptions, "fs" | "lockDirectory" | "isEphemeral">;
 }
 
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
