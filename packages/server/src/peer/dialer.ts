@@ -8,9 +8,10 @@ import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { type Clock, waitForSign } from "@kvorum/base";
 import type { DialTls } from "../tls/dial-tls.js";
 import { PeerError } from "./peer-error.js";
+import { sharedLookup } from "./shared-lookup.js";
 
 export interface DialerOptions {
-  /** For https URLs; undefined: the system's certificate authorities, no certificate of its own. */
+  /** For https URLs; undefined: Node's certificate authorities, no certificate of its own. */
   readonly tls: DialTls | undefined;
   readonly clock: Clock;
   /** Until the connection stands. */
@@ -61,7 +62,7 @@ export class Dialer {
     this.#options = options;
   }
 
-  /** The caller listens for "response" and "error". @throws Error when certificates can't be read */
+  /** The caller listens for "response" and "error". @throws Error for a URL that is none */
   open({ url, path, method, headers, signal, kept }: DialRequest): ClientRequest {
     const target = targetOf(url);
     const options: RequestOptions = {
@@ -69,6 +70,7 @@ export class Dialer {
       path,
       method,
       headers,
+      lookup: sharedLookup,
       agent: kept?.agentFor(target.isSecure) ?? false,
       ...(signal === undefined ? {} : { signal }),
     };

@@ -1,0 +1,24 @@
+import dns from "node:dns";
+import { once } from "node:events";
+import { nodeClock } from "@kvorum/base/node";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Dialer } from "./dialer.js";
+
+test("dials of a name that is slow to resolve make one lookup at a time", async () => {
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => {});
+  onTestFinished(() => lookup.mockRestore());
+  const dial = async (dialTimeoutMs: number) => {
+    const dialer = new Dialer({ tls: undefined, clock: nodeClock, dialTimeoutMs });
+    const target = { url: "http://gone.test:1", path: "/", headers: {}, signal: undefined };
+    const [error] = await once(dialer.open({ ...target, method: "GET" }).end(), "error");
+    return error.message;
+  };
+  const refuse = () => (lookup.mock.lastCall!.at(-1) as (error: Error) => void)(new Error("no"));
+  for (let i = 0; i < 3; i++) expect(await dial(5)).toContain("i/o timeout");
+  for (const lookups of [1, 2]) {
+    const patient = dial(60_000);
+    expect(lookup).toHaveBeenCalledTimes(lookups);
+    refuse();
+    expect(await patient).toBe("no");
+  }
+});
