@@ -67,6 +67,16 @@ function entries(from: number, to: number): Entry[] {
 
 const quiet = { takeOwner: () => undefined };
 
+test("who decides on a pause is told the bytes that wait", () => {
+  const told: number[] = [];
+  const loop = open(0, { ...quiet, underPressure: (bytes) => told.push(bytes) === 1 });
+  const { length } = entry(1).data;
+  loop.push(entries(1, 2));
+  loop.push(entries(3, 3));
+  clock.advance(1);
+  expect(told).toEqual([2 * length, 3 * length, length]);
+});
+
 test("entries are applied in order, and their proposers answered", () => {
   const loop = open();
   loop.push(entries(1, 2));

@@ -26,7 +26,7 @@ export interface ApplyLoopOptions {
   /** Told of each entry just before its effects, so that both reach the engine together. */
   readonly onEntry: (entry: Entry) => void;
   /** The store can't keep up: entries wait until it has caught up. */
-  readonly underPressure: (queuedBytes: () => number) => boolean;
+  readonly underPressure: (queuedBytes: number) => boolean;
   /** Entries up to here are applied; called once a batch. */
   readonly onApplied: (index: LogIndex) => void;
   /** How long it took, in milliseconds. @param response undefined: the request was refused */
@@ -58,6 +58,8 @@ export class ApplyLoop {
   readonly #queue: (readonly Entry[] | QueuedInstall)[] = [];
   #fault: { readonly error: unknown } | undefined;
   #head = 0;
+  /** Of the entries that wait. */
+  #queuedBytes = 0;
   #waiting = false;
   #stopped = false;
   /** When the entry before the present one was done. */
@@ -82,6 +84,7 @@ export class ApplyLoop {
   /** Committed entries, in log order. */
   push(entries: readonly Entry[]): void {
     this.#queue.push(entries);
+    for (const { data } of entries) this.#queuedBytes += data.length;
     if (!this.#waiting) this.#run();
   }
 
@@ -123,16 +126,6 @@ export class ApplyLoop {
     onApplied(this.#appliedIndex);
   };
 
-  /** Of the entries that wait; counted when asked, which only a follower that compacts does. */
-  #queuedBytes = (): number => {
-    let bytes = 0;
-    for (const [at, next] of this.#queue.entries()) {
-      if ("install" in next) continue;
-      for (let i = at === 0 ? this.#head : 0; i < next.length; i++) bytes += next[i]!.data.length;
-    }
-    return bytes;
-  };
-
   /** Whoever waits for an install would keep the member from stopping. */
   #fail(error: unknown): void {
     this.#stopped = true;
@@ -148,6 +141,7 @@ export class ApplyLoop {
     for (; this.#head < end; this.#head++) {
       const entry = batch[this.#head];
       assert(entry !== undefined, "an entry stands at each place of a batch");
+      this.#queuedBytes -= entry.data.length;
       this.#applyEntry(entry);
     }
     if (this.#head === batch.length) {

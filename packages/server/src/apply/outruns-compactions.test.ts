@@ -12,5 +12,5 @@ test.each([
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
   const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1 };
   const opened = { store: { isCompacting }, buffered } as OpenedStore;
-  expect(outrunsCompactions(opened, quota, () => queued)).toBe(waits);
+  expect(outrunsCompactions(opened, quota, queued)).toBe(waits);
 });

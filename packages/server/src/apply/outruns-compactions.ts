@@ -14,9 +14,9 @@ const ENGINE_FACTOR = 3;
 export function outrunsCompactions(
   { store, buffered }: Pick<OpenedStore, "store" | "buffered">,
   quotaBytes: number,
-  queuedBytes: () => number,
+  queuedBytes: number,
 ): boolean {
   if (!store.isCompacting) return false;
   const roomBytes = quotaBytes - buffered.stat().sizeInUseBytes;
-  return roomBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes()) >= roomBytes;
+  return roomBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= roomBytes;
 }
