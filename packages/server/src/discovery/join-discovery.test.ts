@@ -43,8 +43,8 @@ beforeEach(() => {
   [revision, failures, backoffs] = [0, 0, []];
 });
 
-function join(id: bigint): Promise<string> {
-  const self = `m${id}=http://10.0.0.${id}:2380`;
+function join(id: bigint, name = `m${id}`): Promise<string> {
+  const self = `${name}=http://10.0.0.${id}:2380`;
   const logger = recordingLogger((_level, _message, { backoff }) => {
     if (backoff !== undefined) backoffs.push(backoff);
   });
@@ -52,6 +52,14 @@ function join(id: bigint): Promise<string> {
   joining.catch(() => {});
   return joining;
 }
+
+test("members of one name are refused, and find each other under new ones", async () => {
+  await kv.put(SIZE_KEY, "2");
+  const alike = [join(1n, "default"), join(2n, "default")];
+  await clock.run(2_000);
+  for (const each of alike) await expect(each).rejects.toThrow("its own --name");
+  expect(await join(1n)).toBe("m1=http://10.0.0.1:2380,default=http://10.0.0.2:2380");
+});
 
 test("three find each other, in the order of their registrations, under their ids in hex", async () => {
   await kv.put(SIZE_KEY, "3");

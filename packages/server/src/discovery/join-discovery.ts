@@ -80,8 +80,12 @@ class Discovery {
       .slice(0, size)
       .map(({ value }) => value)
       .join(",");
-    if (parseInitialCluster(cluster).kind === "error") {
-      throw new Refusal("discovery: invalid peer URL");
+    const parsed = parseInitialCluster(cluster);
+    if (parsed.kind === "error") throw new Refusal("discovery: invalid peer URL");
+    // They would be one member, and each process would lead a store of its own under its id.
+    if (parsed.members.length < size) {
+      const remedy = "give each its own --name, and start them again";
+      throw new Refusal(`discovery: members have the same name in ${cluster}: ${remedy}`);
     }
     return cluster;
   }

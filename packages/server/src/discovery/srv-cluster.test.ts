@@ -63,6 +63,13 @@ test("both services count, those over TLS first; a suffix names other services",
   );
 });
 
+test("no other member is given the number that is this one's name", async () => {
+  const records = [record("b.example.com."), record("a.example.com.")];
+  expect(await discover({ "_etcd-server._tcp.example.com": records }, { name: "0" })).toBe(
+    "1=http://b.example.com:2380,0=http://a.example.com:2380",
+  );
+});
+
 test("no records at all", async () => {
   await expect(discover({})).rejects.toThrow(
     "error setting up initial cluster: " +

@@ -82,6 +82,7 @@ async function membersOf(
       const host = target.replace(/\.$/, "");
       const href = `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
       if (url === undefined) {
+        if (`${unnamed}` === name) unnamed++;
         pairs.push(`${unnamed}=${href}`);
         unnamed++;
       } else if (url.scheme === scheme) {
