@@ -36,6 +36,15 @@ test("reads and writes move on when an endpoint can't be reached", async () => {
   }
 });
 
+test("a stream and a login try many endpoints that are down until their deadline", async () => {
+  const endpoints = await Promise.all(Array.from({ length: 60 }, deadEndpoint));
+  const many = client({ endpoints, auth: { username: "a", password: "b" } });
+  const late = { code: "DEADLINE_EXCEEDED" };
+  await expect(many.authenticate({ timeoutMs: 1_500 })).rejects.toMatchObject(late);
+  const parts = client({ endpoints }).kv.getStream("a", { timeoutMs: 1_500 });
+  await expect(parts[Symbol.asyncIterator]().next()).rejects.toMatchObject(late);
+});
+
 test("requests go to the endpoints in turn", async () => {
   const counts = [0, 0];
   const endpoints = await Promise.all(

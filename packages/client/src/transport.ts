@@ -110,7 +110,7 @@ export class Transport {
         }
         const isElsewhere = call.endpoint === undefined && this.isForAnother(error);
         if (!mayRetry(error, safety) && !isElsewhere) throw whyLate(error, refusal);
-        if (!error.isUnsent && attempt >= limits.attemptsMax) throw error;
+        if (isLastTry(error, attempt)) throw error;
         refusal = error;
         await this.#beforeRetry(call, error, attempt);
       }
@@ -127,7 +127,7 @@ export class Transport {
       } catch (cause) {
         const error = asClientError(cause);
         const isPassing = mayRetry(error, "read") || this.isForAnother(error);
-        if (!isPassing || attempt >= limits.attemptsMax) throw error;
+        if (!isPassing || isLastTry(error, attempt)) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -160,7 +160,7 @@ export class Transport {
           continue;
         }
         const isPassing = mayRetry(error, "read") || this.isForAnother(error);
-        if (!isPassing || !this.#hasChoice(call) || attempt >= limits.attemptsMax) throw error;
+        if (!isPassing || !this.#hasChoice(call) || isLastTry(error, attempt)) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -376,6 +376,11 @@ function grpcOptions(call: Call): GrpcCallOptions {
 function mayRetry(error: ClientError, safety: Safety): boolean {
   if (error.code !== "UNAVAILABLE") return false;
   return error.isUnsent || safety === "read" || error.refusal === "noLeader";
+}
+
+/** A call that reached no server goes on until its time is up. */
+function isLastTry(error: ClientError, attempt: number): boolean {
+  return !error.isUnsent && attempt >= limits.attemptsMax;
 }
 
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */
