@@ -10,7 +10,7 @@ export type {
   FillingStore,
   PackedRecords,
 } from "./fast-paths.js";
-export { ENGINE_NAMES, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
+export { ENGINE_NAMES, isEngineName, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
 export {

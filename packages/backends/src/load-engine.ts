@@ -74,7 +74,7 @@ function settingsOf(text: string): Readonly<Record<string, string>> {
 async function load(nameOrModule: string): Promise<Engine> {
   let module: unknown;
   try {
-    module = isName(nameOrModule)
+    module = isEngineName(nameOrModule)
       ? await BY_NAME[nameOrModule]()
       : await import(locate(nameOrModule));
   } catch (error) {
@@ -92,7 +92,8 @@ async function load(nameOrModule: string): Promise<Engine> {
   return engine as Engine;
 }
 
-function isName(text: string): text is EngineName {
+/** Whether `--backend` takes this for an engine that comes with Kvorum. */
+export function isEngineName(text: string): text is EngineName {
   return Object.hasOwn(BY_NAME, text);
 }
 

@@ -1,4 +1,11 @@
-import { BackendError, type BackendStat, loadEngine, lockDirectory } from "@kvorum/backends";
+import {
+  BackendError,
+  type BackendStat,
+  type Engine,
+  isEngineName,
+  loadEngine,
+  lockDirectory,
+} from "@kvorum/backends";
 import { goDuration } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { defragmentDataDir, type OpenedToDefragment } from "@kvorum/server/storage";
@@ -44,7 +51,7 @@ async function defragment(
     after = await defragmentDataDir({
       fs: nodeFileSystem,
       dataDir,
-      loadEngine: (name) => loadEngine(backend || name),
+      loadEngine: (name) => (backend === "" ? engineNamed(name) : loadEngine(backend)),
       lock: (directory) => lockWithin(directory, flags.timeout),
       onOpened: (opened) => {
         before = opened;
@@ -68,6 +75,17 @@ async function defragment(
     "current-db-size-in-use": sizes["current-db-size-in-use"],
     took: goDuration(nodeClock.nowMs() - startMs),
   });
+}
+
+/** The name of somebody's own engine may be that of its package, too. */
+async function engineNamed(name: string): Promise<Engine> {
+  try {
+    return await loadEngine(name);
+  } catch (cause) {
+    if (isEngineName(name)) throw cause;
+    const text = `its engine "${name}" is not built in: give --backend its path or package`;
+    throw new CtlError("error", text, { cause });
+  }
 }
 
 function sizesOf({ sizeBytes, sizeInUseBytes }: BackendStat) {

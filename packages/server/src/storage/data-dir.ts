@@ -1,5 +1,11 @@
 import { basename, dirname, join } from "node:path";
-import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
+import {
+  BackendError,
+  type DirectoryLock,
+  type Engine,
+  isEngineName,
+  lockDirectory,
+} from "@kvorum/backends";
 import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
 import {
   CHECKPOINT_PREFIX,
@@ -265,10 +271,15 @@ async function writeEngineFile(
 function wrongEngine(paths: DataDirPaths, owner: string, engine: string): StorageError {
   const message =
     `${paths.path} holds data of the storage engine "${owner}", but --backend is ` +
-    `"${engine}". Start with --backend ${owner}; or, to change the engine, save a snapshot ` +
+    `"${engine}". Start with ${flagFor(owner)}; or, to change the engine, save a snapshot ` +
     "(kvorumctl snapshot save FILE) and restore it into a new directory " +
     `(kvorumutl snapshot restore FILE --backend ${engine} --data-dir DIR). Nothing was changed.`;
   return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
+}
+
+/** Of somebody's own engine the directory knows the name, but not the module. */
+function flagFor(engine: string): string {
+  return isEngineName(engine) ? `--backend ${engine}` : "--backend and the path or package of it";
 }
 
 function unknownEngine(paths: DataDirPaths): StorageError {
