@@ -1,7 +1,15 @@
 // Runs a command of the package with the code that V8 made of it at an earlier start, which spares
 // half of what starting takes. From 22.1 on Node can do that itself (module.enableCompileCache), but
 // not before.
-const { mkdirSync, readFileSync, renameSync, writeFileSync } = require("node:fs");
+const {
+  constants,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} = require("node:fs");
 const { createRequire, Module } = require("node:module");
 const { dirname, join } = require("node:path");
 const { Script } = require("node:vm");
@@ -15,6 +23,7 @@ const KEEP_AFTER_MS = 2_000;
  */
 exports.start = (name, run) => {
   if (run === "long") takeBackHeapFlags();
+  else for (const fd of [1, 2]) useOwnPipe(fd);
   const file = join(__dirname, "commands", name);
   const kept = join(__dirname, "cache", `${name}-${process.version}-${process.arch}`);
   const cachedData = read(kept);
@@ -48,6 +57,26 @@ function takeBackHeapFlags() {
     const [flag] = /^--(max-semi-space|initial-old-space)-size=/.exec(argument) ?? [];
     if (flag !== undefined) require("node:v8").setFlagsFromString(`${flag}0`);
   }
+}
+
+/**
+ * Node makes a pipe that it may write to non-blocking, for all who share the descriptor: beside a tool
+ * in the background the other programs of a script would lose output. So on Linux the pipe is opened a
+ * second time, here, since loading some of Node's modules is enough to touch it.
+ */
+function useOwnPipe(fd) {
+  let own;
+  try {
+    if (process.platform !== "linux" || !fstatSync(fd).isFIFO()) return;
+    own = openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
+  } catch {
+    // Another user's pipe, one without a reader, or no /proc: Node's own stream does it.
+    return;
+  }
+  const { Socket } = require("node:net");
+  // A command that is lent the output gets the script's descriptor.
+  const value = Object.assign(new Socket({ fd: own, readable: false, writable: true }), { fd });
+  Object.defineProperty(process, fd === 1 ? "stdout" : "stderr", { value });
 }
 
 function readBundle(file) {

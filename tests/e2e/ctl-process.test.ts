@@ -54,6 +54,35 @@ test("a password and its confirmation come through one pipe", async () => {
   expect(out).toBe("User ann created\n");
 });
 
+test("a password takes one line of a script's input", async () => {
+  const { out } = await shell(`printf 'p1\\np2\\np2\\nrest\\n' |
+    { ctl user add al --interactive=false; ctl user add bo; cat; }`);
+  expect(out).toBe("User al created\nUser bo created\nrest\n");
+});
+
+test("a lock is held while its command runs, however often it is told to end", async () => {
+  const command = `kill $PPID; sleep 0.3; kill $PPID; sleep 0.3`;
+  expect((await shell(`ctl lock held -- sh -c '${command}'`)).code).toBe(0);
+});
+
+testUnless(process.platform === "linux" ? undefined : "needs /proc")(
+  "a command in the background leaves the script's pipes as they are",
+  async () => {
+    const seen = join(scratchDirectory("ctl-pipes"), "seen");
+    const { out } = await shell(`ctl put shared v >/dev/null
+      { "$NODE" "$CTL" --endpoints ${node.endpoint} watch shared --rev 1 2>&1 &
+        until [ -s ${seen} ]; do sleep 0.1; done
+        head -c 1000000 /dev/zero; kill $!; } | { head -n 3 >${seen}; sleep 1; wc -c; }`);
+    expect(out.trim()).toBe("1000000");
+  },
+);
+
+test("help is a word, and a change of leader has an answer in JSON", async () => {
+  expect((await shell('"$NODE" "$CTL" help member')).out).toContain("Promotes a");
+  const { code, out } = await shell("ctl -w json move-leader $(ctl member list | cut -d, -f1)");
+  expect([code, out]).toEqual([0, "{}\n"]);
+});
+
 test("a lock ends with its command, not with what that has left running", async () => {
   const hold = join(scratchDirectory("ctl-lock"), "hold");
   onTestFinished(() => rmSync(hold, { force: true }));

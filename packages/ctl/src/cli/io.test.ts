@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readAllText, readLines } from "./io.js";
+import { inputText, readLines } from "./io.js";
 
 /** `bytes` in pieces of `size`. */
 async function* inPieces(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
@@ -54,8 +54,8 @@ describe("lines of standard input", () => {
 
 test("a text of standard input is decoded, or refused by its encoding", async () => {
   const windows = Buffer.from("\ufeffgeheimnüß\r\n", "utf16le");
-  expect(await readAllText(inPieces(windows, 3))).toBe("geheimnüß\n");
-  await expect(readAllText(inPieces(Buffer.from("nüß", "latin1"), 9))).rejects.toThrow(
+  expect(inputText(windows)).toBe("geheimnüß\n");
+  expect(() => inputText(Buffer.from("nüß", "latin1"))).toThrow(
     /^standard input is not UTF-8 .* 0xfc, "ü" in Windows-1252; save it as UTF-8$/,
   );
 });

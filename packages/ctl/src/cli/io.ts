@@ -19,6 +19,10 @@ export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Prints `prompt` and reads a line without showing it. @throws CtlError when the input ends */
   askSecret(prompt: string): Promise<string>;
+  /** The next line of `stdin`, with its end; empty at the end. The rest stays for whoever reads next. */
+  takeLine(): Promise<Uint8Array>;
+  /** No SIGINT or SIGTERM ends the process until `work` has settled. */
+  outlast<Result>(work: Promise<Result>): Promise<Result>;
   /** Fires at SIGINT and SIGTERM, which end the process when nobody asks for this. */
   readonly interrupted: AbortSignal;
 }
@@ -31,11 +35,11 @@ export async function readAll(stdin: AsyncIterable<Uint8Array>): Promise<Buffer>
 }
 
 /**
- * Reads all of standard input as the text that a person wrote.
+ * Bytes of standard input as the text that a person wrote.
  * @throws CtlError "badArguments" for another encoding than `decodeText` reads
  */
-export async function readAllText(stdin: AsyncIterable<Uint8Array>): Promise<string> {
-  const decoded = decodeText(await readAll(stdin));
+export function inputText(bytes: Uint8Array): string {
+  const decoded = decodeText(bytes);
   if (decoded.kind === "text") return decoded.text;
   throw badArguments(`standard input ${decoded.message}`);
 }

@@ -1,23 +1,35 @@
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
+import { isatty } from "node:tty";
 import { CtlError, ExitCode } from "./ctl-error.js";
-import type { Io, Sink } from "./io.js";
+import { type Io, inputText, type Sink } from "./io.js";
+import { takeLine } from "./take-line.js";
+
+const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
 
 /** The process's own standard streams, environment and signals. */
-export function processIo(): Io {
+export function processIo(): Io & { leaveInput(): void } {
+  let input: NodeJS.ReadStream | undefined;
   process.stdout.on("error", endWithOutput);
   // Set by the executables when SIGHUP was ignored at the start, as nohup has it: so it stays.
   if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
   return {
     stdout: sink(process.stdout),
     stderr: sink(process.stderr),
-    stdin: process.stdin,
+    // Only who reads it makes a pipe non-blocking.
+    get stdin() {
+      input = process.stdin;
+      return input;
+    },
+    leaveInput: () => void input?.unref?.(),
     env: process.env,
     get interrupted() {
       return onInterrupt();
     },
     askSecret,
+    takeLine,
+    outlast,
   };
 }
 
@@ -31,10 +43,20 @@ function endWithOutput(error: NodeJS.ErrnoException): never {
 /** From the first call on, the first SIGINT or SIGTERM is the command's to answer. */
 function onInterrupt(): AbortSignal {
   const interrupted = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"] as const) {
+  for (const signal of INTERRUPTS) {
     process.once(signal, () => interrupted.abort(signal));
   }
   return interrupted.signal;
+}
+
+async function outlast<Result>(work: Promise<Result>): Promise<Result> {
+  const passOver = () => {};
+  for (const signal of INTERRUPTS) process.on(signal, passOver);
+  try {
+    return await work;
+  } finally {
+    for (const signal of INTERRUPTS) process.off(signal, passOver);
+  }
 }
 
 function sink(stream: NodeJS.WriteStream & { readonly fd: number }): Sink {
@@ -52,25 +74,31 @@ function sink(stream: NodeJS.WriteStream & { readonly fd: number }): Sink {
   };
 }
 
-/** From a pipe several lines come at once. */
+/** Several lines may come at once: pasted, or in UTF-16. */
 const typedAhead: string[] = [];
 
 async function askSecret(prompt: string): Promise<string> {
   writeSync(2, prompt);
-  if (typedAhead.length === 0 && !process.stdin.readableEnded) await readUnseen();
+  if (typedAhead.length === 0) await (isatty(0) ? readUnseen() : readPiped());
   writeSync(2, "\n");
   const line = typedAhead.shift();
   if (line !== undefined) return line;
   throw new CtlError("error", "failed to ask password: the input has ended");
 }
 
+async function readPiped(): Promise<void> {
+  const text = inputText(await takeLine());
+  if (text !== "") typedAhead.push(...text.replace(/\r?\n$/, "").split(/\r?\n/));
+}
+
 /** Resolves with a line, or at the end of the input. */
 async function readUnseen(): Promise<void> {
+  if (process.stdin.readableEnded) return;
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({
     input: process.stdin,
     output: silent,
-    terminal: process.stdin.isTTY === true,
+    terminal: true,
   });
   lines.on("line", (line) => typedAhead.push(line));
   await new Promise((resolve) => lines.once("line", resolve).once("close", resolve));

@@ -20,7 +20,7 @@ export async function runProcess<Context>(tool: Tool<Context>, otherBytes = ""):
     process.exitCode = ExitCode.badArguments;
   }
   // Standard input may still be open; nothing more is read from it.
-  process.stdin.unref?.();
+  io.leaveInput();
 }
 
 /**

@@ -16,6 +16,14 @@ test("flags may stand anywhere, in any of Go's spellings", () => {
   expect(scan("--write-out=json get a --prefix=true b --limit 3 --hex=false").flags).toEqual(flags);
 });
 
+test.each([
+  ["endpoint --cluster health", "endpoint health --cluster"],
+  ["-w table endpoint --cluster status", "endpoint status -w table --cluster"],
+  ["--ttl 5 lock x", "lock x --ttl 5"],
+])("a verb's flag may stand before it: %s", (line, usual) => {
+  expect(scan(line)).toEqual(scan(usual));
+});
+
 test("what stands behind -- is an argument", () => {
   expect(scan("put k -- -v")).toMatchObject({ args: ["k", "-v"], separator: 1, flags: [] });
   expect(scan("put -- --k v")).toMatchObject({ args: ["--k", "v"], separator: 0 });

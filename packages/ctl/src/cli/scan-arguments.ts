@@ -49,7 +49,7 @@ export function scanArguments<Context>(
     if (word === "--" && separator === undefined) {
       separator = args.length;
     } else if (separator === undefined && word.startsWith("-") && word !== "-") {
-      const known = { ...tool.globals, ...verb?.flags, help: HELP };
+      const known = { ...flagsBelow(entries), ...tool.globals, ...verb?.flags, help: HELP };
       const taken = takeFlag(known, word, words[i + 1]);
       flags.push(...taken.flags);
       if (taken.usesNext) i++;
@@ -63,6 +63,18 @@ export function scanArguments<Context>(
     }
   }
   return { path, verb, flags, args, separator };
+}
+
+/**
+ * A verb's flag may stand before it. Of a name that is a switch for one verb and has a value for
+ * another, the next word is the value, as for cobra.
+ */
+function flagsBelow<Context>(entries: readonly Entry<Context>[] = []): Flags {
+  const all = entries
+    .flatMap((entry) => (isGroup(entry) ? entry.verbs : [entry]))
+    .flatMap(({ flags }) => Object.entries(flags))
+    .map(([name, { shorthand: _, ...flag }]) => [name, flag] as const);
+  return Object.fromEntries([...all, ...all.filter(([, { type }]) => type !== "bool")]);
 }
 
 /** As an argument it would be a key, or the end of a range. */

@@ -95,7 +95,7 @@ export class CtlContext {
     this.#clients.push(client);
     if (options.auth === undefined || "token" in options.auth) return client;
     try {
-      await client.authenticate({ timeoutMs: this.flags["dial-timeout"] });
+      await client.authenticate({ timeoutMs: this.flags["dial-timeout"] || undefined });
     } catch (cause) {
       throw failure("badConnection", cause);
     }

@@ -43,10 +43,12 @@ async function runHolding(
   held: Lock,
   command: readonly string[],
 ): Promise<void> {
-  const fault = await runCommand(context, command, {
+  const running = runCommand(context, command, {
     ETCD_LOCK_KEY: held.key.toString(),
     ETCD_LOCK_REV: String(held.header.revision),
   });
+  // Without this process the command would run on, and the next would have the lock.
+  const fault = await context.io.outlast(running);
   const unlocked = held.unlock();
   if (fault === undefined) return unlocked;
   // What the command says outweighs that the lock could not be given back, which then runs out.

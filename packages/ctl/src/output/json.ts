@@ -50,6 +50,7 @@ export const json: Formatter = {
     });
     print(nullIfEmpty(items), printer);
   },
+  moveLeader: ({ response: { header } }, printer) => print({ header: headerJson(header) }, printer),
   downgrade: ({ response: { header, version } }, printer) =>
     print({ header: headerJson(header), version: omitEmpty(version) }, printer),
   alarm: ({ header, alarms }, printer) => {

@@ -1,0 +1,34 @@
+import { read } from "node:fs";
+import { promisify } from "node:util";
+import { nodeClock } from "@kvorum/base/node";
+
+const NEWLINE = 0x0a;
+/** Between two tries at an input that somebody has made non-blocking. */
+const RETRY_MS = 10;
+
+/**
+ * Takes a line from standard input, with its end, and not a byte more: the rest may be for the
+ * script's next command. Empty at the end of the input. A text in UTF-16 is taken whole.
+ */
+export async function takeLine(): Promise<Buffer> {
+  const bytes: number[] = [];
+  for (let byte = await takeByte(); byte !== undefined; byte = await takeByte()) {
+    bytes.push(byte);
+    // Both byte order marks begin with a byte that UTF-8 never has.
+    if (byte === NEWLINE && bytes[0]! < 0xfe) break;
+  }
+  return Buffer.from(bytes);
+}
+
+async function takeByte(): Promise<number | undefined> {
+  const buffer = Buffer.alloc(1);
+  for (;;) {
+    try {
+      const { bytesRead } = await promisify(read)(0, buffer, 0, 1, null);
+      return bytesRead === 0 ? undefined : buffer[0];
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+    }
+    await new Promise<void>((resolve) => nodeClock.after(RETRY_MS, resolve));
+  }
+}
