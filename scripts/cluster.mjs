@@ -6,6 +6,7 @@ import { get } from "node:http";
 import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { isLogSet } from "./is-log-set.mjs";
 import { isUnderNohup } from "./nohup.mjs";
 import { enginesIn, root, setup } from "./setup.mjs";
 
@@ -116,7 +117,7 @@ function startMember(settings, ports, i) {
   const client = `http://127.0.0.1:${clientPort}`;
   const peer = `http://127.0.0.1:${peerPort}`;
   const members = ports.map(([, port], j) => `infra${j}=http://127.0.0.1:${port}`).join(",");
-  const given = (flag) => settings.rest.some((word) => word.replace(/^--?/, "").startsWith(flag));
+  const quiet = ["--log-format", "console", "--log-level", "warn"];
   const child = spawn(
     process.execPath,
     [
@@ -126,7 +127,7 @@ function startMember(settings, ports, i) {
       ...["--listen-client-urls", client, "--advertise-client-urls", client],
       ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
       ...["--initial-cluster", members, "--initial-cluster-token", "kvorum-cluster"],
-      ...(given("log-") ? [] : ["--log-format", "console", "--log-level", "warn"]),
+      ...(isLogSet(settings.rest, process.env) ? [] : quiet),
       ...settings.rest,
     ],
     // A group of its own: a terminal's Ctrl-C reaches this script, which asks each member once.

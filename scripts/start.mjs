@@ -1,12 +1,14 @@
 // `npm start`: installs and builds where needed, then runs a node; `npm start -- --backend sqlite`.
 import { join } from "node:path";
+import { isLogSet } from "./is-log-set.mjs";
 import { isUnderNohup } from "./nohup.mjs";
 import { runInFront } from "./run-in-front.mjs";
 import { enginesIn, root, setup } from "./setup.mjs";
 
 await setup({ engines: enginesIn(process.argv.slice(2)) });
-const isLogSet = process.argv.some((argument) => /^--?log-(level|format|outputs)/.test(argument));
-const quiet = isLogSet ? [] : ["--log-format=console", "--log-level=error"];
+const quiet = isLogSet(process.argv, process.env)
+  ? []
+  : ["--log-format=console", "--log-level=error"];
 runInFront("the node", {
   command: join(root, "node_modules", ".bin", "kvorum"),
   args: [...quiet, ...process.argv.slice(2)],
