@@ -8,6 +8,9 @@ type Library = typeof import("@harperfast/rocksdb-js");
 /** A column family for each bucket, all of one database with one log. */
 export type Database = Readonly<Record<Bucket, RocksDatabase>>;
 
+/** Buffers of writes in memory: one that is filled, and two that are being written into tables. */
+const WRITE_BUFFERS = 3;
+
 /** How long RocksDB may take to find that there is space again: it looks every five seconds. */
 const RECOVERY_MS = 15_000;
 const RETRY_MS = 100;
@@ -22,7 +25,7 @@ const failed = new Map<string, Database>();
 export async function openDatabase(
   { RocksDatabase }: Library,
   directory: string,
-  options: Omit<RocksDatabaseOptions, "name">,
+  options: Omit<RocksDatabaseOptions, "name" | keyof typeof FIXED_OPTIONS>,
 ): Promise<Database> {
   const waiting = failed.get(directory);
   if (waiting !== undefined) {
@@ -31,12 +34,15 @@ export async function openDatabase(
     return waiting;
   }
   checkMark(directory);
-  const open = (name: Bucket) => [name, RocksDatabase.open(directory, { ...options, name })];
+  const families = new Map<Bucket, RocksDatabase>();
   try {
-    const database: Database = Object.fromEntries(BUCKETS.map(open));
+    for (const name of BUCKETS) {
+      families.set(name, RocksDatabase.open(directory, { ...options, ...FIXED_OPTIONS, name }));
+    }
     removeMark(directory);
-    return database;
+    return Object.fromEntries(families) as Database;
   } catch (error) {
+    for (const family of families.values()) family.close();
     const message = (error as Error).message;
     // The file OPTIONS-…, which has no checksum.
     if (!/persisted .*options/.test(message)) throw error;
@@ -57,6 +63,26 @@ export function closeDatabase(
   for (const family of Object.values(database)) family.close();
   // The thread that reads has it open, too.
   if (!registryStatus().some(({ path }) => path === directory)) writeMark(directory);
+}
+
+const FIXED_OPTIONS = {
+  // Else the first to be opened opens the others as they were stored, and they refuse another.
+  compressionForAllColumnFamilies: true,
+  maxWriteBufferNumber: WRITE_BUFFERS,
+  maxWriteBufferSizeToMaintain: 1,
+  infoLogLevel: 2,
+  maxLogFileSize: 1_000_000,
+  // There is one writer, and so no conflict; the other way looks for some before each commit.
+  pessimistic: true,
+  keyEncoding: "binary",
+  encoding: false,
+  decoder: { decode: (memory, { end }) => (end === undefined ? memory : copyOf(memory, end)) },
+} as const satisfies Partial<RocksDatabaseOptions>;
+
+function copyOf(memory: Buffer, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end);
+  memory.copy(copy, 0, 0, end);
+  return copy;
 }
 
 async function recover(database: RocksDatabase): Promise<void> {

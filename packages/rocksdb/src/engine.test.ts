@@ -10,7 +10,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { testEngine } from "@kvorum/backends/conformance";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { compact } from "./compact.js";
+import { closeDatabase, openDatabase } from "./database.js";
 import { HELD_BYTES_MIN } from "./disk-pace.js";
 import { loadLibrary } from "./library.js";
 import { isLinux, openFilesIn, PATIENCE } from "./test-files.js";
@@ -47,6 +49,45 @@ test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction
     rmSync(directory, { recursive: true });
   }
 });
+
+test.skipIf(missing !== undefined)("a store opens with another compression", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const { engine } = await import(built);
+  for (const compression of ["zstd", "lz4", "none"]) {
+    const backend = await engine.configure({ compression }).open({ directory });
+    await backend.commit([{ bucket: "key", key: Buffer.from(compression), value: Buffer.of(1) }]);
+    expect(backend.get("key", Buffer.from("zstd"))).toHaveLength(1);
+    await backend.close();
+  }
+});
+
+test.skipIf(missing !== undefined)(
+  "deleted small values have no large ones rewritten",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+    const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
+    const library = loadLibrary();
+    const database = await openDatabase(library, directory, options);
+    onTestFinished(() => {
+      closeDatabase(library, directory, database);
+      rmSync(directory, { recursive: true });
+    });
+    const keys = Array.from({ length: 5_000 }, (_, i) => Buffer.from(`small ${i}`));
+    for (let i = 0; i < 100; i++) database.key.putSync(Buffer.of(i), Buffer.alloc(100_000), {});
+    for (const key of keys) database.key.putSync(key, key, {});
+    await database.key.compact({ bottommost: false });
+    for (const key of keys) database.key.removeSync(key, {});
+    const checkRoom = vi.fn(async (_bytes: number) => {});
+    const blobs = () => readdirSync(directory).filter((name) => name.endsWith(".blob"));
+    const before = blobs();
+    await compact(database, { isAsked: false, checkRoom });
+    expect(blobs()).toEqual(before);
+    await compact(database, { isAsked: true, checkRoom });
+    expect(checkRoom.mock.lastCall![0]).toBeGreaterThan(10_000_000);
+    expect(blobs()).not.toEqual(before);
+  },
+);
 
 test.skipIf(missing !== undefined || !isLinux)(
   "the large files of a store are held from its first write until it is closed",

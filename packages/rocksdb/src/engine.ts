@@ -1,5 +1,6 @@
-import type { Readable, RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
+import type { Readable, Transaction } from "@harperfast/rocksdb-js";
 import { BackendError, defineEngine } from "@kvorum/backends/define";
+import { compact } from "./compact.js";
 import { closeDatabase, type Database, openDatabase } from "./database.js";
 import { DiskPace } from "./disk-pace.js";
 import { FileCheck } from "./file-check.js";
@@ -8,9 +9,6 @@ import { type Scan, withReadAhead } from "./read-ahead.js";
 import { sizeOf } from "./size.js";
 
 const library = loadLibrary();
-
-/** Buffers of writes in memory: one that is filled, and two that are being written into tables. */
-const WRITE_BUFFERS = 3;
 
 /**
  * One writes tables, three compact. A compaction of a large store takes minutes, and others must go on
@@ -48,8 +46,9 @@ export const engine = defineEngine({
     // All that was committed is in the log, so that a process may end at once.
     library.RocksDatabase.config({ blockCacheSize: cache, shutdownOnExit: false });
     const database = await openDatabase(library, directory, {
-      ...{ compression, parallelismThreads: threads, writeBufferSize: writeBuffer },
-      ...FIXED_OPTIONS,
+      compression,
+      parallelismThreads: threads,
+      writeBufferSize: writeBuffer,
     });
     const files = new FileCheck(compression);
     // The store is open in three threads, and one of them writes.
@@ -85,9 +84,7 @@ export const engine = defineEngine({
 
       stat: () => sizeOf(database),
 
-      async compact() {
-        for (const family of Object.values(database)) await family.compact({ bottommost: true });
-      },
+      compact: (request) => compact(database, request!),
 
       async close() {
         await pace?.close();
@@ -96,24 +93,6 @@ export const engine = defineEngine({
     };
   },
 });
-
-const FIXED_OPTIONS = {
-  maxWriteBufferNumber: WRITE_BUFFERS,
-  maxWriteBufferSizeToMaintain: 1,
-  infoLogLevel: 2,
-  maxLogFileSize: 1_000_000,
-  // There is one writer, and so no conflict; the other way looks for some before each commit.
-  pessimistic: true,
-  keyEncoding: "binary",
-  encoding: false,
-  decoder: { decode: (memory, { end }) => (end === undefined ? memory : copyOf(memory, end)) },
-} as const satisfies Partial<RocksDatabaseOptions>;
-
-function copyOf(memory: Buffer, end: number): Buffer {
-  const copy = Buffer.allocUnsafe(end);
-  memory.copy(copy, 0, 0, end);
-  return copy;
-}
 
 /** @param transaction shows the store as it was */
 function scanOf(database: Database, transaction?: Transaction): Scan {

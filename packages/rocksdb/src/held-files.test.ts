@@ -57,6 +57,12 @@ describe.skipIf(!isLinux)("held files", () => {
     await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0]), PATIENCE);
   });
 
+  test("one that NFS hides instead of removing it is let go", async () => {
+    fs.renameSync(path, join(directory, ".nfs000000000012ab3400000001"));
+    await vi.waitFor(() => expect(openFilesIn(directory)).toEqual([]), PATIENCE);
+    expect(sizes()).toEqual([]);
+  });
+
   test("one that somebody still reads stays whole, and is let go", async () => {
     const reader = fs.openSync(path, "r");
     fs.rmSync(path);

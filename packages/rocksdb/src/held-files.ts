@@ -1,5 +1,5 @@
 import type { BigIntStats } from "node:fs";
-import { type FileHandle, open, readdir, stat } from "node:fs/promises";
+import { type FileHandle, open, readdir, readlink, stat } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 
 /** Between two looks at which of the files were removed. */
@@ -53,6 +53,7 @@ export class HeldFiles {
         for (const [path, handle] of this.#handles) {
           const stats = await handle.stat({ bigint: true });
           if (stats.nlink === 0n) removed.push({ path, handle, stats });
+          else if (await isRemovedOnNfs(handle)) await this.#letGo([path]);
         }
         if (removed.length > 0) await this.#free(removed);
       } catch {
@@ -87,6 +88,11 @@ export class HeldFiles {
       await delay((performance.now() - startMs) * REST_RATIO, undefined, { signal, ref: false });
     }
   }
+}
+
+/** There a file that is removed while it is open gets a hidden name, until it is closed. */
+async function isRemovedOnNfs({ fd }: FileHandle): Promise<boolean> {
+  return /\/\.nfs[0-9a-f]+$/.test(await readlink(`${OPEN_FILES}/${fd}`));
 }
 
 /** How often the process has each file open. */

@@ -4,6 +4,7 @@ declare module "@harperfast/rocksdb-js" {
     /** Of the column family. */
     readonly name: string;
     readonly compression: string;
+    readonly compressionForAllColumnFamilies: boolean;
     /** Threads that flush and compact. */
     readonly parallelismThreads: number;
     /** Bytes in memory that become a table. */

@@ -4,7 +4,7 @@ import { sizeOf } from "./size.js";
 
 test("what deleted values occupy is estimated by their share, in whole bytes", () => {
   const key = {
-    getDBIntProperty: (name: string) => (name === "rocksdb.total-blob-file-size" ? 1_000 : 0),
+    getDBIntProperty: (name: string) => (name === "rocksdb.live-blob-file-size" ? 1_000 : 0),
     getDBProperty: () => "# entries=4; # deletions=1",
   };
   const size = sizeOf({ key } as unknown as Database);

@@ -122,7 +122,7 @@ export class DefinedBackend implements FastBackend {
     this.#health.check();
     // That began before the deletions whose space is asked for now.
     await this.#compactingByItself;
-    await this.#defragmentation.run(() => this.#defragment(onProgress));
+    await this.#defragmentation.run(() => this.#defragment({ onProgress }));
   }
 
   close(): Promise<void> {
@@ -178,18 +178,20 @@ export class DefinedBackend implements FastBackend {
     }
   }
 
-  async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+  /** @param asker absent when it begins by itself */
+  async #defragment(asker?: { onProgress(progress: DefragmentProgress): void }): Promise<void> {
     const totalBytes = this.stat().sizeBytes;
-    onProgress({ doneBytes: 0, totalBytes });
+    asker?.onProgress({ doneBytes: 0, totalBytes });
     // Without a `stat` nobody knows what a copy would take.
     if (this.#stat !== undefined && this.#store.compact && this.capabilities.persistent) {
       await checkRoom(this.#directory, this.#stat.sizeInUseBytes);
     }
     this.#defragmentation.check();
-    if (this.#compactsDuringWrites) await this.#compactDuringWrites();
+    if (this.#compactsDuringWrites)
+      await this.#compactDuringWrites({ isAsked: asker !== undefined });
     else await this.#inTurn(() => this.#write(() => this.#writer.compact()));
     await this.measure();
-    onProgress({ doneBytes: totalBytes, totalBytes });
+    asker?.onProgress({ doneBytes: totalBytes, totalBytes });
   }
 
   #compactWhenDue(writtenBytes: number): void {
@@ -198,16 +200,19 @@ export class DefinedBackend implements FastBackend {
     if (this.#defragmentation.isUnderWay) return;
     // Without it everything goes on, on more space; what the medium has to say the next write tells.
     this.#compactingByItself = this.#defragmentation
-      .run(() => this.#defragment(() => {}))
+      .run(() => this.#defragment())
       .catch((error: unknown) => {
         if (this.#closing === undefined) this.#warn?.(`unused space stays: ${messageOf(error)}`);
       });
   }
 
   /** Of its failure the store knows itself whether it may go on: the next write will tell. */
-  async #compactDuringWrites(): Promise<void> {
+  async #compactDuringWrites({ isAsked }: { readonly isAsked: boolean }): Promise<void> {
     try {
-      await this.#store.compact?.();
+      await this.#store.compact?.({
+        isAsked,
+        checkRoom: (bytes) => checkRoom(this.#directory, bytes),
+      });
       this.#stat = this.#store.stat?.();
     } catch (error) {
       this.#defragmentation.check();

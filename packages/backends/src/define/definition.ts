@@ -26,6 +26,14 @@ export interface StoredMoment extends Scannable {
   close?(): unknown;
 }
 
+/** For a store that learns only while it compacts how much of it is in use. */
+export interface CompactionRequest {
+  /** False when nobody asked for it, and `stat` alone is the reason. */
+  readonly isAsked: boolean;
+  /** @throws BackendError "NO_SPACE" when the disk has fewer bytes free; the store goes on */
+  checkRoom(bytes: number): Promise<void>;
+}
+
 /**
  * An open store, as an author writes it. Its calls never overlap, but for `get`, which may come at
  * any time, and `scan`, which may be under way during any call but `close`. What they throw becomes a
@@ -48,8 +56,9 @@ export interface Store extends Scannable {
    * Gives unused space back to the medium. Writes wait until it returns, or what it returns settles,
    * unless the engine `compactsDuringWrites`. With a `stat` it is called only while the disk has room
    * for a copy of what is in use.
+   * @param request given to an engine that `compactsDuringWrites`
    */
-  compact?(): unknown;
+  compact?(request?: CompactionRequest): unknown;
 
   /**
    * The store as it is now, between two writes. Without it a view is made of `scan` and of the old

@@ -17,6 +17,7 @@ export {
 } from "../port.js";
 export { type DefinedEngine, defineEngine } from "./define-engine.js";
 export type {
+  CompactionRequest,
   EngineDefinition,
   Scannable,
   Store,

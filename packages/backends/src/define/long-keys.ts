@@ -132,7 +132,7 @@ export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
       ),
     scan: scanOf(store),
     ...(store.stat && { stat: () => store.stat!() }),
-    ...(store.compact && { compact: () => store.compact!() }),
+    ...(store.compact && { compact: (request) => store.compact!(request) }),
     ...(store.view && {
       async view() {
         const moment = await store.view!();
