@@ -23,7 +23,7 @@ const KEEP_AFTER_MS = 2_000;
  */
 exports.start = (name, run) => {
   if (run === "long") takeBackHeapFlags();
-  else for (const fd of [1, 2]) useOwnPipe(fd);
+  for (const fd of [1, 2]) useOwnPipe(fd, run);
   const file = join(__dirname, "commands", name);
   const kept = join(__dirname, "cache", `${name}-${process.version}-${process.arch}`);
   const cachedData = read(kept);
@@ -60,11 +60,11 @@ function takeBackHeapFlags() {
 }
 
 /**
- * Node makes a pipe that it may write to non-blocking, for all who share the descriptor: beside a tool
- * in the background the other programs of a script would lose output. So on Linux the pipe is opened a
- * second time, here, since loading some of Node's modules is enough to touch it.
+ * Node makes a pipe that it may write to non-blocking, for all who share the descriptor: beside a
+ * command in the background the other programs of a script would lose output. So on Linux the pipe is
+ * opened a second time; here, since loading some of Node's modules is enough to touch it.
  */
-function useOwnPipe(fd) {
+function useOwnPipe(fd, run) {
   let own;
   try {
     if (process.platform !== "linux" || !fstatSync(fd).isFIFO()) return;
@@ -74,8 +74,9 @@ function useOwnPipe(fd) {
     return;
   }
   const { Socket } = require("node:net");
-  // A command that is lent the output gets the script's descriptor.
-  const value = Object.assign(new Socket({ fd: own, readable: false, writable: true }), { fd });
+  const value = new Socket({ fd: own, readable: false, writable: true });
+  // A server logs to the descriptor and must not wait for it; a tool lends it to other programs.
+  value.fd = run === "long" ? own : fd;
   Object.defineProperty(process, fd === 1 ? "stdout" : "stderr", { value });
 }
 

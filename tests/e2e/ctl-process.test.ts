@@ -77,6 +77,24 @@ testUnless(process.platform === "linux" ? undefined : "needs /proc")(
   },
 );
 
+testUnless(process.platform === "linux" ? undefined : "needs /proc")(
+  "nor does a member, which serves while nobody reads its log",
+  async () => {
+    const at = scratchDirectory("member-pipes");
+    const server = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
+    const urls = "--listen-client-urls unix://c:1 --advertise-client-urls unix://c:1";
+    const put = `"$NODE" "$CTL" --endpoints unix://c:1 --command-timeout 30s put k v >/dev/null`;
+    const { out } = await shell(`cd ${at}
+      { "$NODE" ${server} --backend memory --log-level debug ${urls} --listen-peer-urls unix://p:1 2>&1 &
+        member=$!; ${put}
+        head -c 1000000 /dev/zero &
+        sleep 0.5; ${put} && touch served; touch done
+        wait $!; kill $member; } |
+      { until [ -e done ]; do sleep 0.1; done; tr -cd '\\0' | wc -c; ls served; }`);
+    expect(out.trim()).toBe("1000000\nserved");
+  },
+);
+
 test("help is a word, and a change of leader has an answer in JSON", async () => {
   expect((await shell('"$NODE" "$CTL" help member')).out).toContain("Promotes a");
   const { code, out } = await shell("ctl -w json move-leader $(ctl member list | cut -d, -f1)");

@@ -6,8 +6,6 @@ import { observeLimits } from "./limits.js";
 import type { LogSink } from "./log-sink.js";
 import { RotatingFile } from "./rotating-file.js";
 
-const STDOUT = 1;
-const STDERR = 2;
 const NEWLINE = 0x0a;
 const FILE_MODE = 0o600;
 
@@ -20,8 +18,9 @@ export function openSinks(config: LoggingConfig, clock: Clock): readonly LogSink
 }
 
 function openSink(output: string, config: LoggingConfig, clock: Clock): LogSink {
-  if (output === "stdout") return descriptorSink(STDOUT);
-  if (output === "stderr" || output === "default") return descriptorSink(STDERR);
+  // The descriptors of the streams, which don't block where they are pipes.
+  if (output === "stdout") return descriptorSink(process.stdout.fd);
+  if (output === "stderr" || output === "default") return descriptorSink(process.stderr.fd);
   const path = output.startsWith("file://") ? output.slice("file://".length) : output;
   if (config.rotation) return new RotatingFile({ path, rotation: config.rotation, clock });
   const descriptor = openSync(path, "a", FILE_MODE);
