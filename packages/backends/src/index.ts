@@ -8,11 +8,11 @@ export type {
   FastEngine,
   FastView,
   FillingStore,
-  PackedRecords,
 } from "./fast-paths.js";
 export { ENGINE_NAMES, isEngineName, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
+export type { PackedRecords } from "./packed-forms.js";
 export {
   type Backend,
   BackendError,

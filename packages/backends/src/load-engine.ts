@@ -6,6 +6,7 @@ import { messageOf } from "@kvorum/base";
 import { loadNative } from "./common/native-library.js";
 import { exportedEngine, faultOf } from "./engine-module.js";
 import { BackendError, type Engine } from "./port.js";
+import { portOnly } from "./port-only.js";
 
 /** The engines of this package, in the order in which help texts name them. */
 export const ENGINE_NAMES = ["lmdb", "leveldb", "sqlite", "memory"] as const;
@@ -89,7 +90,7 @@ async function load(nameOrModule: string): Promise<Engine> {
   const engine = exportedEngine(module);
   const fault = faultOf(engine);
   if (fault !== undefined) throw unusable(nameOrModule, fault);
-  return engine as Engine;
+  return isEngineName(nameOrModule) ? (engine as Engine) : portOnly(engine as Engine);
 }
 
 /** Whether `--backend` takes this for an engine that comes with Kvorum. */

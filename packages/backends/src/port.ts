@@ -5,6 +5,8 @@
  * no other package.
  */
 
+import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-forms.js";
+
 /** The buckets of etcd's backend, in byte order of their names. An engine creates all at open. */
 export const BUCKETS = [
   "alarm",
@@ -48,11 +50,15 @@ export interface ScanBatch {
    */
   readonly keys: readonly Uint8Array[];
   readonly values: readonly Uint8Array[];
+  /** No engine needs it: see `FastBatch`. */
+  readonly packed?: PackedRecords | undefined;
 }
 
 /** The store as it was when the view was taken; later commits don't show. Close it soon. */
 export interface View {
   scan(bucket: Bucket, range?: ScanRange): AsyncIterable<ScanBatch>;
+  /** No engine needs it: see `FastView`. */
+  pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** Ends the view and releases what it pinned; idempotent. Scans under way stop with an error. */
   close(): Promise<void>;
 }
@@ -70,9 +76,9 @@ export interface Capabilities {
   readonly deletedBytesMax?: number;
   /** A deletion reads nothing of the store, so a compaction need not wait for commits. */
   readonly blindDeletes?: boolean;
-  /** @deprecated Nothing reads it. */
+  /** @deprecated Kvorum does not read it. */
   readonly onlineDefragment?: boolean;
-  /** @deprecated Nothing reads it. */
+  /** @deprecated Kvorum does not read it. */
   readonly compression?: boolean;
 }
 

@@ -1,5 +1,6 @@
 import { packedOf } from "../common/packed-batch.js";
-import type { FastView, PackedRecords, PagesLayout } from "../fast-paths.js";
+import type { FastView } from "../fast-paths.js";
+import type { PackedRecords, PagesLayout } from "../packed-forms.js";
 import { BackendError, BUCKETS, type Bucket, type ScanBatch } from "../port.js";
 import { ChunkMemory } from "./chunk-memory.js";
 import { BUCKET_HEADER_BYTES, FIRST_DATA_PAGE, FLAG_LEAF, PAGE_HEADER_BYTES } from "./format.js";

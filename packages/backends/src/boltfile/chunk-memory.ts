@@ -1,4 +1,4 @@
-import type { PagesMemory } from "../fast-paths.js";
+import type { PagesMemory } from "../packed-forms.js";
 import { CHUNK_BYTES_DEFAULT } from "./limits.js";
 
 /**

@@ -1,6 +1,6 @@
 import { assert } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
-import type { PackedRecords } from "../fast-paths.js";
+import type { PackedRecords } from "../packed-forms.js";
 import { checksumOf, RunChecksum } from "./record-checksum.js";
 import { ZeroExtension } from "./zero-extension.js";
 

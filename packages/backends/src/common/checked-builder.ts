@@ -1,4 +1,4 @@
-import type { PackedRecords } from "../fast-paths.js";
+import type { PackedRecords } from "../packed-forms.js";
 import type { Bucket } from "../port.js";
 import { BatchChecksum } from "./batch-checksum.js";
 import type { BatchMemory } from "./batch-memory.js";

@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { noise } from "../conformance/model.js";
-import type { PackedRecords } from "../fast-paths.js";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
+import type { PackedRecords } from "../packed-forms.js";
 import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? 1);

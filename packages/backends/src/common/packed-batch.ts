@@ -1,5 +1,6 @@
-import type { FastBatch, PackedRecords } from "../fast-paths.js";
+import type { FastBatch } from "../fast-paths.js";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
+import type { PackedRecords } from "../packed-forms.js";
 import { BatchMemory } from "./batch-memory.js";
 
 /** A batch that stands in one piece of memory; the arrays of views are made when asked for. */

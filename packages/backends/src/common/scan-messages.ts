@@ -1,4 +1,4 @@
-import type { PagesLayout } from "../fast-paths.js";
+import type { PagesLayout } from "../packed-forms.js";
 import type { BackendErrorCode, Bucket } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 

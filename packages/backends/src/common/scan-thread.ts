@@ -1,7 +1,8 @@
 import { Worker } from "node:worker_threads";
 import { threadOptions } from "@kvorum/base/node";
-import type { FastBatch, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
+import type { FastBatch } from "../fast-paths.js";
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
+import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, SentError, StreamForm } from "./scan-messages.js";

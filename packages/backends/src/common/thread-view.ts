@@ -1,4 +1,5 @@
-import type { FastBatch, FastView, PagesLayout, PagesMemory, PagesRequest } from "../fast-paths.js";
+import type { FastBatch, FastView } from "../fast-paths.js";
+import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 import type { Health } from "./health.js";

@@ -3,10 +3,11 @@ import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { toBackendError } from "../common/backend-errors.js";
-import type { FastBatch, FastView, PagesMemory } from "../fast-paths.js";
+import type { FastBatch, FastView } from "../fast-paths.js";
 import { FILE_NAME } from "../filestream/format.js";
 import { waitMark, writePieces } from "../filestream/write-pieces.js";
 import { WAIT_MARK_MS } from "../limits.js";
+import type { PagesMemory } from "../packed-forms.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
 import type { Store } from "./definition.js";
 

@@ -1,6 +1,7 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
+import { ownEngine } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
@@ -44,14 +45,14 @@ function engineWith(
 ): DefinedEngine {
   const settings = readSettings(definition.settings ?? {}, given);
   const capabilities: Capabilities = { persistent: definition.persistent ?? true };
-  return {
+  return ownEngine<DefinedEngine>({
     name: definition.name,
     capabilities,
     definition,
     ...(definition.fileForm !== undefined && { fileForm: definition.fileForm }),
     configure: (texts) => engineWith(definition, texts),
     open: (options) => open(definition, { ...options, settings, capabilities }),
-  };
+  });
 }
 
 interface Opening extends OpenOptions {

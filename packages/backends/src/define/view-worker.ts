@@ -3,7 +3,7 @@ import { assert } from "@kvorum/base";
 import type { BatchMemory } from "../common/batch-memory.js";
 import { PackedBuilder } from "../common/packed-batch.js";
 import { type ServedView, serveScans } from "../common/serve-scans.js";
-import type { PackedRecords } from "../fast-paths.js";
+import type { PackedRecords } from "../packed-forms.js";
 import type { Bucket, ScanRange } from "../port.js";
 import type { Scannable, Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";

@@ -37,7 +37,10 @@ import { StoreThread } from "./store-thread.js";
 import { type LinkedTables, oldLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 
-export const CAPABILITIES: Capabilities = { persistent: true, blindDeletes: true };
+export const CAPABILITIES: Capabilities = {
+  ...{ persistent: true, onlineDefragment: true, compression: true, zeroCopyReads: false },
+  blindDeletes: true,
+};
 
 /** What a start leaves to do while the store is open. */
 interface LeftToDo {

@@ -4,6 +4,7 @@ import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import type { FastEngine } from "../fast-paths.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
 import { type Backend, BackendError, type OpenOptions } from "../port.js";
+import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
@@ -35,7 +36,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     },
     library: "LevelDB",
   };
-  return {
+  return ownEngine<FastEngine>({
     name: "leveldb",
     capabilities: CAPABILITIES,
     fileForm: "1",
@@ -43,7 +44,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     open: (options) => openByForm(options, form),
     openToFill: (options) =>
       open(options, { ...settings, writeBufferBytes: LEVELDB_FILL_BUFFER_BYTES }),
-  };
+  });
 }
 
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */

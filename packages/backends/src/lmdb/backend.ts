@@ -39,7 +39,7 @@ import type { ScanThreadData } from "./worker.js";
 import { explainWrite } from "./write-error.js";
 
 export const CAPABILITIES: Capabilities = {
-  persistent: true,
+  ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
   deletedBytesMax: LMDB_DELETED_BYTES_MAX,
 };
 

@@ -4,6 +4,7 @@ import { openByForm } from "../common/open-by-form.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
+import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
 import { currentDataFile, dataFile } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
@@ -13,13 +14,13 @@ import { verifyRoots } from "./verify.js";
 import { explainWrite } from "./write-error.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
-export const engine: FastEngine = {
+export const engine: FastEngine = ownEngine({
   name: "lmdb",
   capabilities: CAPABILITIES,
   open: (options) =>
     openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "LMDB" }),
   openToFill,
-};
+});
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
 async function open({ directory, warn }: OpenOptions): Promise<Backend> {

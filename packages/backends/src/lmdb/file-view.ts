@@ -7,8 +7,8 @@ import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
 import { CHECKSUM_BYTES, damagedRecord, RunChecksum } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
-import type { PackedRecords } from "../fast-paths.js";
 import { SCAN_WAITING_BATCHES } from "../limits.js";
+import type { PackedRecords } from "../packed-forms.js";
 import type { Bucket, ScanRange } from "../port.js";
 import {
   aboveHead,

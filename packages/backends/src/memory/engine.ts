@@ -21,7 +21,10 @@ export interface MemoryEngineOptions {
  */
 export function createMemoryEngine(options: MemoryEngineOptions = {}): Engine {
   const { schedule = queueMicrotask, pause = yieldToEvents } = options;
-  const capabilities: Capabilities = { persistent: options.disk !== undefined };
+  const capabilities: Capabilities = {
+    persistent: options.disk !== undefined,
+    ...{ onlineDefragment: true, compression: false, zeroCopyReads: false },
+  };
   return {
     name: "memory",
     capabilities,

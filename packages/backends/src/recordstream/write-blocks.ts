@@ -4,7 +4,7 @@ import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { packedOf } from "../common/packed-batch.js";
-import type { PackedRecords } from "../fast-paths.js";
+import type { PackedRecords } from "../packed-forms.js";
 import { BUCKETS, type View } from "../port.js";
 import { type Codec, type Coding, codecOf } from "./codings.js";
 import {

@@ -41,7 +41,7 @@ import type { Committer, ViewParameters } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
 
 export const CAPABILITIES: Capabilities = {
-  persistent: true,
+  ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
   deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
 };
 

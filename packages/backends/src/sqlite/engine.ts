@@ -9,6 +9,7 @@ import { ScanThread } from "../common/scan-thread.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
+import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openReadingConnection } from "./connection.js";
@@ -16,7 +17,7 @@ import type { Committer } from "./messages.js";
 import { settleFile } from "./settle-file.js";
 
 /** SQLite: one file that every tool can open. */
-export const engine: FastEngine = {
+export const engine: FastEngine = ownEngine({
   name: "sqlite",
   capabilities: CAPABILITIES,
   // Large values stand apart from their keys; `prepareTables` migrates.
@@ -24,7 +25,7 @@ export const engine: FastEngine = {
   open: (options) =>
     openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "SQLite" }),
   openToFill,
-};
+});
 
 const FILE = "data.sqlite";
 

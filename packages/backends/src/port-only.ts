@@ -1,0 +1,43 @@
+import type { Backend, Engine, View } from "./port.js";
+
+/** By name, because an engine's module may bring its own copy of this package along. */
+const OWN = Symbol.for("kvorum.ownEngineFunction");
+
+/** Marks an engine of this package, so that one that only wraps it can be told from it. */
+export function ownEngine<Own extends Engine>(engine: Own): Own {
+  for (const each of [engine.open, engine.configure])
+    if (each) Object.assign(each, { [OWN]: true });
+  return engine;
+}
+
+/**
+ * Somebody's engine with nothing but the port. One that wraps an engine of this package, as
+ * `{ ...lmdb, open }` or by a Proxy, inherits its fast paths. They would go around the wrapper: a
+ * snapshot or a long revision would be stored without its encryption, say.
+ */
+export function portOnly(engine: Engine): Engine {
+  if (OWN in engine.open) return engine;
+  const { name, capabilities, formatVersion, configure } = engine;
+  const hasSettings = configure !== undefined && !(OWN in configure);
+  return {
+    ...{ name, capabilities, ...(formatVersion !== undefined && { formatVersion }) },
+    ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
+    open: async (options) => plainBackend(await engine.open(options)),
+  };
+}
+
+function plainBackend(backend: Backend): Backend {
+  return {
+    capabilities: backend.capabilities,
+    get: (bucket, key) => backend.get(bucket, key),
+    commit: (ops) => backend.commit(ops),
+    view: async () => plainView(await backend.view()),
+    stat: () => backend.stat(),
+    defragment: (onProgress) => backend.defragment(onProgress),
+    close: () => backend.close(),
+  };
+}
+
+function plainView(view: View): View {
+  return { scan: (bucket, range) => view.scan(bucket, range), close: () => view.close() };
+}
