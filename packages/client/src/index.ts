@@ -66,9 +66,13 @@ export {
   type CompareSign,
   type Comparison,
   compare,
+  type DeleteOp,
+  type GetOp,
   type Op,
   op,
+  type PutOp,
   type Txn,
+  type TxnOp,
   type TxnResult,
 } from "./txn.js";
 export type { WatchOptions } from "./watch.js";

@@ -21,12 +21,32 @@ import {
 
 const { Compare_CompareResult, Compare_CompareTarget } = etcdserverpb;
 
-/** One request inside a transaction; `Answer` is the type of what it is answered with. */
-export type Op<Answer = unknown> = etcdserverpb.RequestOp & {
-  /** There for the types only. */
-  readonly [answer]?: Answer;
-};
-declare const answer: unique symbol;
+/** One request inside a transaction. */
+export type Op = etcdserverpb.RequestOp;
+
+/**
+ * A request with the type of its answer, which is there for the compiler only. Each kind has it under
+ * a name of its own: so a list that began with one kind takes the others, too.
+ */
+export interface GetOp extends Op {
+  readonly "~get"?: GetResponse;
+}
+export interface PutOp extends Op {
+  readonly "~put"?: PutResponse;
+}
+export interface DeleteOp extends Op {
+  readonly "~delete"?: DeleteResponse;
+}
+export interface TxnOp<Result> extends Op {
+  readonly "~txn"?: Result;
+}
+
+type AnswerOf<Request> = Request extends Op
+  ? keyof Request extends keyof Op
+    ? unknown
+    : NonNullable<Request[Exclude<keyof Request, keyof Op>]>
+  : never;
+
 /** One condition of a transaction. */
 export type Comparison = etcdserverpb.Compare;
 export type CompareSign = "=" | "!=" | ">" | "<";
@@ -43,7 +63,7 @@ export interface Txn<
 
 /** The answers to a list of requests, each with its type. */
 export type Answers<Ops extends readonly Op[]> = {
-  -readonly [At in keyof Ops]: Ops[At] extends Op<infer Answer> ? Answer : never;
+  -readonly [At in keyof Ops]: AnswerOf<Ops[At]>;
 };
 
 /** What came of a transaction. */
@@ -55,18 +75,18 @@ export type TxnResult<Success extends readonly Op[], Failure extends readonly Op
 
 /** Makes the requests of a transaction. */
 export const op = {
-  get(key: Bytes, options: GetOptions = {}): Op<GetResponse> {
+  get(key: Bytes, options: GetOptions = {}): GetOp {
     return { request: { $case: "requestRange", value: rangeRequest(key, options) } };
   },
-  put(key: Bytes, value: Bytes, options: PutOptions = {}): Op<PutResponse> {
+  put(key: Bytes, value: Bytes, options: PutOptions = {}): PutOp {
     return { request: { $case: "requestPut", value: putRequest(key, value, options) } };
   },
-  delete(key: Bytes, options: DeleteOptions = {}): Op<DeleteResponse> {
+  delete(key: Bytes, options: DeleteOptions = {}): DeleteOp {
     return { request: { $case: "requestDeleteRange", value: deleteRequest(key, options) } };
   },
   txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
     txn: Txn<Success, Failure>,
-  ): Op<TxnResult<Success, Failure>> {
+  ): TxnOp<TxnResult<Success, Failure>> {
     return { request: { $case: "requestTxn", value: txnRequest(txn) } };
   },
 } as const;

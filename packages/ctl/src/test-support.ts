@@ -1,4 +1,4 @@
-import { type Io, readAll, type Sink } from "./cli/io.js";
+import type { Io, Sink } from "./cli/io.js";
 import { runTool, type Tool } from "./cli/program.js";
 
 export interface MemorySink extends Sink {
@@ -52,8 +52,6 @@ export async function run<Context>(
     })(),
     env: options.env ?? {},
     askSecret: async () => "",
-    takeLine: () => readAll(io.stdin),
-    outlast: (work) => work,
     interrupted: options.interrupted ?? new AbortController().signal,
   };
   const code = await runTool(tool, words, io);

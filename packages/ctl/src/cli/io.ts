@@ -20,9 +20,9 @@ export interface Io {
   /** Prints `prompt` and reads a line without showing it. @throws CtlError when the input ends */
   askSecret(prompt: string): Promise<string>;
   /** The next line of `stdin`, with its end; empty at the end. The rest stays for whoever reads next. */
-  takeLine(): Promise<Uint8Array>;
+  takeLine?(): Promise<Uint8Array>;
   /** No SIGINT or SIGTERM ends the process until `work` has settled. */
-  outlast<Result>(work: Promise<Result>): Promise<Result>;
+  outlast?<Result>(work: Promise<Result>): Promise<Result>;
   /** Fires at SIGINT and SIGTERM, which end the process when nobody asks for this. */
   readonly interrupted: AbortSignal;
 }

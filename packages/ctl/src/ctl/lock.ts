@@ -48,7 +48,7 @@ async function runHolding(
     ETCD_LOCK_REV: String(held.header.revision),
   });
   // Without this process the command would run on, and the next would have the lock.
-  const fault = await context.io.outlast(running);
+  const fault = await (context.io.outlast?.(running) ?? running);
   const unlocked = held.unlock();
   if (fault === undefined) return unlocked;
   // What the command says outweighs that the lock could not be given back, which then runs out.

@@ -1,6 +1,6 @@
 import { badArguments } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
-import { type Io, inputText } from "../cli/io.js";
+import { type Io, inputText, readAll } from "../cli/io.js";
 import type { Group } from "../cli/verb.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 import { onlyName } from "./only-name.js";
@@ -45,7 +45,7 @@ async function readUser(
 }
 
 async function readPassword(name: string, io: Io, isInteractive: boolean): Promise<string> {
-  if (!isInteractive) return firstWord(inputText(await io.takeLine()));
+  if (!isInteractive) return firstWord(inputText(await (io.takeLine?.() ?? readAll(io.stdin))));
   const password = await io.askSecret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
   const again = await io.askSecret(`Type password of ${name} again for confirmation: `);

@@ -90,11 +90,11 @@ export class Member {
    */
   static async start(
     options: MemberOptions,
-    onOpened: (member: Member, peerHandler: RequestListener) => void,
+    onOpened: (peerHandler: RequestListener, member: Member) => void,
   ): Promise<Member> {
     const member = new Member(await openMember(options));
     try {
-      onOpened(member, member.#peers.handle);
+      onOpened(member.#peers.handle, member);
       await member.#begin();
     } catch (error) {
       await member.stop();

@@ -41,7 +41,7 @@ export function startMember(
     const onAbort = () => failStart(new Error("the start was given up", { cause: signal?.reason }));
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    Member.start({ ...options, onFault, onRemoved }, (member, peerHandler) => {
+    Member.start({ ...options, onFault, onRemoved }, (peerHandler, member) => {
       opened = member;
       // The start stops the member then.
       if (fault !== undefined) throw fault.error;
