@@ -20,6 +20,7 @@ import { FakeNode, readyWith } from "../consensus/testing/fake-node.js";
 import type { MemberOptions } from "../member-options.js";
 import { createMetrics } from "../observe/metrics.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { markReceived } from "../storage/received-marks.js";
 import { encodeMembership } from "../storage/snap-files/membership-json.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
@@ -265,6 +266,14 @@ test("a database that was received is there after a power loss", async () => {
   const place = installPlace(world.options(), dataDir);
   const { backend } = await world.waitFor(buildFromReceived(place, NEW_INDEX));
   expect(readPosition((bucket, key) => backend.get(bucket, key)).index).toBe(NEW_INDEX);
+});
+
+test("a received store whose directory is gone is missing, not empty", async () => {
+  const world = new World(createPrng(seed));
+  const place = installPlace(world.options(), (await oldMember(world)).dataDir);
+  await world.waitFor(markReceived(place, `db-${NEW_INDEX.toString(16).padStart(16, "0")}1`));
+  const building = world.waitFor(buildFromReceived(place, NEW_INDEX));
+  await expect(building).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
 
 test("nothing stays of a database that breaks off while it arrives", async () => {

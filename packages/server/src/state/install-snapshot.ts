@@ -111,6 +111,11 @@ export async function buildFromReceived(place: InstallPlace, index: LogIndex): P
   if (mark !== undefined) {
     const directory = join(dataDir.memberDirectory, mark.name);
     const backend = await engine.open({ directory, warn });
+    // The engine has made an empty one, as after an older release took this for a leftover.
+    if (readPosition((bucket, key) => backend.get(bucket, key)).index === 0) {
+      await backend.close();
+      throw missingDatabase(directory);
+    }
     checkPosition(backend, index);
     return { backend, directory };
   }
