@@ -65,18 +65,22 @@ function takeBackHeapFlags() {
  * opened a second time; here, since loading some of Node's modules is enough to touch it.
  */
 function useOwnPipe(fd, run) {
+  const open = () => openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
   let own;
+  let shown;
   try {
     if (process.platform !== "linux" || !fstatSync(fd).isFIFO()) return;
-    own = openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
+    own = open();
+    // A tool lends its descriptor to other programs. A server logs to it: that one must not block,
+    // nor be the stream's, which is closed at an error, and whose number another file would get.
+    shown = run === "long" ? open() : fd;
   } catch {
     // Another user's pipe, one without a reader, or no /proc: Node's own stream does it.
     return;
   }
   const { Socket } = require("node:net");
   const value = new Socket({ fd: own, readable: false, writable: true });
-  // A server logs to the descriptor and must not wait for it; a tool lends it to other programs.
-  value.fd = run === "long" ? own : fd;
+  value.fd = shown;
   Object.defineProperty(process, fd === 1 ? "stdout" : "stderr", { value });
 }
 

@@ -12,6 +12,13 @@ import { testUnless } from "../support/skip.js";
 
 const tool = (name: string) =>
   fileURLToPath(new URL(`../../packages/ctl/bin/${name}.js`, import.meta.url));
+/** A member for a script to start in a directory of its own, and a write that waits for it. */
+const MEMBER = [
+  fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url)),
+  "--log-level debug --listen-peer-urls unix://p:1",
+  "--listen-client-urls unix://c:1 --advertise-client-urls unix://c:1",
+].join(" ");
+const PUT = '"$NODE" "$CTL" --endpoints unix://c:1 --command-timeout 30s put k v >/dev/null';
 let node: ServerProcess;
 
 beforeAll(async () => {
@@ -81,19 +88,26 @@ testUnless(process.platform === "linux" ? undefined : "needs /proc")(
   "nor does a member, which serves while nobody reads its log",
   async () => {
     const at = scratchDirectory("member-pipes");
-    const server = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
-    const urls = "--listen-client-urls unix://c:1 --advertise-client-urls unix://c:1";
-    const put = `"$NODE" "$CTL" --endpoints unix://c:1 --command-timeout 30s put k v >/dev/null`;
     const { out } = await shell(`cd ${at}
-      { "$NODE" ${server} --backend memory --log-level debug ${urls} --listen-peer-urls unix://p:1 2>&1 &
-        member=$!; ${put}
+      { "$NODE" ${MEMBER} 2>&1 &
+        member=$!; ${PUT}
         head -c 1000000 /dev/zero &
-        sleep 0.5; ${put} && touch served; touch done
+        sleep 0.5; ${PUT} && touch served; touch done
         wait $!; kill $member; } |
       { until [ -e done ]; do sleep 0.1; done; tr -cd '\\0' | wc -c; ls served; }`);
     expect(out.trim()).toBe("1000000\nserved");
   },
 );
+
+test("a member whose log has lost its reader goes on after a warning of Node's", async () => {
+  const at = scratchDirectory("member-warning");
+  const warn = `data:text/javascript,process.on("SIGUSR2",()=>process.emitWarning("w"))`;
+  const { out } = await shell(`cd ${at}; mkfifo log; cat log >/dev/null & reader=$!
+    "$NODE" --import '${warn}' ${MEMBER} 2>log & member=$!
+    ${PUT}; kill $reader; wait $reader; kill -USR2 $member; sleep 0.3
+    ${PUT} && echo served; kill $member`);
+  expect(out).toBe("served\n");
+});
 
 test("help is a word, and a change of leader has an answer in JSON", async () => {
   expect((await shell('"$NODE" "$CTL" help member')).out).toContain("Promotes a");

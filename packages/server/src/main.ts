@@ -38,8 +38,10 @@ async function main(): Promise<void> {
       architecture: process.arch,
     },
   });
-  if (parsed.kind === "run") await run(parsed);
-  else answer(parsed);
+  if (parsed.kind !== "run") return answer(parsed);
+  // As lines of the log are, a warning of Node's is lost where nobody reads; it must not end a member.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  await run(parsed);
 }
 
 /** What is left of a text in another encoding is not shown: it may be a password. */
