@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+/** At the start of a line: others are commented out. */
+const CERTIFICATE = /^-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/gm;
 
 /** For servers and for clients: each identifier as text and in DER. Source: RFC 5280, 4.2.1.12. */
 const PURPOSES = [
@@ -18,7 +19,11 @@ const PURPOSES = [
  */
 export function asTrustAnchors(pem: Buffer): Buffer {
   let count = 0;
-  const text = pem.toString("latin1").replace(CERTIFICATE, (one) => marked(one, ++count));
+  const text = pem.toString("latin1").replace(CERTIFICATE, (one, end?: string) => {
+    count++;
+    // Go passes over one that is cut off; OpenSSL would lose the next with it.
+    return end === undefined ? "" : marked(one, count);
+  });
   return Buffer.from(text, "latin1");
 }
 

@@ -11,7 +11,7 @@ const blocksOf = (name: string) =>
   readFileSync(tlsFile(name), "latin1").split(/(?=-----BEGIN)/) as [string, string, string, string];
 
 const [FIRST, SECOND, MIDDLE, ROOT] = blocksOf("tiers.pem");
-const [FIRST_REVOKED, MIDDLE_REVOKED, ANOTHER_OF_ROOT] = blocksOf("tiers-crls.pem");
+const [FIRST_REVOKED, MIDDLE_REVOKED, ANOTHER_OF_ROOT, OF_SIBLING] = blocksOf("tiers-crls.pem");
 
 /** @param certificates from the leaf to the root */
 function refusalOf(certificates: string[], lists: string[]): string | undefined {
@@ -30,6 +30,7 @@ test("a revocation is of one certificate, not of others of the chain with its nu
   expect(refusalOf([FIRST, MIDDLE, ROOT], [FIRST_REVOKED])).toMatch("1000 revoked");
   expect(refusalOf([SECOND, MIDDLE, ROOT], [FIRST_REVOKED])).toBeUndefined();
   expect(refusalOf([SECOND, MIDDLE, ROOT], [ANOTHER_OF_ROOT])).toBeUndefined();
+  expect(refusalOf([SECOND, MIDDLE, ROOT], [FIRST_REVOKED, OF_SIBLING])).toBeUndefined();
   expect(refusalOf([SECOND, MIDDLE, ROOT], [MIDDLE_REVOKED])).toMatch("1000 revoked");
 });
 

@@ -71,22 +71,20 @@ export class ClientIdentityCheck {
 }
 
 /**
- * Each authority counts its serial numbers by itself, so the list of one in the chain is about its
- * own certificates alone. Any other list is about all of them, as in etcd.
+ * Each authority counts its serial numbers by itself, so a list is about its issuer's certificates.
+ * Where none is of an authority of the chain, they are taken by their numbers alone, as in etcd.
  */
 function findRevoked(
   chain: readonly DetailedPeerCertificate[],
   lists: readonly RevocationList[],
 ): string | undefined {
   const issuers = chain.map(({ raw }) => issuerOf(raw));
-  return chain
-    .map(({ serialNumber }) => normalizeSerial(serialNumber))
-    .find((serial, i) =>
-      lists.some(
-        ({ issuer, serials }) =>
-          serials.has(serial) && (issuer === issuers[i] || !issuers.includes(issuer)),
-      ),
+  const isKnown = lists.some(({ issuer }) => issuers.includes(issuer));
+  const isRevoked = (serial: string, at: number) =>
+    lists.some(
+      ({ issuer, serials }) => serials.has(serial) && (!isKnown || issuer === issuers[at]),
     );
+  return chain.map(({ serialNumber }) => normalizeSerial(serialNumber)).find(isRevoked);
 }
 
 /** Without the root, whose serial number may be that of a certificate that it has issued. */

@@ -46,6 +46,10 @@ describe("the names in a peer's certificate", () => {
   });
 });
 
-it("the first name of a line in the hosts file is among those of its address", async () => {
-  expect(await systemResolver.namesOf("127.0.0.1")).toContain("localhost");
+it("the first name in the hosts file is asked for last, and only for a wildcard", async () => {
+  expect(await systemResolver.firstNameOf!("127.0.0.1")).toBe("localhost");
+  const hosts = { ...NONE, firstNameOf: async () => "a.wild.example" };
+  expect(await findSanMismatch(rawOf("client"), "10.0.0.1", hosts)).toBeUndefined();
+  const silent = { ...NONE, firstNameOf: () => new Promise<string>(() => {}) };
+  expect(await findSanMismatch(rawOf("server"), "10.0.0.1", silent)).toMatch("does not match");
 });

@@ -5,20 +5,16 @@ import { lookup, lookupService, reverse } from "node:dns/promises";
 export interface HostResolver {
   /** Names of an address. */
   namesOf(address: string): Promise<readonly string[]>;
+  /** The first of its line in the hosts file, which `namesOf` leaves out. It may be slow. */
+  firstNameOf?(address: string): Promise<string>;
   /** Addresses of a name. */
   addressesOf(name: string): Promise<readonly string[]>;
 }
 
 /** The machine's name service. */
 export const systemResolver: HostResolver = {
-  // `reverse` leaves out the first name of a line of the hosts file, and the other gives no further one.
-  namesOf: async (address) => {
-    const first = lookupService(address, 0).then(({ hostname }) => [hostname]);
-    const answers = await Promise.allSettled([reverse(address), first]);
-    const names = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
-    if (names.length === 0 && answers[0].status === "rejected") throw answers[0].reason;
-    return names;
-  },
+  namesOf: (address) => reverse(address),
+  firstNameOf: async (address) => (await lookupService(address, 0)).hostname,
   addressesOf: async (name) => {
     const found = await lookup(name, { all: true });
     return found.map(({ address }) => address);
@@ -80,18 +76,19 @@ async function isAmong(
 ): Promise<true | string | undefined> {
   const wildcards = dnsNames.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
   const names = dnsNames.filter((name) => !name.startsWith("*."));
+  const fits = (found = "") => {
+    const name = found.replace(/\.$/, "");
+    return wildcards.some((suffix) => name.endsWith(suffix)) || names.includes(name);
+  };
+  const questions = [
+    async () => (await resolver.namesOf(address)).some((name) => fits(name)),
+    ...names.map((name) => async () => (await resolver.addressesOf(name)).includes(address)),
+    async () => wildcards.length > 0 && fits(await resolver.firstNameOf?.(address)),
+  ];
   let problem: string | undefined;
-  try {
-    for (const found of await resolver.namesOf(address)) {
-      const name = found.replace(/\.$/, "");
-      if (wildcards.some((suffix) => name.endsWith(suffix)) || names.includes(name)) return true;
-    }
-  } catch (error) {
-    problem = (error as Error).message;
-  }
-  for (const name of names) {
+  for (const ask of questions) {
     try {
-      if ((await resolver.addressesOf(name)).includes(address)) return true;
+      if (await ask()) return true;
     } catch (error) {
       problem = (error as Error).message;
     }

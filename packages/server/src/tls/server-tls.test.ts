@@ -289,6 +289,16 @@ describe("changed files", () => {
 });
 
 describe("files as other programs save them", () => {
+  it("may have an authority that is commented out, or cut off", async () => {
+    const trustedCaFile = join(directory, "ca.pem");
+    const other = readFileSync(tlsFile("stranger.pem"), "latin1");
+    const parts = [other.replace(/^(?=.)/gm, "# "), `${other.slice(0, 200)}\n`, testAuthority()];
+    writeFileSync(trustedCaFile, parts.join(""));
+    const port = await serve({ ...SERVER_TLS, trustedCaFile });
+    expect((await visit(port, asClient("client"))).text).toBe("welcome");
+    expect((await visit(port, asClient("stranger"))).text).toBe("refused");
+  });
+
   it("serve", async () => {
     const certFile = join(directory, "cert.pem");
     const keyFile = join(directory, "key.pem");
