@@ -2,8 +2,9 @@ import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import { isatty } from "node:tty";
+import { decodeText } from "@kvorum/base";
 import { CtlError, ExitCode } from "./ctl-error.js";
-import { type Io, inputText, type Sink } from "./io.js";
+import type { Io, Sink } from "./io.js";
 import { takeLine } from "./take-line.js";
 
 const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
@@ -87,7 +88,10 @@ async function askSecret(prompt: string): Promise<string> {
 }
 
 async function readPiped(): Promise<void> {
-  const text = inputText(await takeLine());
+  const bytes = await takeLine();
+  const decoded = decodeText(bytes);
+  // As from a terminal: the same bytes give the same password each time.
+  const text = decoded.kind === "text" ? decoded.text : bytes.toString();
   if (text !== "") typedAhead.push(...text.replace(/\r?\n$/, "").split(/\r?\n/));
 }
 

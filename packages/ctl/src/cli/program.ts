@@ -43,8 +43,7 @@ export async function runTool<Context>(
   let usage: string | undefined;
   let called: Command | undefined;
   try {
-    const asked = words[0] === "help" ? [...words.slice(1), "--help"] : words;
-    const scanned = scanArguments(tool, asked);
+    const scanned = scanArguments(tool, words);
     const root = buildProgram(tool, io, scanned);
     called = findCommand(root, scanned.path.slice(1));
     usage = usageHelp(called, called.createHelp());

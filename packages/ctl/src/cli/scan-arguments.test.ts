@@ -24,6 +24,11 @@ test.each([
   expect(scan(line)).toEqual(scan(usual));
 });
 
+test("help is a word before a verb, and an argument behind it", () => {
+  expect(scan("--hex help lock l -- x")).toEqual(scan("--hex lock --help l -- x"));
+  expect(scan("get help")).toMatchObject({ args: ["help"], flags: [] });
+});
+
 test("what stands behind -- is an argument", () => {
   expect(scan("put k -- -v")).toMatchObject({ args: ["k", "-v"], separator: 1, flags: [] });
   expect(scan("put -- --k v")).toMatchObject({ args: ["--k", "v"], separator: 0 });

@@ -53,6 +53,8 @@ export function scanArguments<Context>(
       const taken = takeFlag(known, word, words[i + 1]);
       flags.push(...taken.flags);
       if (taken.usesNext) i++;
+    } else if (entries !== undefined && separator === undefined && word === "help") {
+      flags.push("--help=true");
     } else if (entries !== undefined && separator === undefined) {
       const entry: Entry<Context> = findEntry(entries, word, path);
       path.push(entry.name);

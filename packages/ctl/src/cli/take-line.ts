@@ -1,6 +1,7 @@
 import { read } from "node:fs";
 import { promisify } from "node:util";
 import { nodeClock } from "@kvorum/base/node";
+import { failure } from "./ctl-error.js";
 
 const NEWLINE = 0x0a;
 /** Between two tries at an input that somebody has made non-blocking. */
@@ -9,6 +10,7 @@ const RETRY_MS = 10;
 /**
  * Takes a line from standard input, with its end, and not a byte more: the rest may be for the
  * script's next command. Empty at the end of the input. A text in UTF-16 is taken whole.
+ * @throws CtlError when it can't be read
  */
 export async function takeLine(): Promise<Buffer> {
   const bytes: number[] = [];
@@ -27,7 +29,9 @@ async function takeByte(): Promise<number | undefined> {
       const { bytesRead } = await promisify(read)(0, buffer, 0, 1, null);
       return bytesRead === 0 ? undefined : buffer[0];
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") {
+        throw failure("error", error, "cannot read standard input");
+      }
     }
     await new Promise<void>((resolve) => nodeClock.after(RETRY_MS, resolve));
   }
