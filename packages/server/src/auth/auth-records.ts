@@ -27,14 +27,17 @@ export class AuthRecords {
     this.#store = store;
   }
 
-  /** Reads what `store` holds. A store that never had an auth revision gets the first one, 1. */
+  /**
+   * Reads what `store` holds. A store that never had an auth revision gets the first one, 1.
+   * @throws Error for names that can't be told apart
+   */
   static async read(store: BufferedStore): Promise<AuthRecords> {
     const records = new AuthRecords(store);
     for (const [name, value] of await store.entries("authUsers")) {
-      records.#users.set(utf8Text(name), authpb.User.decode(value));
+      records.#users.set(ownName(records.#users, name), authpb.User.decode(value));
     }
     for (const [name, value] of await store.entries("authRoles")) {
-      records.#roles.set(utf8Text(name), authpb.Role.decode(value));
+      records.#roles.set(ownName(records.#roles, name), authpb.Role.decode(value));
     }
     records.#isEnabled = store.get("auth", ENABLED_KEY)?.[0] === 1;
     const revision = store.get("auth", REVISION_KEY);
@@ -113,4 +116,14 @@ function readRevision(bytes: Uint8Array): number {
 
 function byName(left: authpb.User | authpb.Role, right: authpb.User | authpb.Role): number {
   return compareBytes(left.name, right.name);
+}
+
+/** Before 3.7 names may be no UTF-8. Two that read alike would become one, with the other's rights. */
+function ownName(taken: ReadonlyMap<string, unknown>, name: Uint8Array): string {
+  const text = utf8Text(name);
+  if (!taken.has(text)) return text;
+  throw new Error(
+    `two users or roles read as ${JSON.stringify(text)}, as their names are no UTF-8 (one is ` +
+      `${Buffer.from(name).toString("hex")} in hex): give them other names in etcd, and move the store again`,
+  );
 }

@@ -61,18 +61,35 @@ export function encodeMembership(membership: SnapMembership): Buffer {
 
 /**
  * Reads what etcd or `encodeMembership` wrote. Empty data (new versions of etcd) mean no members.
- * @throws StorageError "CORRUPT"
+ * @throws StorageError "CORRUPT"; Error when it has keys of the v2 API
  */
 export function decodeMembership(data: Uint8Array): SnapMembership {
   if (data.length === 0) return { members: [], removed: [], clusterVersion: undefined };
+  const { v2Key, ...membership } = decodeStore(data);
+  if (v2Key === undefined) return membership;
+  // As their leader this member would send snapshots without them, and etcd's members lose theirs.
+  throw new Error(
+    `the leader's snapshot has keys of etcd's v2 API, such as ${JSON.stringify(v2Key)}, which ` +
+      "would be lost: remove this member, and upgrade that cluster to etcd 3.6 first",
+  );
+}
+
+function firstKey({ Path, Children }: StoreNode): string | undefined {
+  if (!Children) return Path.slice("/1".length);
+  return Object.values(Children).map(firstKey).find(Boolean);
+}
+
+function decodeStore(data: Uint8Array): SnapMembership & { readonly v2Key: string | undefined } {
   try {
     const store = JSON.parse(Buffer.from(data).toString("utf8")) as { readonly Root: StoreNode };
+    const keys = store.Root.Children?.["1"];
     const cluster = store.Root.Children?.["0"]?.Children ?? {};
     const members = Object.entries(cluster.members?.Children ?? {});
     return {
       members: members.map(([name, node]) => decodeMember(name, node.Children ?? {})),
       removed: Object.keys(cluster.removed_members?.Children ?? {}).map(parseId),
       clusterVersion: cluster.version?.Value,
+      v2Key: keys?.Children ? firstKey(keys) : undefined,
     };
   } catch (cause) {
     throw new StorageError("CORRUPT", "the snapshot's data are no v2 store", { cause });

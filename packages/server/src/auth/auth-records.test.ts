@@ -1,0 +1,9 @@
+import type { BufferedStore } from "@kvorum/mvcc";
+import { expect, test } from "vitest";
+import { AuthRecords } from "./auth-records.js";
+
+test.each(["authUsers", "authRoles"])("names in %s that would merge are refused", async (where) => {
+  const records = ["g\xe4", "g\xfc"].map((name) => [Buffer.from(name, "latin1"), Buffer.alloc(0)]);
+  const store = { entries: async (bucket: string) => (bucket === where ? records : []) };
+  await expect(AuthRecords.read(store as unknown as BufferedStore)).rejects.toThrow("67fc in hex");
+});
