@@ -45,6 +45,7 @@ const SMALLEST = new Map([
       ...{ fetchedEventsMax: 1, pacedWatchersMax: 1, recentRevisionsMax: 1, recentBytesMax: 500 },
       ...{ keptPreviousBytesMax: 10, joinedEventBytesMax: 10, pieceEventsMax: 1, pieceBytes: 100 },
       ...{ copiedBodyBytesMax: 50, turnBytesMax: 500, repeatsMax: 2, repeatsOfBatchMax: 1 },
+      scannedEventsMax: 1,
     },
   ],
   [leaseLimits, { expiredPerPassMax: 1, deadEntriesMin: 1 }],

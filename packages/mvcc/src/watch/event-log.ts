@@ -1,6 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 import { kvBytesOf } from "../delete-event.js";
 import type { RevisionEvents, StoreEvent, WatchSource } from "../types.js";
+import type { EventsByKey } from "./events-by-key.js";
 import { watchLimits } from "./limits.js";
 import { encodeEventField } from "./wire.js";
 
@@ -42,6 +43,10 @@ export class LoggedEvent {
 export interface LoggedRevision {
   readonly main: MainRevision;
   readonly events: readonly LoggedEvent[];
+  /** How many watchers have read all of a long one. */
+  scans?: number;
+  /** What the later ones ask. */
+  byKey?: EventsByKey<LoggedEvent>;
 }
 
 export function loggedRevision(revision: RevisionEvents): LoggedRevision {

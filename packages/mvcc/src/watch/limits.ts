@@ -66,6 +66,8 @@ export const watchLimits = {
    * fraction of a millisecond. What one output takes at a time may come on top.
    */
   turnBytesMax: 512 * 1024,
+  /** Events of a revision that each of many watchers that are behind reads through; more are indexed. */
+  scannedEventsMax: 256,
   /** Responses of one revision to one stream that are kept for the next stream with the same ids. */
   repeatedBytesMax: 8 * 1024,
   /** Memory for those that are kept, of a hub with such streams; half a processor's second cache. */

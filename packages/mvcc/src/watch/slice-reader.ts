@@ -2,10 +2,11 @@ import type { MainRevision } from "@kvorum/base";
 import type { WatchSource } from "../types.js";
 import { Batch } from "./batch.js";
 import { EncodedEvents, passes } from "./encoded-events.js";
-import { type LoggedEvent, type LogSlice, lowerBound } from "./event-log.js";
+import { type LoggedEvent, type LoggedRevision, type LogSlice, lowerBound } from "./event-log.js";
+import { EventsByKey } from "./events-by-key.js";
 import { watchLimits } from "./limits.js";
-import { selects } from "./selector.js";
-import type { ResponseKind } from "./watcher.js";
+import { rangeOf, selects } from "./selector.js";
+import type { ResponseKind, Selector } from "./watcher.js";
 
 /** What a watcher gets out of a slice. */
 export interface Portion {
@@ -22,6 +23,8 @@ export class SliceReader {
   readonly #head: Uint8Array;
   readonly #portions = new Map<ResponseKind, Map<MainRevision, Portion>>();
   #byKey: Map<string, LoggedEvent[]> | undefined;
+  /** The revisions that `#byKey` leaves out. */
+  readonly #long: LoggedRevision[] = [];
   #scans = 0;
 
   /** @param head the encoded header field of every response */
@@ -51,7 +54,7 @@ export class SliceReader {
     let next = this.slice.next;
     let revisions = 0;
     let current = -1;
-    const matches = this.#matches(kind, from);
+    const matches = this.matches(kind, from);
     for (const logged of kind.prevKv ? encoded.ahead(matches, this.#source) : matches) {
       const { main } = logged.event.revision;
       if (main !== current) {
@@ -69,10 +72,11 @@ export class SliceReader {
     return { batch: new Batch({ from, next, head: this.#head, encoded, isShared: false }), next };
   }
 
-  *#matches(kind: ResponseKind, from: MainRevision): Iterable<LoggedEvent> {
+  /** The events of the slice from that revision on which a watcher of that kind gets, in order. */
+  *matches(kind: ResponseKind, from: MainRevision): Iterable<LoggedEvent> {
     const { selector } = kind;
     if (selector.end === undefined && this.#scans >= SCANS_BEFORE_INDEX) {
-      for (const logged of this.#keyEvents(selector.key)) {
+      for (const logged of this.#keyEvents(selector)) {
         if (logged.event.revision.main >= from && passes(kind, logged)) yield logged;
       }
       return;
@@ -80,25 +84,50 @@ export class SliceReader {
     this.#scans++;
     const { revisions } = this.slice;
     for (let i = lowerBound(revisions, 0, from); i < revisions.length; i++) {
-      for (const logged of revisions[i]!.events) {
+      for (const logged of candidates(revisions[i]!, selector)) {
         if (selects(selector, logged.event.key) && passes(kind, logged)) yield logged;
       }
     }
   }
 
-  #keyEvents(key: string): readonly LoggedEvent[] {
-    if (this.#byKey === undefined) {
-      this.#byKey = new Map();
-      for (const revision of this.slice.revisions) {
-        for (const logged of revision.events) {
-          const events = this.#byKey.get(logged.event.key);
-          if (events === undefined) this.#byKey.set(logged.event.key, [logged]);
-          else events.push(logged);
-        }
+  #keyEvents(selector: Selector): readonly LoggedEvent[] {
+    this.#byKey ??= this.#indexShortRevisions();
+    const inShort = this.#byKey.get(selector.key) ?? [];
+    if (this.#long.length === 0) return inShort;
+    const inLong = this.#long.flatMap((revision) => candidates(revision, selector));
+    return [...inShort, ...inLong.filter(({ event }) => event.key === selector.key)].sort(
+      (a, b) => a.event.revision.main - b.event.revision.main,
+    );
+  }
+
+  #indexShortRevisions(): Map<string, LoggedEvent[]> {
+    const byKey = new Map<string, LoggedEvent[]>();
+    for (const revision of this.slice.revisions) {
+      if (isLong(revision)) {
+        this.#long.push(revision);
+        continue;
+      }
+      for (const logged of revision.events) {
+        const events = byKey.get(logged.event.key);
+        if (events === undefined) byKey.set(logged.event.key, [logged]);
+        else events.push(logged);
       }
     }
-    return this.#byKey.get(key) ?? [];
+    return byKey;
   }
+}
+
+/** A long revision has an index of its own, which outlives the turn: a reader serves only some. */
+function candidates(revision: LoggedRevision, selector: Selector): readonly LoggedEvent[] {
+  if (!isLong(revision)) return revision.events;
+  revision.scans = (revision.scans ?? 0) + 1;
+  if (revision.scans <= SCANS_BEFORE_INDEX) return revision.events;
+  revision.byKey ??= new EventsByKey(revision.events);
+  return revision.byKey.of(rangeOf(selector));
+}
+
+function isLong({ events }: LoggedRevision): boolean {
+  return events.length > watchLimits.scannedEventsMax;
 }
 
 /** A few watchers read the slice through; for more an index by key is worth its making. */

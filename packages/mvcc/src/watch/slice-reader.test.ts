@@ -1,0 +1,52 @@
+import { createPrng } from "@kvorum/base";
+import { expect, test } from "vitest";
+import type { StoreEvent, WatchSource } from "../types.js";
+import { loggedRevision } from "./event-log.js";
+import { responseKind, selects } from "./selector.js";
+import { SliceReader } from "./slice-reader.js";
+import type { Selector } from "./watcher.js";
+
+const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const KEYS = 4_000;
+const keyOf = (n: number) => `k${String(n).padStart(4, "0")}`;
+
+test(`watchers find their events in long revisions without reading all (seed ${seed})`, () => {
+  const prng = createPrng(seed);
+  let reads = 0;
+  const lists = [
+    [7, 3],
+    Array.from({ length: KEYS }, (_, n) => n),
+    Array.from({ length: 50 }, () => prng.below(KEYS)),
+    Array.from({ length: KEYS }, () => prng.below(KEYS)),
+  ].map((numbers) => numbers.map(keyOf));
+  const revisions = lists.map((keys, at) => {
+    const events = keys.map((key, sub) => ({
+      revision: { main: at + 1, sub },
+      get key() {
+        reads++;
+        return key;
+      },
+    }));
+    return loggedRevision({ main: at + 1, events: events as unknown as StoreEvent[] });
+  });
+  const slice = { from: 1, next: 5, revisions };
+  for (let turn = 0; turn < 20; turn++) {
+    const reader = new SliceReader(slice, {} as WatchSource, new Uint8Array());
+    for (let i = 0; i < 20; i++) {
+      const [first, from] = [prng.below(KEYS - 9), 1 + prng.below(4)];
+      const end = prng.below(2) === 0 ? undefined : keyOf(first + 9);
+      const selector = { key: keyOf(first), end, kinds: [] } as unknown as Selector;
+      const kind = responseKind(selector, { noPut: false, noDelete: false, prevKv: false });
+      const found = [...reader.matches(kind, from)].map(
+        ({ event }) => `${event.revision.main} ${event.revision.sub}`,
+      );
+      const wanted = lists.flatMap((keys, at) =>
+        keys.flatMap((key, sub) =>
+          at + 1 >= from && selects(selector, key) ? `${at + 1} ${sub}` : [],
+        ),
+      );
+      expect(found).toEqual(wanted);
+    }
+  }
+  expect(reads).toBeLessThan(100 * KEYS);
+});
