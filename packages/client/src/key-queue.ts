@@ -1,6 +1,6 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { ClientError, canceledError } from "./client-error.js";
-import { listenForAbort } from "./listen-for-abort.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
 import type { RecipeClient } from "./session.js";
@@ -89,7 +89,7 @@ export async function* abortable<Item>(
     if (signal?.aborted) cancel();
     yield* watcher;
   } finally {
-    signal?.removeEventListener("abort", cancel);
+    stopListening(signal, cancel);
   }
   if (signal?.aborted) throw canceledError(signal.reason);
 }

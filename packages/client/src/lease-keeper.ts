@@ -1,6 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Timer } from "@kvorum/base";
 import { type ClientError, closedError } from "./client-error.js";
+import { Fifo } from "./fifo.js";
 import { LastingStream } from "./lasting-stream.js";
 import { limits } from "./limits.js";
 import { method, whyUnsendable } from "./method.js";
@@ -42,7 +43,7 @@ export class LeaseKeeper {
     etcdserverpb.LeaseKeepAliveResponse
   >;
   /** The leases whose renewals this stream has yet to answer, which it does in their order. */
-  #asked: bigint[] = [];
+  readonly #asked = new Fifo<bigint>();
   /** One of them may not be renewed by this user. They are asked for one at a time, to see which. */
   readonly #suspects = new Set<bigint>();
   /** Answers and openings of streams so far. */
@@ -99,7 +100,7 @@ export class LeaseKeeper {
   }
 
   #opened(): void {
-    this.#asked = [];
+    this.#asked.takeAll();
     this.#signs++;
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) this.#renew(kept);
@@ -155,7 +156,7 @@ export class LeaseKeeper {
   /** Leases that may still live are kept on the next stream. */
   #broken(error: ClientError, isFinal: boolean): boolean {
     // One lease that the user may not renew ends the stream, and grpc-js drops the answers before it.
-    const asked = new Set(this.#asked.splice(0));
+    const asked = new Set(this.#asked.takeAll());
     const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();

@@ -29,6 +29,11 @@ export const limits = {
   /** First wait before a broken watch or keepalive stream is opened again; doubled each time. */
   reopenWaitMs: 50,
   reopenWaitMsMax: 3_000,
+  /**
+   * Requests that go into a new stream before its first answer. grpc-js keeps these for a retry, and
+   * then takes time by the square of their number to let them go.
+   */
+  earlyRequestsMax: 1_000,
   /** Responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueMax: 1_024,
   /** The same in bytes of their values. */

@@ -1,13 +1,34 @@
-import { setMaxListeners } from "node:events";
-
 /**
- * Has `listener` called when the signal is aborted; whoever asks removes it when its call is over.
- * One signal may bound any number of calls, so Node's warning of a leak at the eleventh is taken
- * off it, as Node's `fetch` does.
+ * The listeners of each signal, behind one of Node's. A signal may bound any number of calls, and Node
+ * walks its list for each that is added, and warns of a leak at the eleventh.
  */
+const listenersOf = new WeakMap<AbortSignal, Listeners>();
+
+interface Listeners {
+  readonly all: Set<() => void>;
+  readonly tell: () => void;
+}
+
+/** Has `listener` called when the signal is aborted; see `stopListening`. */
 export function listenForAbort(signal: AbortSignal | undefined, listener: () => void): void {
   if (signal === undefined) return;
-  // The signals of polyfills and of other realms are none that Node counts for.
-  if (signal instanceof EventTarget) setMaxListeners(0, signal);
-  signal.addEventListener("abort", listener, { once: true });
+  let listeners = listenersOf.get(signal);
+  if (listeners === undefined) {
+    const all = new Set<() => void>();
+    const tell = () => {
+      for (const each of all) each();
+    };
+    listeners = { all, tell };
+    listenersOf.set(signal, listeners);
+    signal.addEventListener("abort", listeners.tell, { once: true });
+  }
+  listeners.all.add(listener);
+}
+
+/** When a call is over. With the last one nothing stays of them in the signal. */
+export function stopListening(signal: AbortSignal | undefined, listener: () => void): void {
+  const listeners = signal && listenersOf.get(signal);
+  if (!listeners?.all.delete(listener) || listeners.all.size > 0) return;
+  listenersOf.delete(signal!);
+  signal!.removeEventListener("abort", listeners.tell);
 }

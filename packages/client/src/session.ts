@@ -4,7 +4,7 @@ import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
 import type { LeaseKeepAlive } from "./lease-keep-alive.js";
 import { limits } from "./limits.js";
-import { listenForAbort } from "./listen-for-abort.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Bytes } from "./ops.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 import type { WatchOptions } from "./watch.js";
@@ -79,7 +79,7 @@ export class Session {
       await unlessGivenUp(session.end(), bounds, nodeClock).catch(() => undefined);
       throw asClientError(why);
     } finally {
-      for (const signal of signals) signal.removeEventListener("abort", endWaits);
+      for (const signal of signals) stopListening(signal, endWaits);
     }
   }
 

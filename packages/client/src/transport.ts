@@ -21,7 +21,7 @@ import type { CallOptions, ClientOptions, EndpointCallOptions } from "./client-o
 import { Connections, type Use } from "./connections.js";
 import { isDialing, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
-import { listenForAbort } from "./listen-for-abort.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
 import { needsLeader } from "./needs-leader.js";
 import { unlessGivenUp } from "./unless-given-up.js";
@@ -330,7 +330,7 @@ export class Transport {
     listenForAbort(signal, cancel);
     call.once("status", () => {
       this.#underWay.delete(call);
-      signal?.removeEventListener("abort", cancel);
+      stopListening(signal, cancel);
     });
   }
 

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { canceledError, deadlineError } from "./client-error.js";
-import { listenForAbort } from "./listen-for-abort.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
 
 interface Bounds {
   readonly signal: AbortSignal | undefined;
@@ -29,6 +29,6 @@ export function unlessGivenUp<Value>(
     timer = clock.after(leftMs, () => reject(deadlineError(undefined)));
   }).finally(() => {
     timer?.clear();
-    signal?.removeEventListener("abort", onAbort);
+    stopListening(signal, onAbort);
   });
 }

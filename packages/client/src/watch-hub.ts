@@ -1,6 +1,7 @@
 import { status as GrpcStatus } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import { ClientError, closedError } from "./client-error.js";
+import { Fifo } from "./fifo.js";
 import { LastingStream } from "./lasting-stream.js";
 import { method, whyUnsendable } from "./method.js";
 import { received, type WatchResponse } from "./responses.js";
@@ -38,8 +39,10 @@ export class WatchHub implements WatcherHost {
   readonly #stream: LastingStream<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
   #nextId = 1n;
   /** Creates that were sent and not answered, in the order of the answers. */
-  readonly #pending: { id: bigint; watcher: Watcher }[] = [];
+  readonly #pending = new Fifo<{ id: bigint; watcher: Watcher }>();
   readonly #live = new Map<bigint, Watcher>();
+  /** The id that each was last live with; none is used twice. */
+  readonly #ids = new WeakMap<Watcher, bigint>();
   readonly #behind = new Set<Watcher>();
   /** Waiting for a stream. */
   readonly #idle = new Set<Watcher>();
@@ -123,7 +126,7 @@ export class WatchHub implements WatcherHost {
   }
 
   #broken(error: ClientError, isFinal: boolean): boolean {
-    for (const { watcher } of this.#pending.splice(0)) {
+    for (const { watcher } of this.#pending.takeAll()) {
       if (!watcher.isEnded) this.#idle.add(watcher);
     }
     for (const watcher of this.#live.values()) this.#idle.add(watcher);
@@ -158,6 +161,7 @@ export class WatchHub implements WatcherHost {
     }
     this.#owner.created(watcher);
     this.#live.set(id, watcher);
+    this.#ids.set(watcher, id);
     // "From now on" has to mean the same now after a reconnection.
     if (watcher.request.startRevision === 0) {
       watcher.request.startRevision = response.header.revision + 1;
@@ -200,9 +204,8 @@ export class WatchHub implements WatcherHost {
   }
 
   #takeOff(watcher: Watcher): void {
-    for (const [id, live] of this.#live) {
-      if (live === watcher) this.#cancelAt(id);
-    }
+    const id = this.#ids.get(watcher);
+    if (id !== undefined && this.#live.has(id)) this.#cancelAt(id);
   }
 
   #cancelAt(id: bigint): void {
@@ -219,7 +222,7 @@ export class WatchHub implements WatcherHost {
   #failAll(error: ClientError): void {
     const all = [...this.#idle, ...this.#live.values(), ...this.#behind];
     for (const watcher of all) watcher.fail(error);
-    for (const { watcher } of this.#pending.splice(0)) watcher.fail(error);
+    for (const { watcher } of this.#pending.takeAll()) watcher.fail(error);
     this.#idle.clear();
     this.#live.clear();
     this.#behind.clear();

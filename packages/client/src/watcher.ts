@@ -3,7 +3,7 @@ import { type Change, changesOf } from "./change.js";
 import { ClientError } from "./client-error.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { limits } from "./limits.js";
-import { listenForAbort } from "./listen-for-abort.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { WatchResponse } from "./responses.js";
 
 /** What a watcher asks of the hub that feeds it. */
@@ -115,7 +115,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   fail(error: ClientError | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
-    this.#signal?.removeEventListener("abort", this.#onAbort);
+    stopListening(this.#signal, this.#onAbort);
     const waiting = this.#waiting;
     this.#waiting = undefined;
     if (error === undefined) waiting?.resolve(undefined);

@@ -1,0 +1,24 @@
+/** A queue that stays quick at any length: the `shift` of a long array moves all of it. */
+export class Fifo<Item> {
+  #incoming: Item[] = [];
+  /** The oldest last. */
+  #outgoing: Item[] = [];
+
+  get length(): number {
+    return this.#incoming.length + this.#outgoing.length;
+  }
+
+  push(item: Item): void {
+    this.#incoming.push(item);
+  }
+
+  shift(): Item | undefined {
+    if (this.#outgoing.length === 0) this.#outgoing = this.#incoming.splice(0).reverse();
+    return this.#outgoing.pop();
+  }
+
+  /** Empties it; the oldest first. */
+  takeAll(): Item[] {
+    return this.#outgoing.splice(0).reverse().concat(this.#incoming.splice(0));
+  }
+}
