@@ -8,6 +8,8 @@ export const serverLimits = {
   timeoutCheckMs: 100,
   /** Committed entries applied before other work of the event loop gets a turn. */
   applyEntriesPerTurnMax: 5_000,
+  /** The same by time, for entries that each take long. Source: the default interval of heartbeats. */
+  applyTurnMsMax: 100,
   /** Proposals of this member that are not applied yet; further requests wait for their turn. */
   proposalsUnderWayMax: 4_096,
   /** Requests waiting for that, or for a leader; more are refused as too many requests. */

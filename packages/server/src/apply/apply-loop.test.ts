@@ -67,6 +67,19 @@ function entries(from: number, to: number): Entry[] {
 
 const quiet = { takeOwner: () => undefined };
 
+test("entries that take long leave the event loop a turn between them", () => {
+  let nowMs = 0;
+  apply = () => {
+    nowMs += 0.6 * serverLimits.applyTurnMsMax;
+    return { kind: "none" };
+  };
+  const turns: (() => void)[] = [];
+  const slow = { nowMs: () => nowMs, soon: (turn: () => void) => turns.push(turn) };
+  open(0, { ...quiet, clock: slow as unknown as SimulatedClock }).push(entries(1, 5));
+  for (const turn of turns) turn();
+  expect(events).toEqual(["applied 2", "applied 4", "applied 5"]);
+});
+
 test("who decides on a pause is told the bytes that wait", () => {
   const told: number[] = [];
   const loop = open(0, { ...quiet, underPressure: (bytes) => told.push(bytes) === 1 });

@@ -64,6 +64,7 @@ export class ApplyLoop {
   #stopped = false;
   /** When the entry before the present one was done. */
   #nowMs = 0;
+  #turnEndMs = 0;
   #appliedIndex: LogIndex;
   #appliedTerm: Term;
 
@@ -106,14 +107,16 @@ export class ApplyLoop {
     if (this.#stopped) return;
     const { onApplied, underPressure, clock } = this.#options;
     this.#nowMs = clock.nowMs();
+    this.#turnEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
     let budget: number = serverLimits.applyEntriesPerTurnMax;
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
       if ("install" in next) {
         this.#install(next);
         return;
       }
-      if (budget <= 0 || underPressure(this.#queuedBytes)) {
-        this.#continueLater(budget <= 0);
+      const isSpent = budget <= 0 || this.#nowMs > this.#turnEndMs;
+      if (isSpent || underPressure(this.#queuedBytes)) {
+        this.#continueLater(isSpent);
         break;
       }
       try {
@@ -134,16 +137,17 @@ export class ApplyLoop {
     this.#options.onFault(error);
   }
 
-  /** Applies up to `most` entries of the first batch; returns how many. */
+  /** Applies up to `most` entries of the first batch while the turn lasts; returns how many. */
   #applySome(batch: readonly Entry[], most: number): number {
     const end = Math.min(batch.length, this.#head + most);
-    const count = end - this.#head;
-    for (; this.#head < end; this.#head++) {
+    const first = this.#head;
+    for (; this.#head < end && this.#nowMs <= this.#turnEndMs; this.#head++) {
       const entry = batch[this.#head];
       assert(entry !== undefined, "an entry stands at each place of a batch");
       this.#queuedBytes -= entry.data.length;
       this.#applyEntry(entry);
     }
+    const count = this.#head - first;
     if (this.#head === batch.length) {
       this.#queue.shift();
       this.#head = 0;
