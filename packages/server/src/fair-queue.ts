@@ -11,6 +11,8 @@ interface Line<T> {
 export class FairQueue<T> {
   /** In the order of their turns. */
   readonly #lines = new Map<object, Line<T>>();
+  /** Stands before the first of them. A new one would walk over the places of all that are gone. */
+  #turns: Iterator<[object, Line<T>], undefined> | undefined;
   #size = 0;
 
   get size(): number {
@@ -30,17 +32,19 @@ export class FairQueue<T> {
 
   /** The oldest of the client whose turn it is. */
   take(): T | undefined {
-    for (const [client, line] of this.#lines) {
-      this.#lines.delete(client);
-      const item = this.#shift(line);
-      if (line.head < line.items.length) this.#lines.set(client, line);
-      return item;
-    }
-    return undefined;
+    if (this.#lines.size === 0) return undefined;
+    this.#turns ??= this.#lines.entries();
+    const [client, line] = this.#turns.next().value!;
+    this.#lines.delete(client);
+    const item = this.#shift(line);
+    if (line.head < line.items.length) this.#lines.set(client, line);
+    return item;
   }
 
   /** Takes out what stands first in a client's line as long as `isStale`, and hands it over. */
   dropStale(isStale: (item: T) => boolean, onDropped: (item: T) => void): void {
+    // One that rests would keep each table that the map has outgrown.
+    this.#turns = undefined;
     for (const [client, line] of this.#lines) {
       while (line.head < line.items.length && isStale(line.items[line.head]!)) {
         onDropped(this.#shift(line));

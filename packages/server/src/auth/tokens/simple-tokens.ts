@@ -27,7 +27,7 @@ export class SimpleTokens implements Tokens {
   readonly #clock: Clock;
   readonly #ttlMs: number;
   readonly #appliedIndex: () => LogIndex;
-  /** In the order of their last use, which is the order in which they expire. */
+  /** In the order of their last use, to the second, which is the order in which they expire. */
   readonly #held = new Map<string, Held>();
   #waiting: Waiting[] = [];
   #timer: Timer | undefined;
@@ -88,10 +88,17 @@ export class SimpleTokens implements Tokens {
     const held = this.#held.get(token);
     if (held === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
-    this.#held.delete(token);
-    if (nowMs > held.expiresMs) return undefined;
-    held.expiresMs = nowMs + this.#ttlMs;
-    this.#held.set(token, held);
+    const expiresMs = nowMs + this.#ttlMs;
+    if (nowMs > held.expiresMs) {
+      this.#held.delete(token);
+      return undefined;
+    }
+    // Once a second at most: until V8 rebuilds a map, each move of a key slows its lookups down.
+    if (Math.floor(expiresMs / 1_000) !== Math.floor(held.expiresMs / 1_000)) {
+      this.#held.delete(token);
+      this.#held.set(token, held);
+    }
+    held.expiresMs = expiresMs;
     return { username: held.username, revision };
   }
 
