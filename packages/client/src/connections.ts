@@ -146,6 +146,7 @@ export class Connections {
       "grpc.max_send_message_length": options.sendBytesMax ?? limits.sendBytesMax,
       "grpc.max_receive_message_length": options.receiveBytesMax ?? -1,
       "grpc-node.flow_control_window": limits.receiveWindowBytes,
+      "grpc.per_rpc_retry_buffer_size": limits.callBufferBytes,
       "grpc.initial_reconnect_backoff_ms": limits.reopenWaitMs,
       "grpc.max_reconnect_backoff_ms": limits.reopenWaitMsMax,
       // The client fails over by itself; a proxy of the environment is not for a store's port.

@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import { constants, createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, test } from "vitest";
@@ -5,6 +8,7 @@ import { Client } from "./client.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
 
 const { RangeResponse, PutResponse } = etcdserverpb;
+const { NGHTTP2_REFUSED_STREAM } = constants;
 const closers: (() => void)[] = [];
 
 afterEach(() => {
@@ -43,6 +47,18 @@ test("a stream and a login try many endpoints that are down until their deadline
   await expect(many.authenticate({ timeoutMs: 1_500 })).rejects.toMatchObject(late);
   const parts = client({ endpoints }).kv.getStream("a", { timeoutMs: 1_500 });
   await expect(parts[Symbol.asyncIterator]().next()).rejects.toMatchObject(late);
+});
+
+test("a long write that a server turns away unread goes to the next", async () => {
+  const refusing = createServer().listen(0, "127.0.0.1");
+  refusing.on("stream", (stream) => stream.on("error", () => {}).close(NGHTTP2_REFUSED_STREAM));
+  closers.push(() => refusing.close());
+  await once(refusing, "listening");
+  const { port } = refusing.address() as AddressInfo;
+  const { kv } = client({ endpoints: [`127.0.0.1:${port}`, await server(answering)] });
+  for (let i = 0; i < 4; i++) {
+    expect((await kv.put("a", Buffer.alloc(1_200_000))).header.revision).toBe(6);
+  }
 });
 
 test("requests go to the endpoints in turn", async () => {

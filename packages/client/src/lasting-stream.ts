@@ -26,8 +26,6 @@ export class LastingStream<Request, Response> {
   readonly #method: Method<Request, Response>;
   readonly #user: LastingStreamUser<Response>;
   #stream: ClientDuplexStream<Request, Response> | undefined;
-  /** All that was written before the stream's first answer; undefined after it. */
-  #early: Request[] | undefined;
   #isOpening = false;
   #reopenTimer: Timer | undefined;
   #failures = 0;
@@ -62,8 +60,7 @@ export class LastingStream<Request, Response> {
 
   /** Nothing is sent on a stream that is not open: `opened` is the time to ask again. */
   write(request: Request): void {
-    if (this.#stream === undefined) return;
-    if ((this.#early?.push(request) ?? 0) <= limits.earlyRequestsMax) this.#stream.write(request);
+    this.#stream?.write(request);
   }
 
   /** Gives a stream up that answers nothing, for one at another endpoint, if there is any. */
@@ -80,7 +77,6 @@ export class LastingStream<Request, Response> {
     this.#reopenTimer = undefined;
     const stream = this.#stream;
     this.#stream = undefined;
-    this.#early = undefined;
     // Its outcome is known; a late event must not be an unhandled one.
     stream?.on("error", () => undefined);
     stream?.cancel();
@@ -88,12 +84,9 @@ export class LastingStream<Request, Response> {
 
   #adopt(stream: ClientDuplexStream<Request, Response>): void {
     this.#stream = stream;
-    this.#early = [];
     stream.on("data", (response: Response) => {
       if (stream !== this.#stream) return;
       this.#failures = 0;
-      for (const held of this.#early?.slice(limits.earlyRequestsMax) ?? []) stream.write(held);
-      this.#early = undefined;
       this.#user.received(response);
     });
     stream.once("error", (error: unknown) => {

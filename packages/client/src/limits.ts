@@ -30,10 +30,10 @@ export const limits = {
   reopenWaitMs: 50,
   reopenWaitMsMax: 3_000,
   /**
-   * Requests that go into a new stream before its first answer. grpc-js keeps these for a retry, and
-   * then takes time by the square of their number to let them go.
+   * Bytes of one call that grpc-js takes ahead of the connection. It copies their list for each message
+   * that it sends: with its default of 1 MiB, 7 s for the requests of 40,000 watchers.
    */
-  earlyRequestsMax: 1_000,
+  callBufferBytes: 64 * 1024,
   /** Responses that one watcher may leave unread before it is taken off its stream. */
   watchQueueMax: 1_024,
   /** The same in bytes of their values. */

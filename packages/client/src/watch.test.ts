@@ -232,21 +232,3 @@ test("a watch that was given up before it was answered is not asked for anew", a
   made.watch("kept");
   await expect.poll(() => asked).toEqual(["given up", "kept", "kept"]);
 });
-
-test("a new stream gets some requests before its first answer, and then all in order", async () => {
-  const ids: bigint[] = [];
-  let stream: Stream | undefined;
-  const { endpoint, stop } = await startFakeServer({
-    watch: (opened) => {
-      stream = opened.on("error", () => undefined);
-      opened.on("data", ({ requestUnion }) => ids.push(requestUnion.value.watchId));
-    },
-  });
-  closers.push(stop);
-  const made = client(endpoint);
-  const all = Array.from({ length: limits.earlyRequestsMax + 50 }, (_, i) => BigInt(i + 1));
-  for (const id of all) made.watch(`k${id}`);
-  await expect.poll(() => ids.length).toBe(limits.earlyRequestsMax);
-  stream!.write(WatchResponse.create({ header: headerAt(1), watchId: 1n, created: true }));
-  await expect.poll(() => ids).toEqual(all);
-});
