@@ -23,10 +23,15 @@ export function parseEndpoint(text: string): Endpoint {
     const tls = unix[1] === "unixs" ? "require" : "if-configured";
     return { text, target: `unix:${path}`, tls, serverName: basename(path) };
   }
-  const url = /^(https?):\/\/([^/?#]*)/.exec(text);
+  const url = /^(https?):\/\/(?:[^/?#]*@)?([^/?#]*)/i.exec(text);
   if (url) {
-    const tls = url[1] === "https" ? "require" : "never";
-    return { text, target: url[2]!, tls, serverName: undefined };
+    const tls = url[1]!.toLowerCase() === "https" ? "require" : "never";
+    return { text, target: withHost(url[2]!), tls, serverName: undefined };
   }
-  return { text, target: text, tls: "if-configured", serverName: undefined };
+  return { text, target: withHost(text), tls: "if-configured", serverName: undefined };
+}
+
+/** For Go ":2379" is a port of this machine. */
+function withHost(address: string): string {
+  return /^:\d+$/.test(address) ? `localhost${address}` : address;
 }

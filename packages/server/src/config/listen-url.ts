@@ -5,7 +5,7 @@ import { goQuote } from "@kvorum/base";
  * given (a trailing slash, a default port), and members compare these texts.
  */
 export interface ListenUrl {
-  /** As written, which is how etcd prints it. */
+  /** As written but for the case of the scheme, which is how etcd prints it and makes ids of it. */
   readonly href: string;
   readonly scheme: "http" | "https" | "unix" | "unixs";
   /** Without the brackets of an IPv6 address; for unix schemes the path of the socket. */
@@ -47,6 +47,7 @@ export function parseListenUrl(text: string): UrlResult<ListenUrl> {
   if (!found) return fail(withoutScheme(text));
   const scheme = found[1]!.toLowerCase();
   const rest = found[2]!;
+  const href = `${scheme}:${rest}`;
   const slashed = rest.startsWith("//") ? rest.slice(2) : undefined;
   const authorityEnd = slashed === undefined ? -1 : slashed.search(/[/?#]/);
   const authority = authorityEnd < 0 ? (slashed ?? "") : slashed!.slice(0, authorityEnd);
@@ -55,7 +56,7 @@ export function parseListenUrl(text: string): UrlResult<ListenUrl> {
   const address = splitAuthority(text, authority);
   if (address.kind === "error") return address;
   if (scheme === "unix" || scheme === "unixs") {
-    return ok({ href: text, scheme, host: authority + path, port: 0 });
+    return ok({ href, scheme, host: authority + path, port: 0 });
   }
   if (scheme !== "http" && scheme !== "https") {
     return fail(`URL scheme must be http, https, unix, or unixs: ${text}`);
@@ -67,7 +68,7 @@ export function parseListenUrl(text: string): UrlResult<ListenUrl> {
   if (path.startsWith("/")) return fail(`URL must not contain a path: ${text}`);
   const number = port === "" ? 0 : Number(port);
   if (number > PORT_MAX) return fail(`parse ${goQuote(text)}: invalid port ":${port}" after host`);
-  return ok({ href: text, scheme, host, port: number });
+  return ok({ href, scheme, host, port: number });
 }
 
 function withoutScheme(text: string): string {

@@ -1,7 +1,7 @@
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { afterEach, describe, expect, it } from "vitest";
-import { bindAddress } from "./bind-address.js";
+import { bindAddress, hostsOf } from "./bind-address.js";
 
 const open: Server[] = [];
 afterEach(() => {
@@ -89,4 +89,9 @@ it("does without an address that the machine lacks", async () => {
   // Of a range for documentation, RFC 5737.
   const bound = await bindName(["127.0.0.1", "192.0.2.1"]);
   expect(bound).toMatchObject({ addresses: ["127.0.0.1"], unserved: [] });
+});
+
+it("0.0.0.0 is IPv6, too, unless another listener on its port may have some of that", async () => {
+  expect(await hostsOf({ host: "0.0.0.0" })).toEqual(["0.0.0.0", "::"]);
+  expect(await hostsOf({ host: "0.0.0.0", except: ["::1"] })).toEqual(["0.0.0.0"]);
 });

@@ -1,4 +1,12 @@
-import { type AddressInfo, createServer, isIP, isIPv4, type Server, type Socket } from "node:net";
+import {
+  type AddressInfo,
+  createServer,
+  isIP,
+  isIPv4,
+  type ListenOptions,
+  type Server,
+  type Socket,
+} from "node:net";
 import { serverLimits } from "../limits.js";
 import { systemResolver } from "../tls/san-check.js";
 import { checkSocketPath, removeStaleSocket } from "./unix-socket.js";
@@ -42,7 +50,7 @@ export async function bindAddress(options: BindOptions): Promise<Server[]> {
   const { port } = first.address() as AddressInfo;
   for (const other of others) {
     try {
-      servers.push(await listenAt({ host: other, port }, onConnection));
+      servers.push(await listenAt({ host: other, port, ipv6Only: true }, onConnection));
     } catch (error) {
       if (!ABSENT.includes((error as NodeJS.ErrnoException).code)) onUnserved(other, error);
     }
@@ -50,10 +58,13 @@ export async function bindAddress(options: BindOptions): Promise<Server[]> {
   return servers;
 }
 
-async function hostsOf(
+/** The addresses that a host stands for, the one that must be free first. */
+export async function hostsOf(
   { host, except = [] }: { readonly host: string; readonly except?: readonly string[] },
   addressesOf = systemResolver.addressesOf,
 ): Promise<[string, ...string[]]> {
+  // For Go it means all addresses, those of IPv6 too.
+  if (host === "0.0.0.0" && except.every((other) => isIPv4(other))) return [host, "::"];
   if (isIP(host) !== 0) return [host];
   const hosts = [...new Set(await addressesOf(host))].sort((a, b) => isIP(a) - isIP(b));
   const own = hosts.filter((one) => !except.some((other) => includesAddress(other, one)));
@@ -76,10 +87,7 @@ async function bindPath(path: string, onConnection: (socket: Socket) => void): P
   }
 }
 
-function listenAt(
-  address: { readonly host: string; readonly port: number } | { readonly path: string },
-  onConnection: (socket: Socket) => void,
-): Promise<Server> {
+function listenAt(address: ListenOptions, onConnection: (socket: Socket) => void): Promise<Server> {
   const { connectionBacklogMax: backlog, keepAliveProbeDelayMs } = serverLimits;
   const server = createServer(
     { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveProbeDelayMs },

@@ -22,3 +22,15 @@ test("dials of a name that is slow to resolve make one lookup at a time", async 
     expect(await patient).toBe("no");
   }
 });
+
+test("the zone of an IPv6 address is dialed with it", () => {
+  const dialer = new Dialer({ tls: undefined, clock: nodeClock, dialTimeoutMs: 1 });
+  const target = {
+    url: "http://[::1%25lo]:1",
+    path: "/",
+    headers: {},
+    signal: AbortSignal.abort(),
+  };
+  const request = dialer.open({ ...target, method: "GET" }).on("error", () => {});
+  expect(request.host).toBe("::1%lo");
+});

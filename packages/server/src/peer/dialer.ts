@@ -100,12 +100,16 @@ interface Target {
   readonly address: RequestOptions;
 }
 
+/** Of an IPv6 address, as in `[fe80::1%25eth0]`; URL knows none. Source: RFC 6874. */
+const ZONE = /%25([^\]]+)(?=\])/;
+
 function targetOf(url: string): Target {
   const unix = /^(unixs?):\/\/(.+)$/.exec(url);
   if (unix) return { isSecure: unix[1] === "unixs", address: { socketPath: unix[2]! } };
-  const { protocol, hostname, port } = new URL(url);
+  const { protocol, hostname, port } = new URL(url.replace(ZONE, ""));
+  const zone = ZONE.exec(url)?.[1];
   const isSecure = protocol === "https:";
   // URL keeps an IPv6 address in brackets, which sockets don't know.
-  const host = hostname.replace(/^\[(.*)\]$/, "$1");
+  const host = hostname.replace(/^\[(.*)\]$/, "$1") + (zone === undefined ? "" : `%${zone}`);
   return { isSecure, address: { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port) } };
 }
