@@ -109,6 +109,17 @@ test("a member whose log has lost its reader goes on after a warning of Node's",
   expect(out).toBe("served\n");
 });
 
+test("a member whose working directory is removed goes on starting threads", async () => {
+  const at = scratchDirectory("member-cwd");
+  const there = (line: string) => line.replaceAll("unix://", `unix://${at}/`);
+  const { out } = await shell(`mkdir ${at}/old; cd ${at}/old
+    "$NODE" ${there(MEMBER)} --data-dir ${at}/data >/dev/null 2>&1 & member=$!
+    cd ${at}; ${there(PUT)}; rmdir old
+    "$NODE" "$CTL" --endpoints unix://${at}/c:1 user add a:b
+    kill $member`);
+  expect(out).toBe("User a created\n");
+});
+
 test("help is a word, and a change of leader has an answer in JSON", async () => {
   expect((await shell('"$NODE" "$CTL" help member')).out).toContain("Promotes a");
   const { code, out } = await shell("ctl -w json move-leader $(ctl member list | cut -d, -f1)");

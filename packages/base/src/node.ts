@@ -2,5 +2,5 @@
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { findReplacedText } from "./node/replaced-text.js";
-export { threadOptions } from "./node/thread-options.js";
+export { BEFORE_THREAD, threadOptions } from "./node/thread-options.js";
 export { asTrustAnchors } from "./node/trust-anchors.js";

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { getHeapStatistics } from "node:v8";
 import { messageOf } from "@kvorum/base";
 import { findReplacedText, nodeClock } from "@kvorum/base/node";
 import type { Config, LoggingConfig } from "./config/config.js";
@@ -9,6 +10,7 @@ import type { Notice } from "./config/notice.js";
 import { type ParseResult, parseConfig } from "./config/parse-config.js";
 import { createLogger, type NodeLogger } from "./observe/logger.js";
 import { boundGarbage, collectSmallHeap } from "./process/bound-garbage.js";
+import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
 import { prepareExit } from "./process/prepare-exit.js";
 import { releaseAtRest } from "./process/release-at-rest.js";
 import { openServiceManager } from "./process/service-manager.js";
@@ -41,6 +43,8 @@ async function main(): Promise<void> {
   if (parsed.kind !== "run") return answer(parsed);
   // As lines of the log are, a warning of Node's is lost where nobody reads; it must not end a member.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  const { dataDir, walDir } = parsed.config.member;
+  leaveRemovedDirectory([dataDir, walDir]);
   await run(parsed);
 }
 
@@ -112,8 +116,9 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
       return ranges + currentRevision;
     },
     heldBytes: () => {
-      const { heapTotal, external } = process.memoryUsage();
-      return heapTotal + external;
+      // Not process.memoryUsage, which needs /proc.
+      const heap = getHeapStatistics();
+      return heap.total_heap_size + heap.external_memory;
     },
     release: () => {
       node.member.store.store.releaseCaches();

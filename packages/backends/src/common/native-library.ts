@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { messageOf } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
@@ -13,11 +14,12 @@ export async function loadNative<T>(name: string, load: () => Promise<T>): Promi
   } catch (cause) {
     const [reason] = messageOf(cause).split("\n", 1);
     const system = `${process.platform}-${process.arch}`;
-    throw new BackendError(
-      "ENGINE",
-      `Node ${process.versions.node} can't load the library ${name}: ${reason}. Its binary for ` +
-        `${system} is missing or broken: run "npm install --include=optional" again on this machine`,
-      { cause },
-    );
+    // It makes an URL of its path without escaping it.
+    const isMisled = name === "lmdb" && /[%#?]/.test(fileURLToPath(import.meta.url));
+    const remedy = isMisled
+      ? "It does not find its binary in a path with %, # or ?: install Kvorum elsewhere, or give another --backend"
+      : `Its binary for ${system} is missing or broken: run "npm install --include=optional" again on this machine`;
+    const text = `Node ${process.versions.node} can't load the library ${name}: ${reason}. ${remedy}`;
+    throw new BackendError("ENGINE", text, { cause });
   }
 }

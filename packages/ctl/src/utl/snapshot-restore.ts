@@ -58,16 +58,17 @@ export const snapshotRestore = utlVerb({
     try {
       await restore(io, file, given);
     } catch (cause) {
-      if (isAbsent(cause)) throw new CtlError("error", `open ${file}: no such file or directory`);
+      if (isAbsent(cause, file))
+        throw new CtlError("error", `open ${file}: no such file or directory`);
       throw failure("error", cause);
     }
   },
 });
 
-/** Whether the snapshot itself is not there; nothing else is opened that has to be. */
-function isAbsent(error: unknown): boolean {
-  const { cause } = error instanceof Error ? error : {};
-  return cause instanceof Error && "code" in cause && cause.code === "ENOENT";
+/** Whether the snapshot itself is not there. */
+function isAbsent(error: unknown, file: string): boolean {
+  const cause = error instanceof Error ? (error.cause as NodeJS.ErrnoException) : undefined;
+  return cause?.code === "ENOENT" && cause.path === file;
 }
 
 async function restore(io: Io, file: string, given: FlagValues<typeof flags>): Promise<void> {

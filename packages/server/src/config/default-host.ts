@@ -14,8 +14,16 @@ export function detectDefaultHost(): string | undefined {
     return undefined;
   }
   const name = defaultInterface(table);
-  const addresses = name === undefined ? undefined : networkInterfaces()[name];
-  return addresses?.find((address) => address.family === "IPv4")?.address;
+  return name === undefined ? undefined : addressOfInterface(name);
+}
+
+/** Its first of IPv4, if the process may ask: a hardened service has no netlink. */
+export function addressOfInterface(name: string): string | undefined {
+  try {
+    return networkInterfaces()[name]?.find((address) => address.family === "IPv4")?.address;
+  } catch {
+    return undefined;
+  }
 }
 
 /**
