@@ -36,7 +36,7 @@ beforeEach(() => {
   commitIndex = Number.POSITIVE_INFINITY;
 });
 
-function open(isPersistent = true): LogCompactor {
+function open(isPersistent = true, { isEphemeral = false } = {}): LogCompactor {
   const step = async (name: string) => {
     await Promise.resolve();
     if (name.startsWith(failing) && failing !== "") throw new Error(`${failing} failed`);
@@ -45,7 +45,7 @@ function open(isPersistent = true): LogCompactor {
   const quiet = () => {};
   const member: Partial<MemberOptions> = {
     ...{ clock, snapshotCountEntries: COUNT, snapshotCatchUpEntries: CATCH_UP },
-    ...{ walsMax: 5, snapshotsMax: 4 },
+    ...{ walsMax: 5, snapshotsMax: 4, isEphemeral },
     logger: {
       debug: quiet,
       info: (text) => {
@@ -226,6 +226,14 @@ test("the record of a leader's snapshot stands behind that of an own one, which 
   compactor.release(500);
   await reach(compactor, 600);
   expect(events.at(-1)).toBe("release 500");
+});
+
+test("a log in memory gives up the long entries that all members have", async () => {
+  [segmentEntries, matchedByAll, applied] = [5, 8, { index: 10, term: 1 }];
+  const compactor = open(false, { isEphemeral: true });
+  compactor.applied(10);
+  await compactor.stop();
+  expect(events).toContain("compact 8");
 });
 
 test("an engine that forgets keeps its whole log", async () => {

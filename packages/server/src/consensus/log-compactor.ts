@@ -134,6 +134,8 @@ export class LogCompactor {
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
     if (isCountReached) this.#compactAt(index);
+    // Where the log is memory, too, long entries are not kept for a member that may join one day.
+    else if (member.isEphemeral) node.compact(Math.min(index, node.matchedByAll));
     // A start needs none before `index`, but followers may, and memory hasn't all of them.
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
     if (member.isEphemeral) this.#purge();
