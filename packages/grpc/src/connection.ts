@@ -157,7 +157,7 @@ export class Connection implements Reader {
 
   abandon(stream: Stream): void {
     writeResetStream(this.sender.output, stream.id, ErrorCode.CANCEL);
-    this.forget(stream, "server");
+    this.forget(stream, "reset");
     this.wake();
   }
 
@@ -172,7 +172,7 @@ export class Connection implements Reader {
       // The answer is complete, so the rest of the request is not wanted (RFC 9113 8.1).
       writeResetStream(this.sender.output, stream.id, ErrorCode.NO_ERROR);
     }
-    this.forget(stream, stream.remoteDone ? "client" : "server");
+    this.forget(stream, stream.remoteDone ? "end" : "reset");
   }
 
   /** The client takes nothing in and asks for ever more. */
@@ -188,16 +188,16 @@ export class Connection implements Reader {
     this.wake();
     const stream = this.streams.get(streamId);
     if (stream === undefined) {
-      this.closedStreams.add(streamId, "server");
+      this.closedStreams.add(streamId, "reset");
     } else {
       stream.cancel();
-      this.forget(stream, "server");
+      this.forget(stream, "reset");
     }
     this.guard.onReset(this.nowMs);
   }
 
   /** Takes a stream out of every list. */
-  forget(stream: Stream, by: "client" | "server"): void {
+  forget(stream: Stream, by: "end" | "reset"): void {
     if (stream.closed) return;
     stream.closed = true;
     this.streams.delete(stream.id);
@@ -324,7 +324,7 @@ export class Connection implements Reader {
   #cancelAll(): void {
     for (const stream of this.streams.values()) {
       stream.cancel();
-      this.forget(stream, "server");
+      this.forget(stream, "reset");
     }
   }
 

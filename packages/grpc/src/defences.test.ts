@@ -99,6 +99,20 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     await client.closed();
   });
 
+  it.each([
+    ["its request", (id: number) => dataFrame(id, grpcMessage(Buffer.alloc(1)))],
+    [
+      "more resets",
+      (id: number) => frame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.STREAM_CLOSED)),
+    ],
+  ])("but a client may send %s behind its reset, as Netty does", async (_name, late) => {
+    const { client } = await start(BURST);
+    client.send(repeat(40, (i) => Buffer.concat([openAndReset(i), late(2 * i + 1)])));
+    client.send(unaryRequest(99, UNARY, Buffer.alloc(1)));
+    expect((await client.trailers(99)).get("grpc-status")).toBe("0");
+    client.close();
+  });
+
   it("but a steady rate below the limit is borne", async () => {
     const { client, clock } = await start({ ...BURST, resetsPerSecond: 1000 });
     for (let round = 0; round < 5; round++) {

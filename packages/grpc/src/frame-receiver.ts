@@ -20,7 +20,7 @@ export interface FrameHost extends RequestHost {
   readonly pings: PingAnswers;
   readonly window: ConnectionWindow;
   wake(): void;
-  forget(stream: Stream, by: "client" | "server"): void;
+  forget(stream: Stream, by: "end" | "reset"): void;
   onHandshake(): void;
   onSettingsAck(): void;
   onPingAck(data: Buffer): void;
@@ -188,12 +188,12 @@ export class FrameReceiver implements FrameSink {
     if (stream === undefined) {
       // Mostly of a call whose deadline passed here a moment earlier. gRPC's C core may also reset one
       // whose HEADERS it never sent: RFC 9113 ends the connection for that, grpc-go does not.
+      // Netty sends one more for each frame that crossed its first. None starts work, so none counts.
       if ((streamId & 1) === 0) this.#requireNotIdle(streamId, "RST_STREAM");
-      host.guard.onReset(host.nowMs);
       return;
     }
     stream.cancel();
-    host.forget(stream, "client");
+    host.forget(stream, "reset");
     host.guard.onReset(host.nowMs);
   }
 

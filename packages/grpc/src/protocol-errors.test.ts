@@ -91,11 +91,6 @@ describe("an error of the connection ends it with GOAWAY", () => {
       [unaryRequest(1, UNARY, Buffer.from("x")), dataFrame(1, Buffer.from("x"))],
     ],
     [
-      "DATA on a stream that the client has reset",
-      ErrorCode.STREAM_CLOSED,
-      [open(1, HANG), frame(FrameType.RST_STREAM, 0, 1, uint32(8)), dataFrame(1, Buffer.from("x"))],
-    ],
-    [
       "a frame between HEADERS and CONTINUATION",
       ErrorCode.PROTOCOL_ERROR,
       [frame(FrameType.HEADERS, 0, 1, block(UNARY)), frame(FrameType.PING, 0, 0, Buffer.alloc(8))],

@@ -135,10 +135,10 @@ export class RequestReceiver {
       throw protocolError(`DATA on idle stream ${streamId}`);
     }
     const by = host.closedStreams.closedBy(streamId);
-    if (by === "client") {
+    if (by === "end") {
       throw new Http2Error(ErrorCode.STREAM_CLOSED, `DATA on closed stream ${streamId}`);
     }
-    // Of a stream reset here, DATA may still be on its way; it costs the connection's window only.
+    // Of a stream that was reset, DATA may still be on its way; it costs the connection's window only.
     if (by === "unknown") host.guard.onIdleFrame(host.nowMs);
   }
 
@@ -166,7 +166,7 @@ export class RequestReceiver {
 
   #onBlockOfNoStream(streamId: number, bytes: Buffer, start: number, end: number): void {
     const by = this.#host.closedStreams.closedBy(streamId);
-    if (by === "client") {
+    if (by === "end") {
       throw new Http2Error(ErrorCode.STREAM_CLOSED, `HEADERS on closed stream ${streamId}`);
     }
     if (by === "unknown") throw protocolError(`HEADERS on old stream ${streamId}`);
