@@ -1,7 +1,8 @@
 import { X509Certificate } from "node:crypto";
 
-/** At the start of a line: others are commented out. */
-const CERTIFICATE = /^-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/gm;
+/** At the start of a line, or of a file that was appended: others are commented out. */
+const CERTIFICATE =
+  /^(?:\xef\xbb\xbf)?-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/gm;
 
 /** For servers and for clients: each identifier as text and in DER. Source: RFC 5280, 4.2.1.12. */
 const PURPOSES = [
@@ -22,7 +23,7 @@ export function asTrustAnchors(pem: Buffer): Buffer {
   const text = pem.toString("latin1").replace(CERTIFICATE, (one, end?: string) => {
     count++;
     // Go passes over one that is cut off; OpenSSL would lose the next with it.
-    return end === undefined ? "" : marked(one, count);
+    return end === undefined ? "" : marked(one.slice(one.indexOf("-")), count);
   });
   return Buffer.from(text, "latin1");
 }

@@ -36,6 +36,7 @@ test("a revocation is of one certificate, not of others of the chain with its nu
 
 test("the list of an authority that is not in the chain is taken by its numbers", () => {
   expect(refusalOf([SECOND], [ANOTHER_OF_ROOT])).toMatch("1001 revoked");
+  expect(refusalOf([SECOND, MIDDLE, ROOT], [ANOTHER_OF_ROOT, OF_SIBLING])).toMatch("1001 revoked");
 });
 
 test("every list of a file counts", () => {

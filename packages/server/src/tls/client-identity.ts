@@ -72,18 +72,20 @@ export class ClientIdentityCheck {
 
 /**
  * Each authority counts its serial numbers by itself, so a list is about its issuer's certificates.
- * Where none is of an authority of the chain, they are taken by their numbers alone, as in etcd.
+ * Lists of no authority of the chain are taken by their numbers alone, as in etcd: for a leaf whose
+ * issuer has none, as it may be named there in other words, and for all where there are no others.
  */
 function findRevoked(
   chain: readonly DetailedPeerCertificate[],
   lists: readonly RevocationList[],
 ): string | undefined {
   const issuers = chain.map(({ raw }) => issuerOf(raw));
-  const isKnown = lists.some(({ issuer }) => issuers.includes(issuer));
-  const isRevoked = (serial: string, at: number) =>
-    lists.some(
-      ({ issuer, serials }) => serials.has(serial) && (!isKnown || issuer === issuers[at]),
-    );
+  const unknown = lists.filter(({ issuer }) => !issuers.includes(issuer));
+  const isRevoked = (serial: string, at: number) => {
+    const own = lists.filter(({ issuer }) => issuer === issuers[at]);
+    const isInDoubt = own.length === 0 && (at === 0 || unknown.length === lists.length);
+    return (isInDoubt ? unknown : own).some(({ serials }) => serials.has(serial));
+  };
   return chain.map(({ serialNumber }) => normalizeSerial(serialNumber)).find(isRevoked);
 }
 

@@ -24,7 +24,7 @@ export function parseRevocationLists(bytes: Uint8Array): readonly RevocationList
 }
 
 /**
- * The name of who has issued a certificate: its DER in hex.
+ * The name of who has issued a certificate, in a form for comparisons.
  *
  *   TBSCertificate ::= SEQUENCE { version [0] OPTIONAL, serial INTEGER, signature SEQUENCE,
  *                      issuer SEQUENCE, … }
@@ -32,7 +32,22 @@ export function parseRevocationLists(bytes: Uint8Array): readonly RevocationList
  */
 export function issuerOf(raw: Buffer): string {
   const parts = readAll(readElement(readElement(raw, 0).content, 0).content);
-  return parts[parts[0]?.tag === INTEGER ? 2 : 3]?.content.toString("hex") ?? "";
+  return nameOf(parts[parts[0]?.tag === INTEGER ? 2 : 3]!);
+}
+
+/**
+ * Without the order of its parts and the types of their texts, which Go writes anew into a list.
+ *
+ *   Name ::= SEQUENCE OF SET OF SEQUENCE { type OBJECT IDENTIFIER, value }
+ */
+function nameOf(name: Element): string {
+  const inside = ({ content }: Element) => readAll(content);
+  const hex = ({ content }: Element) => content.toString("hex");
+  const parts = inside(name).flatMap(inside);
+  return parts
+    .map((part) => inside(part).map(hex).join("="))
+    .sort()
+    .join();
 }
 
 function parseList(der: Buffer): RevocationList {
@@ -47,7 +62,7 @@ function parseList(der: Buffer): RevocationList {
   }
   if (isTime(rest[0])) rest.shift();
   const revoked = rest[0]?.tag === SEQUENCE ? readAll(rest[0].content) : [];
-  return { issuer: issuer.content.toString("hex"), serials: new Set(revoked.map(serialOf)) };
+  return { issuer: nameOf(issuer), serials: new Set(revoked.map(serialOf)) };
 }
 
 const SEQUENCE = 0x30;

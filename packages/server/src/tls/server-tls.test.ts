@@ -289,6 +289,16 @@ describe("changed files", () => {
 });
 
 describe("files as other programs save them", () => {
+  it("may be joined with their byte order marks", async () => {
+    const trustedCaFile = join(directory, "ca.pem");
+    writeFileSync(
+      trustedCaFile,
+      `${testAuthority()}\ufeff${readFileSync(tlsFile("intermediate.pem"))}`,
+    );
+    const port = await serve({ ...SERVER_TLS, trustedCaFile });
+    expect((await visit(port, asClient("branch"))).text).toBe("welcome");
+  });
+
   it("may have an authority that is commented out, or cut off", async () => {
     const trustedCaFile = join(directory, "ca.pem");
     const other = readFileSync(tlsFile("stranger.pem"), "latin1");
