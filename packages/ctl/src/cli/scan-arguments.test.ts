@@ -26,6 +26,7 @@ test.each([
 
 test("help is a word before a verb, and an argument behind it", () => {
   expect(scan("--hex help lock l -- x")).toEqual(scan("--hex lock --help l -- x"));
+  expect(scan("--help -- del k").args).toEqual([]);
   expect(scan("get help")).toMatchObject({ args: ["help"], flags: [] });
 });
 

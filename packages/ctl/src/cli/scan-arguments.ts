@@ -64,6 +64,8 @@ export function scanArguments<Context>(
       args.push(word);
     }
   }
+  // Behind "--" the parser would take them for a verb, and run it.
+  if (verb === undefined && entries !== undefined && flags.includes("--help=true")) args.length = 0;
   return { path, verb, flags, args, separator };
 }
 
