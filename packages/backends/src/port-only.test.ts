@@ -26,6 +26,13 @@ test.each(["lmdb", "leveldb"])("nothing goes around a wrapper of %s", async (nam
   expect(["pages", "blocks", "files"].filter((each) => each in view)).toEqual([]);
 });
 
+test.each([
+  "{ ...base, configure: (settings) => base.configure(settings) }",
+  "{ ...base, open: new Proxy(base.open, {}) }",
+])("nor around %s", async (expression) => {
+  expect((await derived("leveldb", expression)).engine).not.toHaveProperty("openToFill");
+});
+
 test("a built-in engine under another name stays as fast", async () => {
   const { engine } = await derived("leveldb", '{ ...base, name: "mine" }');
   expect(engine).toMatchObject({ name: "mine", fileForm: "1", openToFill: expect.any(Function) });

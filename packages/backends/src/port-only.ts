@@ -6,7 +6,7 @@ const OWN = Symbol.for("kvorum.ownEngineFunction");
 /** Marks an engine of this package, so that one that only wraps it can be told from it. */
 export function ownEngine<Own extends Engine>(engine: Own): Own {
   for (const each of [engine.open, engine.configure])
-    if (each) Object.assign(each, { [OWN]: true });
+    if (each) Object.assign(each, { [OWN]: each });
   return engine;
 }
 
@@ -16,14 +16,19 @@ export function ownEngine<Own extends Engine>(engine: Own): Own {
  * snapshot or a long revision would be stored without its encryption, say.
  */
 export function portOnly(engine: Engine): Engine {
-  if (OWN in engine.open) return engine;
   const { name, capabilities, formatVersion, configure } = engine;
-  const hasSettings = configure !== undefined && !(OWN in configure);
+  const hasSettings = configure !== undefined && !isOwn(configure);
+  if (isOwn(engine.open) && !hasSettings) return engine;
   return {
     ...{ name, capabilities, ...(formatVersion !== undefined && { formatVersion }) },
     ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
     open: async (options) => plainBackend(await engine.open(options)),
   };
+}
+
+/** A Proxy around a function shows its mark, but is not what that names. */
+function isOwn(method: object): boolean {
+  return Reflect.get(method, OWN) === method;
 }
 
 function plainBackend(backend: Backend): Backend {
