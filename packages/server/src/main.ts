@@ -43,8 +43,7 @@ async function main(): Promise<void> {
   if (parsed.kind !== "run") return answer(parsed);
   // As lines of the log are, a warning of Node's is lost where nobody reads; it must not end a member.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
-  const { dataDir, walDir } = parsed.config.member;
-  leaveRemovedDirectory([dataDir, walDir]);
+  leaveRemovedDirectory(parsed.config);
   await run(parsed);
 }
 
@@ -116,7 +115,6 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
       return ranges + currentRevision;
     },
     heldBytes: () => {
-      // Not process.memoryUsage, which needs /proc.
       const heap = getHeapStatistics();
       return heap.total_heap_size + heap.external_memory;
     },

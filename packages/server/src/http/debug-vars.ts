@@ -1,3 +1,6 @@
+import { getHeapStatistics } from "node:v8";
+import { residentBytes } from "../observe/process-metrics.js";
+
 /**
  * The page /debug/vars in the layout of Go's expvar: one variable a line, sorted by name. A bigint
  * is written as a number.
@@ -28,18 +31,18 @@ export function processDebugVars(
   commandLine: readonly string[],
   { fileDescriptorLimit }: { readonly fileDescriptorLimit: number | undefined },
 ): Readonly<Record<string, unknown>> {
-  const memory = process.memoryUsage();
+  const heap = getHeapStatistics();
   return {
     cmdline: commandLine,
     ...(fileDescriptorLimit === undefined ? {} : { file_descriptor_limit: fileDescriptorLimit }),
     memstats: {
-      Alloc: memory.heapUsed,
-      Sys: memory.rss,
-      HeapAlloc: memory.heapUsed,
-      HeapSys: memory.heapTotal,
-      HeapInuse: memory.heapUsed,
-      HeapIdle: memory.heapTotal - memory.heapUsed,
-      OtherSys: memory.external,
+      Alloc: heap.used_heap_size,
+      Sys: residentBytes() ?? 0,
+      HeapAlloc: heap.used_heap_size,
+      HeapSys: heap.total_heap_size,
+      HeapInuse: heap.used_heap_size,
+      HeapIdle: heap.total_heap_size - heap.used_heap_size,
+      OtherSys: heap.external_memory,
     },
   };
 }

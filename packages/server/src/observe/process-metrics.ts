@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { getHeapStatistics } from "node:v8";
 import type { MetricFamily, MetricType } from "./metric-family.js";
 
 const PAGE_BYTES = 4096;
@@ -14,7 +15,7 @@ export function processFamilies(startSeconds: number): readonly MetricFamily[] {
     ["process_cpu_seconds_total", "counter", "CPU time in seconds.", cpuSeconds],
     ["process_max_fds", "gauge", "Most file descriptors the process may open.", () => limit],
     ["process_open_fds", "gauge", "Open file descriptors.", openFiles],
-    ["process_resident_memory_bytes", "gauge", "Memory in RAM.", () => process.memoryUsage.rss()],
+    ["process_resident_memory_bytes", "gauge", "Memory in RAM.", residentBytes],
     ["process_virtual_memory_bytes", "gauge", "Virtual memory.", virtualBytes],
     ["process_start_time_seconds", "gauge", "Start, since the epoch.", () => startSeconds],
     ["os_fd_limit", "gauge", "Most file descriptors the process may open.", () => limit],
@@ -38,6 +39,15 @@ export function processFamilies(startSeconds: number): readonly MetricFamily[] {
 export function openFilesLimit(): number | undefined {
   const found = /^Max open files\s+(\d+)/m.exec(readProc("/proc/self/limits") ?? "");
   return found ? Number(found[1]) : undefined;
+}
+
+/** Undefined on a Linux without /proc, where `process.memoryUsage` throws. */
+export function residentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return undefined;
+  }
 }
 
 function openFiles(): number | undefined {
@@ -66,6 +76,6 @@ function cpuSeconds(): number {
   return (user + system) / 1e6;
 }
 
-const heapUsed = () => process.memoryUsage().heapUsed;
-const heapTotal = () => process.memoryUsage().heapTotal;
-const externalBytes = () => process.memoryUsage().external;
+const heapUsed = () => getHeapStatistics().used_heap_size;
+const heapTotal = () => getHeapStatistics().total_heap_size;
+const externalBytes = () => getHeapStatistics().external_memory;

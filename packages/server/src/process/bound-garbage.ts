@@ -1,6 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Clock } from "@kvorum/base";
+import { residentBytes } from "../observe/process-metrics.js";
 
 /** How often the heap is looked at until it is large. */
 const CHECK_INTERVAL_MS = 2_000;
@@ -51,7 +52,7 @@ function collectWhenScarce(clock: Clock, memoryLimitBytes: number): void {
   const collect = collector();
   let collectedMs = clock.nowMs() - COLLECT_INTERVAL_MS;
   clock.every(SCARCE_CHECK_INTERVAL_MS, () => {
-    if (process.memoryUsage.rss() < memoryLimitBytes * SCARCE_SHARE) return;
+    if ((residentBytes() ?? 0) < memoryLimitBytes * SCARCE_SHARE) return;
     if (clock.nowMs() - collectedMs < COLLECT_INTERVAL_MS) return;
     collect();
     collectedMs = clock.nowMs();

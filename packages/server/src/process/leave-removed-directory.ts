@@ -2,14 +2,19 @@ import { subscribe } from "node:diagnostics_channel";
 import { realpathSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { BEFORE_THREAD } from "@kvorum/base/node";
+import type { Config } from "../config/config.js";
 
 /**
  * Changes to the root once the working directory is removed, as that of an old release may be: Node
  * starts no thread without one, so snapshots, hashes and logins would fail.
- * @param places of the member's data; while one is relative the directory is kept, as `../data` may
- *   still lead there
+ * With a relative path to data or certificates the directory is kept, as `../data` may still lead there.
  */
-export function leaveRemovedDirectory(places: readonly (string | undefined)[]): void {
+export function leaveRemovedDirectory({ member, clientTls, peerTls }: Config): void {
+  const files = [clientTls, peerTls].flatMap((tls) => [
+    ...[tls.certFile, tls.keyFile, tls.clientCertFile, tls.clientKeyFile],
+    ...[tls.trustedCaFile, tls.crlFile],
+  ]);
+  const places = [member.dataDir, member.walDir, ...files];
   if (places.some((place) => place !== undefined && !isAbsolute(place))) return;
   const look = () => {
     try {
