@@ -28,7 +28,7 @@ export type {
 export { goDuration } from "./go-duration.js";
 export { goQuote, runeSize } from "./go-quote.js";
 export { isPeerUrl } from "./is-peer-url.js";
-export { messageOf } from "./message-of.js";
+export { isError, messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
 export { createPrng, type Prng } from "./prng.js";
 export { FREE_STEP_BYTES, type RemoveInStepsOptions, removeInSteps } from "./remove-in-steps.js";

@@ -1,3 +1,4 @@
+import { runInThisContext } from "node:vm";
 import { LMDB_EXIT_WAIT_MS } from "../limits.js";
 
 /**
@@ -12,19 +13,24 @@ export class ExitGate {
   readonly cells = new Int32Array(new SharedArrayBuffer(8));
 
   constructor() {
-    if (ExitGate.#open.add(this).size === 1) process.on("exit", ExitGate.#shutAll);
+    if (ExitGate.#open.add(this).size === 1) realProcess().on("exit", ExitGate.#shutAll);
   }
 
   /** The thread has ended. */
   release(): void {
     ExitGate.#open.delete(this);
-    if (ExitGate.#open.size === 0) process.off("exit", ExitGate.#shutAll);
+    if (ExitGate.#open.size === 0) realProcess().off("exit", ExitGate.#shutAll);
   }
 
   static #shutAll(): void {
     for (const { cells } of ExitGate.#open) Atomics.store(cells, IS_SHUT, 1);
     for (const { cells } of ExitGate.#open) Atomics.wait(cells, IS_WORKING, 1, LMDB_EXIT_WAIT_MS);
   }
+}
+
+/** Jest gives its tests a copy, which never tells of the exit. */
+function realProcess(): NodeJS.Process {
+  return runInThisContext("process");
 }
 
 /** In the thread: does the work, or waits for the end of the process if that has begun. */

@@ -37,6 +37,10 @@ test("a period of 1000 hours comes round until it is cleared, by its callback to
   expect(vi.getTimerCount()).toBe(0);
 });
 
+test("the next turn comes under fake timers, too", async () => {
+  expect(await new Promise((resolve) => nodeClock.soon(() => resolve("came")))).toBe("came");
+});
+
 test("a long delay is cleared at any time", () => {
   const fired = vi.fn();
   const timers = [1, 2, 3].map((turn) => nodeClock.after(turn * TIMER_MS_MAX + 5, fired));

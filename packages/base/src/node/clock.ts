@@ -6,6 +6,12 @@ import type { Clock, Timer } from "../clock.js";
  */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
+/**
+ * As it is before a program's tests put fake timers in its place. These would drop a turn that is
+ * asked for only once, and the member would stand still for good.
+ */
+const { setImmediate } = globalThis;
+
 /** The machine's clock. */
 export const nodeClock: Clock = {
   wallMs: () => Date.now(),

@@ -1,4 +1,5 @@
 import { promises as dns } from "node:dns";
+import { isError } from "@kvorum/base";
 import type { Dns } from "./dns.js";
 
 /** The system's resolver. */
@@ -18,11 +19,9 @@ async function asking<Answer>(name: string, ask: () => Promise<Answer>): Promise
   try {
     return await ask();
   } catch (cause) {
-    const code = cause instanceof Error && "code" in cause ? cause.code : undefined;
+    const code = isError(cause) && "code" in cause ? cause.code : undefined;
     const isAbsent = code === "ENOTFOUND" || code === "ENODATA";
-    const reason = isAbsent
-      ? "no such host"
-      : String(cause instanceof Error ? cause.message : cause);
+    const reason = isAbsent ? "no such host" : String(isError(cause) ? cause.message : cause);
     throw new Error(`lookup ${name}: ${reason}`, { cause });
   }
 }

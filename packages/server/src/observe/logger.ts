@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, isError } from "@kvorum/base";
 import pino from "pino";
 import type { LoggingConfig, LogLevel } from "../config/config.js";
 import { callerOf } from "./caller.js";
@@ -115,6 +115,6 @@ function presentable(fields: LogFields | undefined): LogFields | undefined {
 }
 
 function presentableValue(value: unknown): unknown {
-  if (value instanceof Error) return value.message;
+  if (isError(value)) return value.message;
   return value instanceof Uint8Array ? Buffer.from(value).toString("base64") : value;
 }

@@ -1,3 +1,5 @@
+import { isError } from "@kvorum/base";
+
 export type StorageErrorCode =
   | "IO" // the medium failed; what was acknowledged before is still good
   | "NO_SPACE" // the medium is full; free some space and start again, nothing acknowledged is lost
@@ -60,5 +62,5 @@ export function fromSystemError(cause: unknown, action: string, path: string): S
 }
 
 function isSystemError(error: unknown): error is NodeJS.ErrnoException {
-  return error instanceof Error && /^E[A-Z]/.test((error as NodeJS.ErrnoException).code ?? "");
+  return isError(error) && /^E[A-Z]/.test((error as NodeJS.ErrnoException).code ?? "");
 }
