@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { testEngine } from "@kvorum/backends/conformance";
+import { BackendError } from "@kvorum/backends/define";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compact } from "./compact.js";
 import { closeDatabase, openDatabase } from "./database.js";
@@ -63,7 +64,7 @@ test.skipIf(missing !== undefined)("a store opens with another compression", asy
 });
 
 test.skipIf(missing !== undefined)(
-  "deleted small values have no large ones rewritten",
+  "a rewrite needs room for all large values, however many small ones died",
   async () => {
     const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
     const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
@@ -78,13 +79,16 @@ test.skipIf(missing !== undefined)(
     for (const key of keys) database.key.putSync(key, key, {});
     await database.key.compact({ bottommost: false });
     for (const key of keys) database.key.removeSync(key, {});
-    const checkRoom = vi.fn(async (_bytes: number) => {});
+    const roomOf = (freeBytes: number) => async (bytes: number) => {
+      if (bytes > freeBytes) throw new BackendError("NO_SPACE", "short");
+    };
     const blobs = () => readdirSync(directory).filter((name) => name.endsWith(".blob"));
     const before = blobs();
+    const checkRoom = roomOf(9_000_000);
     await compact(database, { isAsked: false, checkRoom });
+    await expect(compact(database, { isAsked: true, checkRoom })).rejects.toThrow("short");
     expect(blobs()).toEqual(before);
-    await compact(database, { isAsked: true, checkRoom });
-    expect(checkRoom.mock.lastCall![0]).toBeGreaterThan(10_000_000);
+    await compact(database, { isAsked: true, checkRoom: roomOf(11_000_000) });
     expect(blobs()).not.toEqual(before);
   },
 );
