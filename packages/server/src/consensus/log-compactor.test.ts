@@ -228,12 +228,15 @@ test("the record of a leader's snapshot stands behind that of an own one, which 
   expect(events.at(-1)).toBe("release 500");
 });
 
-test("a log in memory gives up the long entries that all members have", async () => {
-  [segmentEntries, matchedByAll, applied] = [5, 8, { index: 10, term: 1 }];
+test.each([
+  ["leader", 8, "compact 8"],
+  ["follower", 0, "compact 10"],
+])("the log in memory of a %s gives up long entries", async (_, matched, compaction) => {
+  [segmentEntries, matchedByAll, applied] = [5, matched, { index: 10, term: 1 }];
   const compactor = open(false, { isEphemeral: true });
   compactor.applied(10);
   await compactor.stop();
-  expect(events).toContain("compact 8");
+  expect(events).toContain(compaction);
 });
 
 test("an engine that forgets keeps its whole log", async () => {

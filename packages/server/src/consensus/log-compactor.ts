@@ -28,7 +28,7 @@ export interface LogCompactorOptions {
  * Keeps the log short: every `snapshotCountEntries` applied entries the engine's content becomes the
  * snapshot (a record in the WAL and a small .snap file), and older entries and segments may go. A
  * start reads the log from the last snapshot on, so long entries make some in between, which take no
- * entry from a follower.
+ * entry from a follower; of a log in memory they drop those that no member is known to lack.
  *
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
  * durably committed.
@@ -135,7 +135,8 @@ export class LogCompactor {
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
     if (isCountReached) this.#compactAt(index);
     // Where the log is memory, too, long entries are not kept for a member that may join one day.
-    else if (member.isEphemeral) node.compact(Math.min(index, node.matchedByAll));
+    else if (member.isEphemeral)
+      node.compact(node.isLeader ? Math.min(index, node.matchedByAll) : index);
     // A start needs none before `index`, but followers may, and memory hasn't all of them.
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
     if (member.isEphemeral) this.#purge();
