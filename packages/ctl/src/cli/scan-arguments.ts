@@ -65,7 +65,8 @@ export function scanArguments<Context>(
     }
   }
   // Behind "--" the parser would take them for a verb, and run it.
-  if (verb === undefined && entries !== undefined && flags.includes("--help=true")) args.length = 0;
+  const asksHelp = flags.some((flag) => flag.startsWith("--help="));
+  if (asksHelp && verb === undefined && entries !== undefined) args.length = 0;
   return { path, verb, flags, args, separator };
 }
 
