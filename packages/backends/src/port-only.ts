@@ -26,7 +26,7 @@ export function portOnly(engine: Engine): Engine {
   };
 }
 
-/** A Proxy around a function shows its mark, but is not what that names. */
+/** The mark holds the function itself, so a Proxy that forwards the mark does not match. */
 function isOwn(method: object): boolean {
   return Reflect.get(method, OWN) === method;
 }

@@ -50,14 +50,14 @@ export interface ScanBatch {
    */
   readonly keys: readonly Uint8Array[];
   readonly values: readonly Uint8Array[];
-  /** No engine needs it: see `FastBatch`. */
+  /** A fast path of the built-in engines: see `FastBatch`. */
   readonly packed?: PackedRecords | undefined;
 }
 
 /** The store as it was when the view was taken; later commits don't show. Close it soon. */
 export interface View {
   scan(bucket: Bucket, range?: ScanRange): AsyncIterable<ScanBatch>;
-  /** No engine needs it: see `FastView`. */
+  /** A fast path of the built-in engines: see `FastView`. */
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** Ends the view and releases what it pinned; idempotent. Scans under way stop with an error. */
   close(): Promise<void>;
@@ -122,8 +122,8 @@ export interface Backend {
   stat(): BackendStat;
 
   /**
-   * Gives unused space back to the medium. Reads and commits go on meanwhile where `capabilities`
-   * says so, otherwise they wait. A call that comes meanwhile may join the one under way.
+   * Gives unused space back to the medium. Reads and commits may go on meanwhile, or wait.
+   * A call that comes meanwhile may join the one under way.
    * @param onProgress called before each step; when it throws, the defragmentation ends there and
    *   rejects, and the store goes on as it is
    * @throws BackendError "NO_SPACE" | "IO" | "CORRUPT" | "CLOSED", the last when the store is closed
@@ -157,7 +157,8 @@ export interface Engine {
   readonly capabilities: Capabilities;
   /**
    * The version of the data directory's format that its stores need; 1 when absent. It keeps older
-   * releases of Kvorum away from what a built-in engine has migrated; other engines leave it out.
+   * releases of Kvorum away from what a built-in engine has migrated. A wrapper passes it on; other
+   * engines leave it out.
    */
   readonly formatVersion?: 1 | 2;
   /**

@@ -3,7 +3,7 @@ export function messageOf(error: unknown): string {
   return isError(error) ? error.message : String(error);
 }
 
-/** Also of another realm, as Node's own errors are for a program that runs in Jest. */
+/** Like `instanceof Error`, but also true for errors of another realm, such as Node's under Jest. */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 }

@@ -7,8 +7,8 @@ export type ClosedBy = "end" | "reset" | "unknown";
 /**
  * The last streams that ended, to tell a client's error from frames that crossed with a reset:
  * what comes after the client's own end is an error (RFC 9113 5.1, "closed"), and what comes after a
- * reset is dropped. So it is after the client's reset, too, behind which Netty sends what it had
- * queued. A ring; the oldest is forgotten.
+ * reset is dropped. That includes the client's own reset: Netty sends its queued frames after
+ * it. A ring; the oldest is forgotten.
  */
 export class ClosedStreams {
   /** Stream id for "end", its negative for "reset". Made when the first stream has ended. */

@@ -43,7 +43,7 @@ export class FairQueue<T> {
 
   /** Takes out what stands first in a client's line as long as `isStale`, and hands it over. */
   dropStale(isStale: (item: T) => boolean, onDropped: (item: T) => void): void {
-    // One that rests would keep each table that the map has outgrown.
+    // An idle iterator would keep the map's old tables alive.
     this.#turns = undefined;
     for (const [client, line] of this.#lines) {
       while (line.head < line.items.length && isStale(line.items[line.head]!)) {

@@ -28,7 +28,7 @@ export class ExitGate {
   }
 }
 
-/** Jest gives its tests a copy, which never tells of the exit. */
+/** Jest gives tests a copy of `process` that never emits `exit`. */
 function realProcess(): NodeJS.Process {
   return runInThisContext("process");
 }

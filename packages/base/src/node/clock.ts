@@ -6,10 +6,7 @@ import type { Clock, Timer } from "../clock.js";
  */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/**
- * As it is before a program's tests put fake timers in its place. These would drop a turn that is
- * asked for only once, and the member would stand still for good.
- */
+/** Taken at import: fake timers would drop a pending turn, and the member would stall for good. */
 const { setImmediate } = globalThis;
 
 /** The machine's clock. */

@@ -45,7 +45,7 @@ export interface LoggedRevision {
   readonly events: readonly LoggedEvent[];
   /** How many watchers have read all of a long one. */
   scans?: number;
-  /** What the later ones ask. */
+  /** The index by key, built after a few full scans. */
   byKey?: EventsByKey<LoggedEvent>;
 }
 

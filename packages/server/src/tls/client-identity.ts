@@ -71,9 +71,9 @@ export class ClientIdentityCheck {
 }
 
 /**
- * Each authority counts its serial numbers by itself, so a list is about its issuer's certificates.
- * Lists of no authority of the chain are taken by their numbers alone, as in etcd: for a leaf whose
- * issuer has none, as it may be named there in other words, and for all where there are no others.
+ * A list applies to its issuer's certificates, since each authority counts serial numbers by itself.
+ * Lists from outside the chain match by number alone, as in etcd: for a leaf whose issuer has no list,
+ * and for the whole chain if no issuer in it has one.
  */
 function findRevoked(
   chain: readonly DetailedPeerCertificate[],

@@ -36,7 +36,7 @@ export function issuerOf(raw: Buffer): string {
 }
 
 /**
- * Without the order of its parts and the types of their texts, which Go writes anew into a list.
+ * A name without the order and string types of its attributes, which Go may change in a list.
  *
  *   Name ::= SEQUENCE OF SET OF SEQUENCE { type OBJECT IDENTIFIER, value }
  */
