@@ -42,3 +42,9 @@ test("the list of an authority that is not in the chain is taken by its numbers"
 test("every list of a file counts", () => {
   expect(refusalOf([FIRST, MIDDLE, ROOT], [ANOTHER_OF_ROOT, FIRST_REVOKED])).toMatch("revoked");
 });
+
+test("a certificate whose issuer can't be read is refused, and nothing is thrown", () => {
+  const indefinite = { raw: Buffer.of(0x30, 0x80, 0, 0), serialNumber: "01" };
+  const check = new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile: tlsFile("crl.der") });
+  expect(check.refusalOf(indefinite as DetailedPeerCertificate)).toMatch("malformed");
+});

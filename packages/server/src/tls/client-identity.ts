@@ -61,12 +61,13 @@ export class ClientIdentityCheck {
       if (this.#crl.haveChanged()) {
         this.#lists = parseRevocationLists(readConfiguredFile(this.#config.crlFile!));
       }
+      // It throws for a certificate that OpenSSL takes though it is no DER.
+      const serial = findRevoked(chainOf(leaf), this.#lists);
+      return serial && `transport: certificate serial ${serial.toLowerCase()} revoked`;
     } catch (error) {
       this.#crl.forget();
       return (error as Error).message;
     }
-    const serial = findRevoked(chainOf(leaf), this.#lists);
-    return serial && `transport: certificate serial ${serial.toLowerCase()} revoked`;
   }
 }
 
