@@ -7,6 +7,7 @@ export const BEFORE_THREAD = "kvorum:before-thread";
 /**
  * For each worker thread. It takes over the flags of the process, whose loaders it may need; but with
  * `--input-type`, as in `node --input-type=module -e …`, Node refuses to run a file.
+ * Each call tells `BEFORE_THREAD`.
  */
 export function threadOptions(): WorkerOptions {
   channel(BEFORE_THREAD).publish(undefined);

@@ -1,5 +1,5 @@
 import { promises as dns } from "node:dns";
-import { isError } from "@kvorum/base";
+import { isError, messageOf } from "@kvorum/base";
 import type { Dns } from "./dns.js";
 
 /** The system's resolver. */
@@ -21,7 +21,7 @@ async function asking<Answer>(name: string, ask: () => Promise<Answer>): Promise
   } catch (cause) {
     const code = isError(cause) && "code" in cause ? cause.code : undefined;
     const isAbsent = code === "ENOTFOUND" || code === "ENODATA";
-    const reason = isAbsent ? "no such host" : String(isError(cause) ? cause.message : cause);
+    const reason = isAbsent ? "no such host" : messageOf(cause);
     throw new Error(`lookup ${name}: ${reason}`, { cause });
   }
 }

@@ -58,7 +58,7 @@ export async function bindAddress(options: BindOptions): Promise<Server[]> {
   return servers;
 }
 
-/** The addresses that a host stands for, the one that must be free first. */
+/** The addresses that a host stands for, the one that must be free first. @throws the resolver's errors */
 export async function hostsOf(
   { host, except = [] }: { readonly host: string; readonly except?: readonly string[] },
   addressesOf = systemResolver.addressesOf,

@@ -29,6 +29,7 @@ export function parseRevocationLists(bytes: Uint8Array): readonly RevocationList
  *   TBSCertificate ::= SEQUENCE { version [0] OPTIONAL, serial INTEGER, signature SEQUENCE,
  *                      issuer SEQUENCE, … }
  * @param raw the certificate in DER
+ * @throws Error when it is none
  */
 export function issuerOf(raw: Buffer): string {
   const parts = readAll(readElement(readElement(raw, 0).content, 0).content);
