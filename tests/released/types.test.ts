@@ -6,12 +6,13 @@ import { expect, onTestFinished, test } from "vitest";
 
 /** What programs that were written against the release do with its types. */
 const PROGRAM = `
-import type { ScanBatch, View } from "@kvorum/backends";
+import type { Engine, ScanBatch, View } from "@kvorum/backends";
 import { type Client, op } from "@kvorum/client";
 import { type Io, kvorumctl, runTool } from "@kvorum/ctl";
-import { Member, type MemberOptions } from "@kvorum/server";
+import { type EmbedOptions, Member, type MemberOptions } from "@kvorum/server";
 import { createServer } from "node:http";
 declare const client: Client, view: View, options: MemberOptions;
+declare const embed: EmbedOptions, engine: Engine;
 
 const ops = [op.put("a", "1")];
 ops.push(op.delete("b"), op.get("c"), op.txn({ success: [op.get("d")] }));
@@ -22,6 +23,10 @@ await client.kv.txn({ success: ["a"].map((key) => op.get(key)).concat(ops, one) 
 for await (const batch of view.scan("key")) batch.packed?.recycle?.();
 export const batch: ScanBatch = { keys: [], values: [], packed: undefined };
 export const pages = view.pages;
+
+export const texts: string[] = [embed.dataDir, ...Object.values(embed.flags ?? {})];
+const { onlineDefragment, compression, zeroCopyReads } = engine.capabilities;
+export const can: boolean[] = [onlineDefragment, compression, zeroCopyReads];
 
 const sink = { write() {}, isTerminal: false, columns: 80 };
 const { signal: interrupted } = new AbortController();

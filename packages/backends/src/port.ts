@@ -67,8 +67,8 @@ export interface View {
 export interface Capabilities {
   /** Committed data survive the process and power loss. */
   readonly persistent: boolean;
-  /** `get` returns memory of the engine: valid until the next commit settles. Default: a copy. */
-  readonly zeroCopyReads?: boolean;
+  /** `get` returns memory of the engine: valid until the next commit settles. Else it is a copy. */
+  readonly zeroCopyReads: boolean;
   /**
    * Bytes of deleted records from which on a commit should get no more deletions, for an engine
    * that many of them slow down. Absent: no bound.
@@ -76,10 +76,10 @@ export interface Capabilities {
   readonly deletedBytesMax?: number;
   /** A deletion reads nothing of the store, so a compaction need not wait for commits. */
   readonly blindDeletes?: boolean;
-  /** @deprecated Kvorum does not read it. */
-  readonly onlineDefragment?: boolean;
-  /** @deprecated Kvorum does not read it. */
-  readonly compression?: boolean;
+  /** Reads and commits are known to go on while `defragment` runs. Kvorum does not read it. */
+  readonly onlineDefragment: boolean;
+  /** The engine is known to compress. Kvorum does not read it. */
+  readonly compression: boolean;
 }
 
 export interface BackendStat {

@@ -1,4 +1,5 @@
 import type { FastBackend } from "@kvorum/backends";
+import { createMemoryEngine } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
 import { BufferedBackend } from "./buffered-backend.js";
@@ -10,7 +11,7 @@ test("a long commit goes in parts to an engine that takes these, a short one as 
   const subs: number[] = [];
   let longestPart = 0;
   const backend: Partial<FastBackend> = {
-    capabilities: { persistent: true },
+    capabilities: createMemoryEngine().capabilities,
     commit: async (ops) => void calls.push(`list of ${ops.length}`),
     commitInParts: () => ({
       add(ops) {

@@ -303,7 +303,7 @@ test("what comes during a long commit is committed in parts, in order", async ()
 });
 
 test("an engine gets no more deletions in one commit than it wants", async () => {
-  const capabilities = { persistent: false, deletedBytesMax: 1_000 };
+  const capabilities = { ...manual.backend.capabilities, deletedBytesMax: 1_000 };
   const store = open({ backend: { ...manual.backend, capabilities } });
   for (let main = 1; main <= 25; main++) store.putRecord(main, 0, Buffer.alloc(83), false);
   const first = store.flush();

@@ -345,7 +345,7 @@ test.each([false, true])("only blind deletions queue up: %s", async (blindDelete
   const manual = await ManualBackend.open();
   const backend = {
     ...manual.backend,
-    capabilities: { persistent: true, deletedBytesMax: 1, blindDeletes },
+    capabilities: { ...manual.backend.capabilities, deletedBytesMax: 1, blindDeletes },
   };
   const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
   for (let i = 0; i <= 5_000; i++) slow.store.put(putOf("a", "1"));

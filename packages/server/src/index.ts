@@ -1,5 +1,6 @@
-export { type EmbeddedServer, type EmbedOptions, startEmbedded } from "./embed.js";
+export { type EmbeddedServer, startEmbedded } from "./embed.js";
 export { Member } from "./member/member.js";
 export type { MemberOptions } from "./member-options.js";
+export type { EmbedOptions } from "./released-options.js";
 export type { RunningNode } from "./serve/start-node.js";
 export { StartError } from "./start-error.js";

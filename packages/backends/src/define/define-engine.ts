@@ -44,7 +44,10 @@ function engineWith(
   given: Readonly<Record<string, string>>,
 ): DefinedEngine {
   const settings = readSettings(definition.settings ?? {}, given);
-  const capabilities: Capabilities = { persistent: definition.persistent ?? true };
+  const capabilities: Capabilities = {
+    persistent: definition.persistent ?? true,
+    ...{ onlineDefragment: false, compression: false, zeroCopyReads: false },
+  };
   return ownEngine<DefinedEngine>({
     name: definition.name,
     capabilities,
