@@ -4,6 +4,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openConnection } from "./connection.js";
 
+test("a sync is one of the drive, also on macOS", () => {
+  const connection = openConnection(":memory:");
+  expect(connection.pragma("fullfsync", { simple: true })).toBe(1);
+  connection.close();
+});
+
 test("as much of a store is mapped as SQLite can map", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-map-"));
   const connection = openConnection(join(directory, "data.sqlite"));

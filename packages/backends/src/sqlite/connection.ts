@@ -29,6 +29,8 @@ export function openConnection(
     }
     connection.pragma(`journal_mode = ${isDurable ? "WAL" : "MEMORY"}`);
     connection.pragma(`synchronous = ${isDurable ? "FULL" : "OFF"}`);
+    // On macOS a plain sync leaves the data in the drive's cache; elsewhere this changes nothing.
+    connection.pragma("fullfsync = ON");
     connection.pragma("cell_size_check = ON");
     connection.pragma(`mmap_size = ${SQLITE_MMAP_BYTES}`);
     connection.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);
