@@ -34,7 +34,7 @@ import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
-import { type LinkedTables, oldLinks, removeLinks } from "./table-links.js";
+import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 
 export const CAPABILITIES: Capabilities = {
@@ -71,6 +71,8 @@ export class LeveldbBackend implements FastBackend {
   readonly #views = new Set<ThreadView>();
   /** What the store was opened with, until the thread has found all of it whole. */
   #unverified: UnverifiedTables | undefined;
+  /** The directory that keeps these tables. */
+  readonly #links: string | undefined;
   readonly #leftoversGone: Promise<void>;
   #startedThread: StoreThread | undefined;
   #lastCommit: Promise<void> = Promise.resolve();
@@ -93,6 +95,7 @@ export class LeveldbBackend implements FastBackend {
     this.#coldReads = new ColdReads(new ReadAhead({ warn, isUrgent: true }));
     this.#defragmentation = new Defragmentation(directory);
     this.#leftoversGone = removeLeftovers(leftovers);
+    this.#links = unverified?.links;
     if (unverified === undefined) return;
     this.#unverified = new UnverifiedTables(directory, unverified, this.#indexes);
     this.#thread(unverified);
@@ -188,9 +191,10 @@ export class LeveldbBackend implements FastBackend {
     this.#unverified?.close();
     await this.#leftoversGone;
     // Also those that the thread was removing. A store whose directory is gone must close, too.
-    await removeLeftovers(await oldLinks(this.#directory, undefined).catch(() => []));
+    await removeLeftovers(await oldLinks(this.#directory, this.#links).catch(() => []));
     await this.#size.close();
     await this.#store.close();
+    if (this.#links !== undefined) await releaseLinks(this.#directory, this.#links);
   }
 
   #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {

@@ -17,7 +17,9 @@ import {
   linkReplaced,
   linkTables,
   oldLinks,
+  releaseLinks,
   removeLinks,
+  replacedUnchecked,
 } from "./table-links.js";
 import { verifyLogs } from "./verify-logs.js";
 import { verifyTables } from "./verify-tables.js";
@@ -56,6 +58,7 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
     await prepareDirectory(directory);
     const live = await readLiveFiles(directory);
     if (live !== undefined) {
+      await verifyReplaced(directory, live);
       unverified = await verifyBeforeOpen(directory, live);
       await verifyLogs(directory, live);
       replaced = await linkReplaced(directory, live);
@@ -68,7 +71,7 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
     return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn });
   } catch (error) {
     await store?.close();
-    if (unverified !== undefined) await removeLinks(unverified.links);
+    if (unverified !== undefined) await releaseLinks(directory, unverified.links);
     // A full disk may be the cause, so what only takes space goes.
     if (replaced !== undefined) await removeLinks(replaced);
     throw explainOpen(toBackendError(error, directory), directory);
@@ -83,6 +86,21 @@ async function openOrRepair(directory: string, settings: StoreSettings): Promise
     const isLocked = toBackendError(refusal, directory).code === "LOCKED";
     if (isLocked || !(await repairManifest(directory))) throw refusal;
     return openStore(directory, settings);
+  }
+}
+
+/** @throws BackendError "CORRUPT" naming a table that LevelDB has replaced since */
+async function verifyReplaced(directory: string, live: LiveFiles): Promise<void> {
+  for await (const { links, numbers } of replacedUnchecked(directory, live)) {
+    const files = new TableFiles(links);
+    try {
+      for (const number of numbers) for (const _ of verifyTables([files.table(number)], ["large"]));
+    } catch (error) {
+      // Another process has the store open and has found it whole. LevelDB's lock will tell.
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    } finally {
+      files.close();
+    }
   }
 }
 

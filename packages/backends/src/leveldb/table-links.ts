@@ -2,6 +2,7 @@ import { linkSync } from "node:fs";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fileNumber } from "./manifest.js";
+import { readLiveFiles } from "./read-live-files.js";
 import { tableName } from "./table-files.js";
 import type { LiveFiles, LiveTable } from "./version-edit.js";
 
@@ -14,6 +15,8 @@ export interface LinkedTables {
 
 /** How directories of links begin; each has another end, so that no process takes those of another. */
 const LINKS = "unverified-";
+/** Of these, the ones that hold tables which were in use, and so must be whole. */
+const LINKS_TO_CHECK = `${LINKS}live-`;
 
 /**
  * Keeps tables for `UnverifiedTables`, before LevelDB opens the store; undefined where the file
@@ -25,7 +28,7 @@ export async function linkTables(
   link = linkSync,
 ): Promise<LinkedTables | undefined> {
   const names = tables.map(({ number }) => tableName(number));
-  const links = await linkFiles(directory, names, link);
+  const links = await linkFiles({ directory, prefix: LINKS_TO_CHECK }, names, link);
   return links === undefined ? undefined : { links, tables };
 }
 
@@ -44,7 +47,8 @@ export async function linkReplaced(
     name.endsWith(".ldb") && !tables.has(fileNumber(name));
   try {
     const names = (await readdir(directory)).filter(isReplaced);
-    return names.length === 0 ? undefined : await linkFiles(directory, names, linkIfThere);
+    if (names.length === 0) return undefined;
+    return await linkFiles({ directory, prefix: LINKS }, names, linkIfThere);
   } catch {
     // Above all on a full disk, whose space must come back all the same.
     return undefined;
@@ -68,12 +72,53 @@ export async function oldLinks(directory: string, own: string | undefined): Prom
   return names.map((name) => join(directory, name)).filter((path) => path !== own);
 }
 
-async function linkFiles(
+/**
+ * Tables that LevelDB replaced before they were checked, in a run that ended first or found damage.
+ * Nothing else would tell that their successors lack a key.
+ */
+export async function* replacedUnchecked(
   directory: string,
+  live: LiveFiles,
+): AsyncGenerator<{ readonly links: string; readonly numbers: readonly number[] }> {
+  for (const name of await readdir(directory)) {
+    if (!name.startsWith(LINKS_TO_CHECK)) continue;
+    const links = join(directory, name);
+    const numbers = (await namesIn(links)).map(fileNumber);
+    yield { links, numbers: numbers.filter((number) => !live.tables.has(number)) };
+  }
+}
+
+/**
+ * When LevelDB has closed the store: removes the links to live tables, which the next start checks
+ * anyway, and leaves the others for `replacedUnchecked`.
+ */
+export async function releaseLinks(directory: string, links: string): Promise<void> {
+  try {
+    const names = await namesIn(links);
+    const live = names.length === 0 ? undefined : await readLiveFiles(directory);
+    const released = names.filter((name) => live?.tables.has(fileNumber(name)));
+    if (released.length === names.length) await removeLinks(links);
+    else for (const name of released) await rm(join(links, name), { force: true });
+  } catch {
+    // What stays only takes space until the next start. A store whose directory is gone must close.
+  }
+}
+
+async function namesIn(links: string): Promise<string[]> {
+  try {
+    return await readdir(links);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
+}
+
+async function linkFiles(
+  { directory, prefix }: { readonly directory: string; readonly prefix: string },
   names: readonly string[],
   link: (from: string, to: string) => void,
 ): Promise<string | undefined> {
-  const links = await mkdtemp(join(directory, LINKS));
+  const links = await mkdtemp(join(directory, prefix));
   try {
     for (const name of names) link(join(directory, name), join(links, name));
     return links;

@@ -1,14 +1,15 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { collectNow } from "../conformance/context.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { engine } from "./engine.js";
-import { storedKey } from "./key-codec.js";
+import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
+import { openStore } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
 import type { StoredRange } from "./record-cursor.js";
-import { linkTables, removeLinks } from "./table-links.js";
+import { linkTables, releaseLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 import type { LiveTable } from "./version-edit.js";
 
@@ -78,6 +79,27 @@ test("a store finds its damage in the background and ends with it", async () => 
     await store.close();
     expect(linksLeft()).toEqual([]);
   });
+});
+
+test("damage in a table that LevelDB replaced before the check outlasts the run", async () => {
+  const copy = join(parent, "replaced");
+  cpSync(directory, copy, { recursive: true });
+  const { links } = (await linkTables(copy, tables))!;
+  const library = await openStore(copy);
+  // With a deletion beside each table, none is only moved.
+  for (const { smallest } of tables) await library.del(Buffer.concat([smallest, Buffer.of(0)]));
+  await library.compactRange(FIRST_KEY, LAST_KEY);
+  await library.close();
+  await releaseLinks(copy, links);
+  const kept = join(links, readdirSync(links).sort()[1]!);
+  const bytes = readFileSync(kept);
+  writeFileSync(kept, Buffer.from(bytes).fill(1, bytes.length >> 1, (bytes.length >> 1) + 4));
+  for (let start = 0; start < 2; start++) {
+    await expect(engine.open({ directory: copy })).rejects.toThrow(kept);
+  }
+  writeFileSync(kept, bytes);
+  await (await engine.open({ directory: copy })).close();
+  expect(readdirSync(copy)).not.toContain(basename(links));
 });
 
 test("without hard links a store is checked before it is opened", async () => {

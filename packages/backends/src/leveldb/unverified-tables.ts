@@ -15,8 +15,8 @@ import { type LiveTable, withBuffers } from "./version-edit.js";
  * whole as far as anybody can tell. So every one of them is checked, also when LevelDB has replaced
  * it; a hard link keeps it until then, however many there are, and takes no descriptor.
  *
- *     000012.ldb               LevelDB's name, which it removes when it has written the records anew
- *     unverified-x/000012.ldb  the same file; the name goes when the table is known to be whole
+ *     000012.ldb                    LevelDB's name, which it removes with the table
+ *     unverified-live-x/000012.ldb  the same file; the name goes when it is known to be whole
  *
  * Whoever reads before that checks what he reads. All blocks of these tables that can hold a key
  * being whole, LevelDB has the key right, whatever it has made of them since.
