@@ -9,12 +9,15 @@ FROM debian:bookworm-slim
 ADD kvorum-*-linux-*.tar.gz /opt/
 COPY packaging/container-start packaging/container-health /usr/local/bin/
 RUN cd /usr/local/bin \
-  && for command in kvorum kvorumctl kvorumutl; do ln -s /opt/kvorum-*/$command $command; done \
+  && set -- /opt/kvorum-* \
+  && { [ $# = 1 ] || { echo "keep one archive beside the Dockerfile, not those of $*"; false; }; } \
+  && for command in kvorum kvorumctl kvorumutl; do ln -s "$1/$command" $command; done \
   && groupadd --gid 2379 kvorum \
   && useradd --uid 2379 --gid 2379 --home-dir /var/lib/kvorum --no-create-home kvorum \
   && install --directory --owner kvorum --group kvorum --mode 700 /var/lib/kvorum
 
-USER kvorum
+# By number: Kubernetes refuses a name under runAsNonRoot.
+USER 2379:2379
 WORKDIR /var/lib/kvorum
 VOLUME /var/lib/kvorum
 EXPOSE 2379 2380

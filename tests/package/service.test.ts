@@ -77,10 +77,34 @@ test("a container listens to other members as it tells them to call", () => {
   }
 });
 
+test.each([
+  ["https", ["--advertise-client-urls", "https://a:2379"], {}],
+  ["https", ["--cert-file=a.pem"], {}],
+  ["https", ["-auto-tls"], {}],
+  ["https", [], { ETCD_CERT_FILE: "a.pem" }],
+  ["http", ["--auto-tls=false", "--peer-cert-file", "a.pem"], {}],
+  ["http", [], { ETCD_AUTO_TLS: "false", ETCD_CERT_FILE: "" }],
+])("a container listens to clients with %s after %j %j", (scheme, args, env) => {
+  expect(argumentsOf(args, env)).toContain(`--listen-client-urls=${scheme}://0.0.0.0:2379`);
+});
+
+test("an empty variable makes way for the container's flag", () => {
+  const env = { ETCD_DATA_DIR: "" };
+  expect(argumentsOf([], env, "printenv ETCD_DATA_DIR || echo unset")).toEqual(["unset"]);
+});
+
+test("the image's user is a number, which Kubernetes can tell from root", () => {
+  expect(read("Dockerfile")).toMatch(/^USER [1-9]\d*:\d+$/m);
+});
+
 /** What `kvorum` is given in a container that is run with `args`. */
-function argumentsOf(args: readonly string[], env: Record<string, string> = {}): string[] {
+function argumentsOf(
+  args: readonly string[],
+  env: Record<string, string> = {},
+  script = 'printf "%s\\n" "$@"',
+): string[] {
   const kvorum = join(folder, "kvorum");
-  writeFileSync(kvorum, '#!/bin/sh\nprintf "%s\\n" "$@"\n');
+  writeFileSync(kvorum, `#!/bin/sh\n${script}\n`);
   chmodSync(kvorum, 0o755);
   const { stdout, stderr } = spawnSync(join(root, "packaging", "container-start"), args, {
     encoding: "utf8",
