@@ -3,11 +3,13 @@
 // not before.
 const {
   constants,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
   readFileSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } = require("node:fs");
 const { createRequire, Module } = require("node:module");
@@ -22,6 +24,7 @@ const KEEP_AFTER_MS = 2_000;
  * @param {"long" | "short"} run a server's, or one whose end tells what code it takes
  */
 exports.start = (name, run) => {
+  if (process.pid === 1) endAtSignals();
   if (run === "long") takeBackHeapFlags();
   for (const fd of [1, 2]) useOwnPipe(fd, run);
   const file = join(__dirname, "commands", name);
@@ -47,6 +50,15 @@ exports.start = (name, run) => {
   }
   module.loaded = true;
 };
+
+/** The kernel drops a signal that process 1, as that of a container, does not handle. */
+function endAtSignals() {
+  for (const [signal, number] of Object.entries({ SIGINT: 2, SIGTERM: 15 })) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + number);
+    });
+  }
+}
 
 /**
  * The event loop's heap has its sizes by now. While the flags stand, they would override the smaller
@@ -125,11 +137,13 @@ function keepCode(script, file, run) {
     const begun = `${file}.${process.pid}`;
     try {
       mkdirSync(dirname(file), { recursive: true });
-      writeFileSync(begun, script.createCachedData());
+      // V8 takes the code unchecked: a part that a power loss left out would crash every start.
+      writeFileSync(begun, script.createCachedData(), { flush: true });
       // Whoever starts meanwhile finds all of it or nothing.
       renameSync(begun, file);
     } catch {
-      // The package belongs to somebody else: it works without.
+      // The package belongs to somebody else, or the disk is full: it works without.
+      if (existsSync(begun)) rmSync(begun);
     }
   };
   const timer = setTimeout(keep, KEEP_AFTER_MS).unref();
