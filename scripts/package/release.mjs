@@ -94,6 +94,10 @@ if [ "$(uname -sm)" != "Linux ${MACHINE}" ]; then
   echo "This archive of Kvorum is for Linux on ${MACHINE}, not for $(uname -sm): take the one for it" >&2
   exit 1
 fi
+case "$here" in *:*)
+  echo "$here has a colon, so its Node.js can't be put on the PATH: move the folder" >&2
+  exit 1 ;;
+esac
 for part in lib/node lib/node_modules/kvorum/${target}; do
   [ -x "$here/$part" ] && continue
   echo "$here/$part is missing: unpack the archive again" >&2
@@ -146,7 +150,9 @@ try {
   writeCommands();
   await warm();
   const archive = join(process.cwd(), `${name}.tar.gz`);
-  execFileSync("tar", ["--owner=0", "--group=0", "-C", stage, "-czf", archive, name]);
+  // Whatever the umask is here, a service's user must be able to run what root has unpacked.
+  const rights = ["--owner=0", "--group=0", "--mode=go+rX,go-w"];
+  execFileSync("tar", [...rights, "-C", stage, "-czf", archive, name]);
   console.log(archive);
 } finally {
   rmSync(stage, { recursive: true, force: true });

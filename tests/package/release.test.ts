@@ -1,10 +1,18 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.js";
 import { scratchDirectory } from "../support/processes.js";
 import { enterPage, startServedPage } from "../support/served-page.js";
@@ -26,9 +34,10 @@ describe.skipIf(!isForHere)("the archive", () => {
 
   beforeAll(async () => {
     const place = scratchDirectory("release");
-    await run(process.execPath, [join(root, "scripts/package/release.mjs")], { cwd: place });
+    const release = [process.execPath, join(root, "scripts/package/release.mjs")];
+    await run("sh", ["-c", 'umask 077; exec "$0" "$1"', ...release], { cwd: place });
     const [archive] = readdirSync(place);
-    await run("tar", ["-xzf", archive!], { cwd: place });
+    await run("tar", ["-xpzf", archive!], { cwd: place });
     folder = join(place, archive!.replace(".tar.gz", ""));
     const path = join(place, "path");
     mkdirSync(path);
@@ -79,6 +88,27 @@ describe.skipIf(!isForHere)("the archive", () => {
       server.kill();
       await once(server, "exit");
     }
+  });
+
+  test("can be read by every user, whatever the umask of its maker", async () => {
+    const { stdout } = await run("find", [
+      folder,
+      "-name",
+      "data",
+      "-prune",
+      "-o",
+      "!",
+      "-perm",
+      "-o=r",
+      "-print",
+    ]);
+    expect(stdout).toBe("");
+  });
+
+  test("refuses a folder whose name would hide its Node", async () => {
+    renameSync(folder, `${folder}:a`);
+    onTestFinished(() => renameSync(`${folder}:a`, folder));
+    await expect(run(`${folder}:a/kvorumctl`, ["version"], { env })).rejects.toThrow("has a colon");
   });
 
   test("has the licences of the runtime and of what is bundled", () => {
