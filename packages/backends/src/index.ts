@@ -1,3 +1,4 @@
+export { REPLACE_MEMBER } from "./common/replace-member.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.js";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BackendError } from "@kvorum/backends/define";
+import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
 
 const FILE = "CLOSED";
 
@@ -26,7 +26,7 @@ export function checkMark(directory: string): void {
   if (hashOf(path) === hash) return;
   throw new BackendError(
     "CORRUPT",
-    `${path} has changed since the store was closed: restore from a snapshot or from the peers`,
+    `${path} has changed since the store was closed: ${REPLACE_MEMBER}`,
   );
 }
 

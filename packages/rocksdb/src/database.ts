@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
-import { BackendError, BUCKETS, type Bucket } from "@kvorum/backends/define";
+import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
 import { checkMark, removeMark, writeMark } from "./closed-mark.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");
@@ -46,7 +46,7 @@ export async function openDatabase(
     const message = (error as Error).message;
     // The file OPTIONS-…, which has no checksum.
     if (!/persisted .*options/.test(message)) throw error;
-    const text = `${directory}: ${message}; restore from a snapshot or from the peers`;
+    const text = `${directory}: ${message}; ${REPLACE_MEMBER}`;
     throw new BackendError("CORRUPT", text, { cause: error });
   }
 }

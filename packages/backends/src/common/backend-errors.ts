@@ -1,5 +1,6 @@
 import { messageOf } from "@kvorum/base";
 import { BackendError, type BackendErrorCode } from "../port.js";
+import { REPLACE_MEMBER } from "./replace-member.js";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and
@@ -28,7 +29,7 @@ function describe(
 const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
   IO: "the medium or the engine failed",
   NO_SPACE: "no space is left; free some and start again",
-  CORRUPT: "the stored data are damaged; restore from a snapshot or from the peers",
+  CORRUPT: `the stored data are damaged; ${REPLACE_MEMBER}`,
   CLOSED: "the store is closed",
   LOCKED: "in use by another process",
   ENGINE: "the engine can't be used",

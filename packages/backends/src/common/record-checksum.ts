@@ -2,6 +2,7 @@ import { asBuffer } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
 import { BackendError, type Bucket } from "../port.js";
 import { BUCKET_IDS } from "./bucket-id.js";
+import { REPLACE_MEMBER } from "./replace-member.js";
 
 /**
  * Every persistent engine stores a value with four more bytes:
@@ -104,7 +105,7 @@ export function damagedRecord(file: string, bucket: Bucket, key: Uint8Array): Ba
   return new BackendError(
     "CORRUPT",
     `${file}: the record ${shown} of bucket "${bucket}" is damaged (wrong checksum); ` +
-      "restore this member from a snapshot or from its peers",
+      REPLACE_MEMBER,
   );
 }
 

@@ -1,3 +1,4 @@
+export { REPLACE_MEMBER } from "../common/replace-member.js";
 export {
   type Backend,
   BackendError,

@@ -1,6 +1,7 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { type KnownForm, openByForm } from "../common/open-by-form.js";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import type { FastEngine } from "../fast-paths.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
 import { type Backend, BackendError, type OpenOptions } from "../port.js";
@@ -135,8 +136,8 @@ function explainOpen(error: BackendError, directory: string): BackendError {
   }
   return new BackendError(
     "CORRUPT",
-    `${directory}: a file that the store names is missing, or its name is damaged; restore this ` +
-      `member from a snapshot or from its peers: ${error.message}`,
+    `${directory}: a file that the store names is missing, or its name is damaged; ` +
+      `${REPLACE_MEMBER}: ${error.message}`,
     { cause: error },
   );
 }

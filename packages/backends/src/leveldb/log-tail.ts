@@ -1,3 +1,4 @@
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import {
   endOfBlock,
@@ -53,8 +54,7 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
 export function damagedLog(file: string, at: number): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${file}: the log is damaged at byte ${at}; ` +
-      "restore this member from a snapshot or from its peers",
+    `${file}: the log is damaged at byte ${at}; ${REPLACE_MEMBER}`,
   );
 }
 

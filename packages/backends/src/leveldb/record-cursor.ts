@@ -1,3 +1,4 @@
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 
 /**
@@ -159,8 +160,7 @@ export class RecordMerge {
   #outOfOrder(): Error {
     return new BackendError(
       "CORRUPT",
-      `${this.#directory}: records are out of the order of their keys; ` +
-        "restore this member from a snapshot or from its peers",
+      `${this.#directory}: records are out of the order of their keys; ${REPLACE_MEMBER}`,
     );
   }
 

@@ -1,5 +1,6 @@
 import { fstatSync, readSync } from "node:fs";
 import { crc32c } from "@node-rs/crc32";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import { unmask } from "./masked-checksum.js";
 import { inflateSnappy } from "./snappy.js";
@@ -192,7 +193,6 @@ export function readAt(descriptor: number, position: number, length: number): Bu
 export function damaged(file: string, part: string): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${file}: the ${part} is damaged (wrong checksum); ` +
-      "restore this member from a snapshot or from its peers",
+    `${file}: the ${part} is damaged (wrong checksum); ${REPLACE_MEMBER}`,
   );
 }

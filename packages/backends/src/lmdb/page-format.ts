@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { otherFormat } from "../common/other-format.js";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 
 /** What a tree says of itself. */
@@ -110,8 +111,7 @@ function readMeta(path: string, bytes: Buffer, position: number): Meta {
   if (!isMeta) {
     throw new BackendError(
       "CORRUPT",
-      `${path}: the meta page at byte ${position} is damaged; ` +
-        "restore this member from a snapshot or from its peers",
+      `${path}: the meta page at byte ${position} is damaged; ${REPLACE_MEMBER}`,
     );
   }
   return {

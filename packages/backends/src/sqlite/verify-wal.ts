@@ -1,4 +1,5 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import { JournalPages } from "./journal-pages.js";
 import {
@@ -141,7 +142,7 @@ class Journal {
     return new BackendError(
       "CORRUPT",
       `${this.#path}: the journal is damaged at byte ${at}, before commits that are whole; ` +
-        "restore this member from a snapshot or from its peers",
+        REPLACE_MEMBER,
     );
   }
 }

@@ -1,4 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import { FrameIndex } from "./frame-index.js";
 import {
@@ -78,8 +79,7 @@ export class WalFrames {
   #damaged(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the journal is damaged at byte ${at}; ` +
-        "restore this member from a snapshot or from its peers",
+      `${this.#path}: the journal is damaged at byte ${at}; ${REPLACE_MEMBER}`,
     );
   }
 }

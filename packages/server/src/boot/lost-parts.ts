@@ -1,4 +1,5 @@
 // Starts whose engine and log don't belong together. All throw StorageError.
+import { REPLACE_MEMBER } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
 import type { Position } from "../state/position.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
@@ -13,7 +14,7 @@ export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Po
     "NOT_FOUND",
     `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
       "the log is kept elsewhere, name that place with --wal-dir; if it was lost, remove this " +
-      "member and add it again, or restore a snapshot. Nothing was changed.",
+      "member and add it again, or restore the whole cluster from a snapshot. Nothing was changed.",
     { path: walDirectory },
   );
 }
@@ -54,8 +55,8 @@ export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): 
   return new StorageError(
     "NOT_FOUND",
     `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
-      "or their disk is not mounted, put them in the place of the new ones there. Otherwise restore " +
-      "a snapshot, or remove this member and add it again.",
+      "or their disk is not mounted, put them in the place of the new ones there. Otherwise " +
+      `${REPLACE_MEMBER}.`,
     { path: engineDirectory, cause },
   );
 }

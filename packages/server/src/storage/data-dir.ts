@@ -273,7 +273,8 @@ function wrongEngine(paths: DataDirPaths, owner: string, engine: string): Storag
     `${paths.path} holds data of the storage engine "${owner}", but --backend is ` +
     `"${engine}". Start with ${flagFor(owner)}; or, to change the engine, save a snapshot ` +
     "(kvorumctl snapshot save FILE) and restore it into a new directory " +
-    `(kvorumutl snapshot restore FILE --backend ${engine} --data-dir DIR). Nothing was changed.`;
+    `(kvorumutl snapshot restore FILE --backend ${engine} --data-dir DIR). One member of several ` +
+    "is removed and added again instead. Nothing was changed.";
   return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
 }
 

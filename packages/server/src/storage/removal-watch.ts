@@ -1,3 +1,4 @@
+import { REPLACE_MEMBER } from "@kvorum/backends";
 import { type Clock, type FileSystem, rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import { StorageError } from "./storage-error.js";
@@ -56,7 +57,7 @@ export class RemovalWatch {
     this.stop();
     const message =
       `${path} was removed or moved while this member ran, so what it writes would be lost. Put it ` +
-      "back and start again; else restore this member from a snapshot or from its peers";
+      `back and start again; else ${REPLACE_MEMBER}`;
     this.#options.onFault(new StorageError("NOT_FOUND", message, { path }));
   }
 

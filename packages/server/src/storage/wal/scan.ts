@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { WireError } from "@kvorum/api";
+import { REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import { crc32c } from "../crc32c.js";
 import { SECTOR_BYTES } from "../limits.js";
@@ -62,9 +63,7 @@ export function damagedLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
 ): StorageError {
-  const advice =
-    "the log is damaged in a place that power loss does not explain; " +
-    "remove this member and add it again, or restore it from a snapshot";
+  const advice = `the log is damaged in a place that power loss does not explain; ${REPLACE_MEMBER}`;
   const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}`;
   return new StorageError("CORRUPT", message, place);
 }

@@ -1,0 +1,6 @@
+/**
+ * The remedy for a member whose files are lost or damaged. A snapshot is none for one member of
+ * several: a restore begins a new log, and beside the old one the member would apply entries twice.
+ */
+export const REPLACE_MEMBER =
+  "remove this member and add it again, or restore the whole cluster from a snapshot";
