@@ -21,26 +21,29 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          // Members, clusters, engines: much of it waits for disks and elections.
           name: "processes",
-          include: [...ENGINES, "bench/src/**/*.test.ts", "tests/**/*.test.ts"],
-          maxWorkers: 3,
-          sequence: { groupOrder: 0 },
+          include: ["bench/src/**/*.test.ts", "tests/**/*.test.ts"],
         },
       },
       {
         extends: true,
+        // They mock modules, and count what native libraries hold.
+        test: { name: "stores", include: ENGINES, isolate: true },
+      },
+      {
+        extends: true,
         test: {
-          // A new process for each file would take as long as its tests do.
           name: "units",
           include: ["packages/*/src/**/*.test.ts"],
           exclude: ENGINES,
-          isolate: false,
-          maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },
       },
     ],
+    // To import everything anew for each file would take as long as most of their tests do.
+    isolate: false,
+    // One more than cores in CI: much of it waits for disks and elections.
+    maxWorkers: 3,
     setupFiles: ["tests/support/require-assertions.ts", "tests/support/end-children.ts"],
     sequence: { sequencer: SlowestFirst },
     testTimeout: 60_000,

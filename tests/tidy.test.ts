@@ -33,7 +33,7 @@ const SERVER_LAYERS = [
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
   ...["corruption", "membership", "boot", "gateway", "rpc", "member", "ui", "serve"],
-  ...["embed", "process", "main", "index"],
+  ...["embed", "released-options", "process", "main", "index"],
 ];
 
 const LINES_MAX = 400;

@@ -34,7 +34,8 @@ function diskAt(directory: string): PowerDisk {
 async function fill(rpc: Rpc): Promise<number> {
   const prng = createPrng(1);
   for (let i = 0; i < PUTS; i++) {
-    const value = Buffer.from(Uint8Array.from({ length: VALUE_BYTES }, () => prng.below(256)));
+    const words = new Uint32Array(VALUE_BYTES / 4).map(() => prng.below(2 ** 32));
+    const value = Buffer.from(words.buffer);
     await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
   }
   return hashOf(rpc);

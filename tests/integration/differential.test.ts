@@ -49,7 +49,7 @@ needsEtcd(
     console.log(`differential test: KVORUM_SEED=${seed}`);
     const servers = await Promise.all([
       startEtcd(etcd!),
-      ...ENGINES.map((engine) => startKvorum(engine)),
+      ...ENGINES.map((engine) => startKvorum(engine, { args: ["--unsafe-no-fsync"] })),
     ]);
     const [theirs, ...ours] = servers.map(({ endpoint }) => new Rpc(endpoint)) as [Rpc, ...Rpc[]];
     try {

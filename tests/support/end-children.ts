@@ -1,5 +1,12 @@
-import { afterAll } from "vitest";
+import { afterAll, vi } from "vitest";
 import { endChildren } from "./children.js";
+import { removeScratch } from "./scratch.js";
 
 // A suite whose `beforeAll` fails has no handle of what it had started until then.
-afterAll(endChildren);
+afterAll(async () => {
+  // The next file may run in this process.
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  await endChildren();
+  removeScratch();
+});

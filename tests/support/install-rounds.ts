@@ -11,6 +11,7 @@ const VALUE_BYTES_MAX = 900;
 /** More entries than the leader keeps: who missed them needs a snapshot. */
 const ENTRIES_BEYOND_LOG = 250;
 const WRITERS = 6;
+const WRITER_REST_MS = 100;
 const WRITE_DEADLINE_MS = 3_000;
 const FILL_DEADLINE_MS = 60_000;
 const CAUGHT_UP_WITHIN_MS = 120_000;
@@ -146,7 +147,7 @@ async function oneRound(rounds: Rounds, round: number): Promise<void> {
 async function killIn(
   moment: Moment,
   victim: ClusterMember,
-  { prng, report, kill }: Rounds,
+  { load, prng, report, kill }: Rounds,
 ): Promise<void> {
   const { line, delayMsMax } = MOMENTS[moment];
   const deadline = Date.now() + PHASE_WITHIN_MS;
@@ -156,7 +157,7 @@ async function killIn(
     if (Date.now() > deadline) throw new Error(`${victim.name} never came to "${line}"`);
     await sleep(1);
   }
-  await sleep(prng.below(delayMsMax));
+  await load.hurried(() => sleep(prng.below(delayMsMax)));
   if (!victim.isRunning) throw new Error(`${victim.name} ended by itself`);
   countInstall(victim, report);
   report.kills[moment]++;
@@ -182,6 +183,8 @@ class ScatteredLoad {
   readonly #prng: Prng;
   #writers: Promise<void>[] = [];
   #isStopped = true;
+  /** At full speed only while a test waits for writes or for the moment of a kill. */
+  #isHurried = false;
   acknowledged = 0;
 
   constructor(cluster: TestCluster, prng: Prng) {
@@ -213,9 +216,18 @@ class ScatteredLoad {
 
   async progress(writes: number): Promise<void> {
     const goal = this.acknowledged + writes;
-    await eventually(`${writes} writes`, CAUGHT_UP_WITHIN_MS, async () =>
-      this.acknowledged >= goal ? true : undefined,
+    await this.hurried(() =>
+      eventually(`${writes} writes`, CAUGHT_UP_WITHIN_MS, async () =>
+        this.acknowledged >= goal ? true : undefined,
+      ),
     );
+  }
+
+  async hurried(wait: () => Promise<unknown>): Promise<void> {
+    this.#isHurried = true;
+    await wait().finally(() => {
+      this.#isHurried = false;
+    });
   }
 
   async #run(place: number): Promise<void> {
@@ -226,6 +238,7 @@ class ScatteredLoad {
         if (member === undefined) throw new Error("no member runs");
         await this.#write(member);
         this.acknowledged++;
+        if (!this.#isHurried) await sleep(WRITER_REST_MS);
       } catch {
         place++;
         await sleep(20);

@@ -1,13 +1,14 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
-import { afterAll } from "vitest";
 import { owned } from "./children.js";
 import { lastingPort } from "./cluster-ports.js";
 import { Rpc } from "./rpc.js";
+import { scratchDirectory } from "./scratch.js";
+
+export { scratchDirectory };
 
 /** Servers as real processes on free loopback ports, ended by their own handle. */
 
@@ -22,20 +23,6 @@ export interface ServerProcess {
   /** Resolves to the exit code, or null when a signal ended it. */
   readonly exited: Promise<number | null>;
   stop(signal?: NodeJS.Signals): Promise<void>;
-}
-
-const scratch: string[] = [];
-// Registered first, so it runs last: what works in the directories has ended by then. The process
-// of a test file is ended by a signal, so its own end would be too late.
-afterAll(() => {
-  for (const directory of scratch.splice(0)) rmSync(directory, { recursive: true, force: true });
-});
-
-/** A directory that goes when the test file is done. */
-export function scratchDirectory(name: string): string {
-  const directory = mkdtempSync(join(tmpdir(), `kvorum-${name}-`));
-  scratch.push(directory);
-  return directory;
 }
 
 /** A server that was started and may not serve yet, or never will. */
