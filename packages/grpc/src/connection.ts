@@ -14,6 +14,7 @@ import type { Http2Handler } from "./http2-exchange.js";
 import { Keepalive } from "./keepalive.js";
 import { MessageReceiver } from "./message-receiver.js";
 import { PingAnswers } from "./ping-answers.js";
+import { QueueRoom } from "./queue-room.js";
 import type { Backlog, Reader, ReadFrom } from "./reading-turns.js";
 import { RequestReceiver } from "./request-receiver.js";
 import { Sender } from "./sender.js";
@@ -47,6 +48,7 @@ export class Connection implements Reader {
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
   readonly #socket: Socket;
+  readonly #room: QueueRoom;
   readonly #parser: FrameParser;
   readonly #requests: RequestReceiver;
   readonly #messages: MessageReceiver;
@@ -67,10 +69,11 @@ export class Connection implements Reader {
     const { clock, limits } = context;
     this.#socket = socket;
     this.context = context;
-    this.peer = { socket, address: formatAddress(socket), state: undefined };
     this.nowMs = clock.nowMs();
     this.guard = new FloodGuard(limits, this.nowMs);
     this.sender = new Sender(this, context);
+    this.#room = new QueueRoom(this.sender, limits.queuedReplySoftBytesMax);
+    this.peer = { socket, address: formatAddress(socket), room: this.#room, state: undefined };
     this.window = new ConnectionWindow(this.sender.output, limits, () => this.wake());
     this.#messages = new MessageReceiver(context, this.sender, {
       wake: () => this.wake(),
@@ -116,6 +119,7 @@ export class Connection implements Reader {
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     const { sender } = this;
     const bytes = mayPump ? sender.pump() : 0;
+    this.#room.look();
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
@@ -205,6 +209,7 @@ export class Connection implements Reader {
     this.sender.dropQueue(stream);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
+    this.#room.look();
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 

@@ -13,6 +13,7 @@ export {
   type MethodTable,
   type Peer,
   type ReplyPieces,
+  type ReplyRoom,
   type SplicedMessage,
   Status,
   type StatusCode,

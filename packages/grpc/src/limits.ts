@@ -43,9 +43,9 @@ export interface TransportLimits {
   /** Received bytes of unfinished or undelivered messages, a connection; more fails the call. */
   readonly heldReceiveBytesMax: number;
   /**
-   * Reply bytes queued for one connection above which new streams are REFUSED_STREAM. Those of a method
-   * that `isRefusedLast` are taken up to half the way to the hard limit: behind a proxy the connection
-   * is that of many clients, and the reads of some must not fail the writes of others.
+   * Reply bytes queued for one connection above which its `ReplyRoom` is short, and new streams are
+   * REFUSED_STREAM. Those of a method that `isRefusedLast` are taken up to half the way to the hard
+   * limit: behind a proxy the connection is that of many clients, and some must not fail the others.
    */
   readonly queuedReplySoftBytesMax: number;
   /** Reply bytes queued for one connection above which it is closed: a reader that stands still. */

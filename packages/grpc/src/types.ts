@@ -44,7 +44,17 @@ export interface Peer {
   readonly socket: Socket;
   /** "address:port" for logs. */
   readonly address: string;
+  /** Absent where replies share no queue. */
+  readonly room?: ReplyRoom;
   state: unknown;
+}
+
+/** Lets a handler put off a long reply while the client has much else to take. */
+export interface ReplyRoom {
+  /** More than `queuedReplySoftBytesMax` is queued. */
+  readonly isShort: boolean;
+  /** While it is short: calls back once when it is no more, at the connection's end at the latest. */
+  whenFree(callback: () => void): void;
 }
 
 /** What unary and streaming calls share. */

@@ -8,37 +8,66 @@ interface Line<T> {
  * A queue in which clients take turns, whatever each of them has waiting: who asks for one thing is
  * served soon beside one who asks for ten thousand.
  */
-export class FairQueue<T> {
+export class FairQueue<T, Client extends object = object> {
   /** In the order of their turns. */
-  readonly #lines = new Map<object, Line<T>>();
+  readonly #lines = new Map<Client, Line<T>>();
+  /** Those who sit out. What they have waiting is no part of `size`. */
+  readonly #aside = new Map<Client, Line<T>>();
   /** Stands before the first of them. A new one would walk over the places of all that are gone. */
-  #turns: Iterator<[object, Line<T>], undefined> | undefined;
+  #turns: Iterator<[Client, Line<T>], undefined> | undefined;
   #size = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  has(client: object): boolean {
+  has(client: Client): boolean {
     return this.#lines.has(client);
   }
 
-  add(client: object, item: T): void {
+  add(client: Client, item: T): void {
+    const aside = this.#aside.get(client);
+    if (aside !== undefined) {
+      aside.items.push(item);
+      return;
+    }
     const line = this.#lines.get(client);
     if (line === undefined) this.#lines.set(client, { items: [item], head: 0 });
     else line.items.push(item);
     this.#size++;
   }
 
-  /** The oldest of the client whose turn it is. */
-  take(): T | undefined {
+  /**
+   * The oldest of the client whose turn it is.
+   * @param sitsOut true takes nothing, and gives that client no turn until `rejoin`
+   */
+  take(sitsOut?: (client: Client) => boolean): T | undefined {
     if (this.#lines.size === 0) return undefined;
     this.#turns ??= this.#lines.entries();
     const [client, line] = this.#turns.next().value!;
     this.#lines.delete(client);
+    if (sitsOut?.(client)) {
+      this.#aside.set(client, line);
+      this.#size -= lengthOf(line);
+      return undefined;
+    }
     const item = this.#shift(line);
     if (line.head < line.items.length) this.#lines.set(client, line);
     return item;
+  }
+
+  /** How much a client has waiting while it sits out. */
+  asideOf(client: Client): number {
+    const line = this.#aside.get(client);
+    return line === undefined ? 0 : lengthOf(line);
+  }
+
+  /** Of a client that sits out. */
+  rejoin(client: Client): void {
+    const line = this.#aside.get(client)!;
+    this.#aside.delete(client);
+    this.#lines.set(client, line);
+    this.#size += lengthOf(line);
   }
 
   /** Takes out what stands first in a client's line as long as `isStale`, and hands it over. */
@@ -63,6 +92,10 @@ export class FairQueue<T> {
     }
     return item;
   }
+}
+
+function lengthOf({ items, head }: Line<unknown>): number {
+  return items.length - head;
 }
 
 /** Places that are free are given back in pieces of this many at least. */

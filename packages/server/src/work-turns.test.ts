@@ -53,3 +53,20 @@ test("what a read throws reaches who waits for it", async () => {
   clock.advance(0);
   await expect(failing).rejects.toThrow("compacted");
 });
+
+test("a client without room for replies sits out, and then goes on in its order", () => {
+  const { clock, begun, ask } = serve(0);
+  const frees: (() => void)[] = [];
+  const room = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
+  const peer = { room };
+  ask("first", caller(peer));
+  ask("other");
+  clock.advance(0);
+  ask("second", caller(peer));
+  clock.advance(0);
+  expect([begun, frees.length]).toEqual([["other"], 1]);
+  room.isShort = false;
+  frees[0]!();
+  clock.advance(0);
+  expect(begun).toEqual(["other", "first", "second"]);
+});

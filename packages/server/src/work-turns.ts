@@ -1,9 +1,11 @@
+import { apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
+import type { Peer } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
 /** For whom something is done. */
 export interface Waiter {
-  readonly peer: object;
+  readonly peer: Pick<Peer, "room">;
   /** Nobody waits any more. */
   readonly cancelled: boolean;
 }
@@ -11,17 +13,20 @@ export interface Waiter {
 /** Work under way that takes several turns of the event loop, some milliseconds in each. */
 const UNDER_WAY_MAX = 16;
 
+/** Calls that wait for room on one connection, with those given up. Source: its `openStreamsMax`. */
+const WITHOUT_ROOM_MAX = 65_536;
+
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
 
 /**
  * Bounds long work for clients: how much of it begins in one turn of the event loop, and how many
  * pieces are under way. The rest waits. Clients take turns, and work for one that gave up is never
- * begun.
+ * begun. A client whose connection has no room for replies sits out until it has.
  */
 export class WorkTurns {
   readonly #clock: Clock;
-  readonly #waiting = new FairQueue<() => void>();
+  readonly #waiting = new FairQueue<() => void, Waiter["peer"]>();
   #underWay = 0;
   #spentMs = 0;
   #isScheduled = false;
@@ -30,9 +35,16 @@ export class WorkTurns {
     this.#clock = clock;
   }
 
-  /** @param work what it throws is thrown here, or rejects the promise */
+  /**
+   * @param work what it throws is thrown here, or rejects the promise; it should queue its reply, too,
+   *   so that the next one sees what room is left
+   * @throws ApiError tooManyRequests
+   */
   run<T>(call: Waiter, work: () => T | Promise<T>): T | Promise<T> {
-    if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
+    if (call.peer.room?.isShort) {
+      if (this.#waiting.asideOf(call.peer) >= WITHOUT_ROOM_MAX) throw apiError("tooManyRequests");
+      this.#schedule();
+    } else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
     return new Promise((resolve, reject) => {
       this.#waiting.add(call.peer, () => {
         if (call.cancelled) return;
@@ -68,10 +80,19 @@ export class WorkTurns {
     this.#clock.soon(this.#turn);
   }
 
+  readonly #lacksRoom = (peer: Waiter["peer"]): boolean => {
+    if (!peer.room?.isShort) return false;
+    peer.room.whenFree(() => {
+      this.#waiting.rejoin(peer);
+      this.#schedule();
+    });
+    return true;
+  };
+
   readonly #turn = (): void => {
     this.#isScheduled = false;
     this.#spentMs = 0;
-    while (this.#waiting.size > 0 && this.#mayBegin) this.#waiting.take()?.();
+    while (this.#waiting.size > 0 && this.#mayBegin) this.#waiting.take(this.#lacksRoom)?.();
     // With too many under way, the end of one of them goes on here.
     if (this.#waiting.size > 0 && this.#underWay < UNDER_WAY_MAX) this.#schedule();
   };

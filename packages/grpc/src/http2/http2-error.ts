@@ -30,6 +30,11 @@ export class Http2Error extends Error {
     super(reason);
     this.errorCode = errorCode;
   }
+
+  /** Whether the far end went beyond a limit, as a working client may. */
+  get isOfLimit(): boolean {
+    return this.errorCode === ErrorCode.ENHANCE_YOUR_CALM;
+  }
 }
 
 export function protocolError(reason: string): Http2Error {

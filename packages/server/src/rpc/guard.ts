@@ -46,8 +46,8 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
   const observer = calls.observerOf(path, method.kind);
-  // Clients ask again for a range that is refused, and not for a write.
-  const isRefusedLast = !path.startsWith(RANGE);
+  // A range waits for room. A stream can't: its client may read it before those that fill the queue.
+  const isRefusedLast = path !== `${RANGE}Stream`;
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;
     observer.begun(metadata.get("client-api-version"));

@@ -273,16 +273,28 @@ class KeyRead implements ReadOwner, GatheredRead {
   }
 
   #answer(): void {
-    const { replier, opened } = this.#options;
+    const { replier, opened, readTurns } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
+    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && this.#call.peer.room?.isShort) {
+      this.#answerLater(readTurns);
+      return;
+    }
     replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
+  }
+
+  /** Apart from `#answer`, which would make a context for the closure at each call. */
+  #answerLater(turns: WorkTurns): void {
+    inTurn(this.#call, turns, () => this.fetched());
   }
 
   failed(error: ApiError): void {
     fail(this.#call, error);
   }
 }
+
+/** So short a record waits for no room: on all streams of a connection they come to 256 MiB. */
+const ALWAYS_SENT_BYTES = 4_096;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -335,7 +347,7 @@ class StoreRead<Request> implements ReadOwner {
     if (this.#call.cancelled) return;
     try {
       if (this.#options.identities.areNeeded) this.#readPermitted();
-      else answer(this.#call, this.#options.replier, this.#read());
+      else this.#read((response) => this.#options.replier.respond(this.#call, response));
     } catch (error) {
       failRead(this.#call, error);
     }
@@ -345,11 +357,14 @@ class StoreRead<Request> implements ReadOwner {
     fail(this.#call, error);
   }
 
-  #read(): RawResponse | Promise<RawResponse> {
-    const { readTurns, opened } = this.#options;
-    return readTurns.run(this.#call, () =>
-      this.#query.read(opened.store, this.#request, this.#call),
-    );
+  /** Short reads answer at once; long ones give other requests a turn and answer later. */
+  #read(answer: (response: RawResponse) => void): void {
+    const call = this.#call;
+    inTurn(call, this.#options.readTurns, () => {
+      const response = this.#query.read(this.#options.opened.store, this.#request, call);
+      if (!(response instanceof Promise)) return answer(response);
+      return response.then((late) => (call.cancelled ? undefined : answer(late)));
+    });
   }
 
   #readPermitted(): void {
@@ -359,25 +374,13 @@ class StoreRead<Request> implements ReadOwner {
       identities,
       replier,
       refusal: (who) => this.#query.refusal(refusals, who, this.#request),
-      read: () => this.#read(),
+      read: (answer) => this.#read(answer),
     });
   }
 }
 
-/** Short reads answer at once; long ones give other requests a turn and answer later. */
-function answer(
-  call: UnaryCall,
-  replier: Replier,
-  response: RawResponse | Promise<RawResponse>,
-): void {
-  if (!(response instanceof Promise)) {
-    replier.respond(call, response);
-    return;
-  }
-  response.then(
-    (late) => {
-      if (!call.cancelled) replier.respond(call, late);
-    },
-    (error: unknown) => failRead(call, error),
-  );
+/** @throws what `work` throws at once; what it throws later fails the call */
+function inTurn(call: UnaryCall, turns: WorkTurns, work: () => void | Promise<void>): void {
+  const done = turns.run(call, work);
+  if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }

@@ -4,7 +4,7 @@ import { refuse } from "../auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { AuthStore } from "../auth/auth-store.js";
 import type { Identities } from "./identities.js";
-import { failRead, type Replier } from "./reply.js";
+import type { Replier } from "./reply.js";
 
 /**
  * Serves a read with authentication on: the caller is asked for, then what the caller may read, and
@@ -19,21 +19,16 @@ export function answerPermitted(
     readonly identities: Identities;
     readonly replier: Replier;
     readonly refusal: (who: AuthInfo) => ApiErrorName | undefined;
-    readonly read: () => RawResponse | Promise<RawResponse>;
+    /** Reads, now or later, and fails the call itself with what comes later. */
+    readonly read: (answer: (response: RawResponse) => void) => void;
   },
 ): void {
   const { auth, identities, replier, refusal, read } = context;
   identities.identify(call, (who = NOBODY) => {
     refuse(refusal(who));
-    const answer = (response: RawResponse) => {
+    read((response) => {
       refuse(auth.staleRefusal(who));
       replier.respond(call, response);
-    };
-    const response = read();
-    if (response instanceof Promise) {
-      response.then(answer).catch((error: unknown) => failRead(call, error));
-    } else {
-      answer(response);
-    }
+    });
   });
 }

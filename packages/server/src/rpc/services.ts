@@ -178,8 +178,11 @@ function serve(
     maxReceiveMessageBytes: messageBytesMax,
     concurrentStreamsMax: member.concurrentStreamsMax,
     keepalive: member.keepalive,
-    onError: (peer, error) =>
-      logger.debug("a client broke the protocol", { remote: peer.address, error: error.message }),
+    onError: (peer, error) => {
+      const fields = { remote: peer.address, error: error.message };
+      if (error.isOfLimit) logger.warn("closed a client's connection at a limit", fields);
+      else logger.debug("a client broke the protocol", fields);
+    },
   });
   return { grpc, gateway };
 }
