@@ -7,17 +7,28 @@ export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): strin
   const bytes = typeof text === "string" ? Buffer.from(text) : Buffer.from(text);
   let quoted = "";
   for (let i = 0; i < bytes.length; ) {
+    const start = i;
+    while (i < bytes.length && isPlain(bytes[i]!)) i++;
+    if (i > start) {
+      quoted += bytes.toString("latin1", start, i);
+      continue;
+    }
     const size = runeSize(bytes, i);
     if (size === 0) {
       quoted += `\\x${hex(bytes[i]!, 2)}`;
       i++;
       continue;
     }
-    const rune = bytes.toString("utf8", i, i + size);
+    const rune = size === 1 ? String.fromCharCode(bytes[i]!) : bytes.toString("utf8", i, i + size);
     quoted += rune === mark ? `\\${mark}` : escaped(rune);
     i += size;
   }
   return mark + quoted + mark;
+}
+
+/** Printable ASCII, but for quotation marks and the backslash. */
+function isPlain(byte: number): boolean {
+  return byte >= 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x27 && byte !== 0x5c;
 }
 
 /** Bytes of the UTF-8 character at `at`; 0 when there is none. */

@@ -15,6 +15,7 @@ export {
 export type { Clock, Timer } from "./clock.js";
 export { type DecodedPem, decodePem, type PemContent } from "./decode-pem.js";
 export { type DecodedText, decodeText, markOf } from "./decode-text.js";
+export { Fifo } from "./fifo.js";
 export type { File, FileStat, FileSystem, OpenMode } from "./file-system.js";
 export type {
   ClusterId,
@@ -25,6 +26,7 @@ export type {
   MemberId,
   Term,
 } from "./flavor.js";
+export { GatheredBytes } from "./gathered-bytes.js";
 export { goDuration } from "./go-duration.js";
 export { goQuote, runeSize } from "./go-quote.js";
 export { isPeerUrl } from "./is-peer-url.js";
@@ -42,6 +44,7 @@ export {
 } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
 export { syncNames, syncPath } from "./sync-names.js";
+export { TimeHeap } from "./time-heap.js";
 export { hasTypographicQuotes, withPlainDashes } from "./typography.js";
 export {
   VARINT_BYTES_MAX,

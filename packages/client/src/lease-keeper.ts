@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Timer } from "@kvorum/base";
+import { Fifo } from "@kvorum/base";
 import { type ClientError, closedError } from "./client-error.js";
-import { Fifo } from "./fifo.js";
 import { LastingStream } from "./lasting-stream.js";
 import { limits } from "./limits.js";
 import { method, whyUnsendable } from "./method.js";

@@ -1,7 +1,7 @@
 import { status as GrpcStatus } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
+import { Fifo } from "@kvorum/base";
 import { ClientError, closedError } from "./client-error.js";
-import { Fifo } from "./fifo.js";
 import { LastingStream } from "./lasting-stream.js";
 import { method, whyUnsendable } from "./method.js";
 import { received, type WatchResponse } from "./responses.js";

@@ -1,3 +1,4 @@
+import { Fifo } from "@kvorum/base";
 import type { ConnectionWindow } from "./connection-window.js";
 import { inflateMessage } from "./gzip.js";
 import { writeWindowUpdate } from "./http2/frame-writer.js";
@@ -119,7 +120,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     if (stream.head.method!.kind === "unary") {
       stream.request = message;
     } else if (stream.paused || stream.inbox !== undefined) {
-      stream.inbox ??= [];
+      stream.inbox ??= new Fifo();
       stream.inbox.push(message);
       this.#hold(stream, message.length);
     } else {

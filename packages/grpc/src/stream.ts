@@ -1,3 +1,4 @@
+import type { Fifo } from "@kvorum/base";
 import type { DeadlineEntry } from "./deadline-wheel.js";
 import { REPLY_BYTES_MAX } from "./limits.js";
 import type { MessageReader } from "./message-reader.js";
@@ -91,7 +92,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   /** The message of a unary call, until the client's END_STREAM. */
   request: Buffer | undefined = undefined;
   /** Messages that came while the handler had paused. */
-  inbox: Buffer[] | undefined = undefined;
+  inbox: Fifo<Buffer> | undefined = undefined;
   paused = false;
   /** `inbox` is being worked off. */
   delivering = false;

@@ -1,4 +1,5 @@
 import type { LogIndex } from "@kvorum/base";
+import { Fifo } from "@kvorum/base";
 import { noEntries, payloadBytes } from "./messages.js";
 import type { RaftLog } from "./raft-log.js";
 import type { Backlog, RawNodeOptions } from "./raw-node.js";
@@ -20,7 +21,7 @@ export class Delivery {
   readonly #batchBytesMax: number;
   readonly #backlog: Backlog | undefined;
   /** Batches that the application has, oldest first. */
-  readonly #applying: { readonly last: LogIndex; readonly bytes: number }[] = [];
+  readonly #applying = new Fifo<{ readonly last: LogIndex; readonly bytes: number }>();
   #applyingBytes = 0;
   /** Read back and not yet delivered. */
   #readBack: readonly Entry[] | undefined;
@@ -68,7 +69,7 @@ export class Delivery {
 
   #isFull(): boolean {
     if (this.#backlog === undefined) return false;
-    while (this.#applying.length > 0 && this.#applying[0]!.last <= this.#log.applied) {
+    while (this.#applying.length > 0 && this.#applying.first!.last <= this.#log.applied) {
       this.#applyingBytes -= this.#applying.shift()!.bytes;
     }
     return this.#applyingBytes > this.#backlog.applyingBytesMax;

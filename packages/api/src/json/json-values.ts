@@ -1,4 +1,4 @@
-import { goQuote } from "@kvorum/base";
+import { GatheredBytes, goQuote } from "@kvorum/base";
 import { JsonError } from "./json-error.js";
 
 /** What the next byte may be; the numbers' and literals' states are of one token. */
@@ -66,8 +66,7 @@ export interface JsonValuesOptions {
 export class JsonValues {
   readonly #options: JsonValuesOptions;
   readonly #open: ("{" | "[")[] = [];
-  readonly #parts: Buffer[] = [];
-  #partsBytes = 0;
+  readonly #parts = new GatheredBytes();
   #state: State = "value";
   #isName = false;
   #literal = "";
@@ -82,7 +81,7 @@ export class JsonValues {
 
   /** Bytes of a value that is not whole yet. */
   get heldBytes(): number {
-    return this.#partsBytes;
+    return this.#parts.length;
   }
 
   /** @throws JsonError, or what `tooLong` and `onValue` give */
@@ -119,18 +118,15 @@ export class JsonValues {
   #keep(part: Buffer): void {
     if (!this.#hasBegun) return;
     this.#parts.push(part);
-    this.#partsBytes += part.length;
-    if (this.#partsBytes > this.#options.valueBytesMax) {
-      throw this.#options.tooLong(this.#partsBytes);
+    if (this.#parts.length > this.#options.valueBytesMax) {
+      throw this.#options.tooLong(this.#parts.length);
     }
   }
 
   #emit(last: Buffer): void {
     this.#hasBegun = true;
     this.#keep(last);
-    const text = this.#parts.length === 1 ? this.#parts[0]! : Buffer.concat(this.#parts);
-    this.#parts.length = 0;
-    this.#partsBytes = 0;
+    const text = this.#parts.take();
     this.#hasBegun = false;
     this.#state = "value";
     this.#isDone = this.#options.isOne ?? false;

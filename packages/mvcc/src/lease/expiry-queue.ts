@@ -1,7 +1,7 @@
 import type { LeaseId } from "@kvorum/base";
+import { TimeHeap } from "@kvorum/base";
 import type { Lease } from "./lease.js";
 import { leaseLimits } from "./limits.js";
-import { TimeHeap } from "./time-heap.js";
 
 /**
  * The leases in order of expiry. A renewal only moves `lease.expiryMs`; the heap learns of it when

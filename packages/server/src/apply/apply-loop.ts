@@ -1,6 +1,7 @@
 // Step 8 of the write path: FIFO apply, skipping what consistentIndex has passed.
+
 import { type DecodedProposal, decodeProposal } from "@kvorum/api";
-import { assert, type Clock, type LogIndex, type Term, violated } from "@kvorum/base";
+import { assert, type Clock, Fifo, type LogIndex, type Term, violated } from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import type { AppliedResponse } from "./applied-response.js";
@@ -55,7 +56,7 @@ interface QueuedInstall {
  */
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
-  readonly #queue: (readonly Entry[] | QueuedInstall)[] = [];
+  readonly #queue = new Fifo<readonly Entry[] | QueuedInstall>();
   #fault: { readonly error: unknown } | undefined;
   #head = 0;
   /** Of the entries that wait. */
@@ -109,7 +110,7 @@ export class ApplyLoop {
     this.#nowMs = clock.nowMs();
     this.#turnEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
     let budget: number = serverLimits.applyEntriesPerTurnMax;
-    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
+    for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
       if ("install" in next) {
         this.#install(next);
         return;
@@ -133,7 +134,7 @@ export class ApplyLoop {
   #fail(error: unknown): void {
     this.#stopped = true;
     this.#fault = { error };
-    for (const next of this.#queue.splice(0)) if ("install" in next) next.reject(error);
+    for (const next of this.#queue.takeAll()) if ("install" in next) next.reject(error);
     this.#options.onFault(error);
   }
 

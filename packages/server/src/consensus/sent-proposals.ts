@@ -1,4 +1,5 @@
 import type { Term } from "@kvorum/base";
+import { Fifo } from "@kvorum/base";
 
 /** Proposals that go to the core together: `data[i]` is that of `ids[i]`. */
 export interface Proposals {
@@ -25,7 +26,7 @@ export interface SentProposalsOptions {
 export class SentProposals {
   readonly #options: SentProposalsOptions;
   /** Oldest first, so their terms never fall either. */
-  #sent: { readonly term: Term; readonly proposals: Proposals }[] = [];
+  readonly #sent = new Fifo<{ readonly term: Term; readonly proposals: Proposals }>();
   #bytes = 0;
 
   constructor(options: SentProposalsOptions) {
@@ -42,19 +43,19 @@ export class SentProposals {
   /** Lets go of what nobody waits for. */
   trim(): void {
     const { isPending } = this.#options;
-    while (this.#sent.length > 0 && !this.#sent[0]!.proposals.ids.some(isPending)) this.#shift();
+    while (this.#sent.length > 0 && !this.#sent.first!.proposals.ids.some(isPending)) this.#shift();
   }
 
   /** An entry of `term` was applied. @returns what was taken before; those that are pending are lost */
   takeBefore(term: Term): Proposals[] {
     const before: Proposals[] = [];
-    while (this.#sent.length > 0 && this.#sent[0]!.term < term) before.push(this.#shift());
+    while (this.#sent.length > 0 && this.#sent.first!.term < term) before.push(this.#shift());
     return before;
   }
 
   /** A snapshot stands for entries that this member never sees: any proposal may be among them. */
   forget(): void {
-    this.#sent = [];
+    this.#sent.takeAll();
     this.#bytes = 0;
   }
 

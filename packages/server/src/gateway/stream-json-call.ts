@@ -1,4 +1,5 @@
 import { messageToJson } from "@kvorum/api";
+import { Fifo } from "@kvorum/base";
 import {
   type MessagePart,
   type Metadata,
@@ -30,7 +31,7 @@ export class StreamJsonCall implements StreamCall {
   startMs = 0;
   state: unknown = undefined;
   readonly #context: CallContext;
-  readonly #received: Buffer[] = [];
+  readonly #received = new Fifo<Buffer>();
   #receivedBytes = 0;
   /** Of a message that comes in pieces, which becomes JSON as a whole. */
   #pieces: MessagePart[] = [];

@@ -1,4 +1,4 @@
-import { type Clock, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
+import { type Clock, Fifo, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
 import { KeptConnections } from "../peer/dialer.js";
@@ -36,7 +36,7 @@ export class LeaseForwarder {
   /** Questions about single leases that are under way. */
   #turns = 0;
   /** Each begins one more, oldest first. Bounded by the calls of clients, and by `keepAlivesOpenMax`. */
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new Fifo<() => void>();
   readonly #batches: RenewalBatches;
   /** Until this leader says otherwise. */
   #takesBatches = true;

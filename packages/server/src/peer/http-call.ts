@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { type Clock, waitForSign } from "@kvorum/base";
+import { type Clock, GatheredBytes, waitForSign } from "@kvorum/base";
 import type { Dialer, DialRequest } from "./dialer.js";
 import { PeerError } from "./peer-error.js";
 
@@ -67,15 +67,15 @@ export function answerOf(request: ClientRequest): Promise<IncomingMessage> {
  * @throws PeerError "TOO_LARGE", or the stream's error
  */
 export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  let bytes = 0;
+  const body = new GatheredBytes();
   const all: AsyncIterable<Buffer> = message.iterator({ destroyOnReturn: false });
   for await (const piece of all) {
-    bytes += piece.length;
-    if (bytes > bytesMax) throw new PeerError("TOO_LARGE", `body exceeds ${bytesMax} bytes limit`);
-    pieces.push(piece);
+    if (body.length + piece.length > bytesMax) {
+      throw new PeerError("TOO_LARGE", `body exceeds ${bytesMax} bytes limit`);
+    }
+    body.push(piece);
   }
-  return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces, bytes);
+  return body.take();
 }
 
 /** A peer's failure as this package's error. */

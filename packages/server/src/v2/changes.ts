@@ -136,7 +136,7 @@ export class Changes {
     const { leader, isAuthEnabled } = access.standing();
     if (!replica.isLoaded || isAuthEnabled || leader === 0n) return undefined;
     const graceMs = leader === access.memberId ? 0 : v2Limits.expiryGraceMs;
-    const [node] = basis.tree.expiredAt(basis.nowMs - graceMs);
+    const node = basis.tree.firstExpiredAt(basis.nowMs - graceMs);
     return node === undefined ? undefined : decideExpiry(basis, node);
   }
 }

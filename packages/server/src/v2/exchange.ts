@@ -1,3 +1,4 @@
+import { GatheredBytes } from "@kvorum/base";
 import type { PageRequest, PageResponse } from "../http/page.js";
 import { respondError } from "../http/respond.js";
 import { v2Limits } from "./limits.js";
@@ -17,15 +18,15 @@ export interface Exchange {
 /** @throws V2Error when it is too long. Of a client that went away it never resolves. */
 export function readBody({ request }: Exchange): Promise<string> {
   return new Promise((resolve, reject) => {
-    let chunks: Buffer[] = [];
+    const body = new GatheredBytes();
     let bytes = 0;
     request.on("data", (chunk) => {
       bytes += chunk.length;
-      if (bytes <= v2Limits.formBytesMax) chunks.push(chunk);
-      else chunks = [];
+      if (bytes <= v2Limits.formBytesMax) body.push(chunk);
+      else body.take();
     });
     request.on("end", () => {
-      if (bytes <= v2Limits.formBytesMax) resolve(Buffer.concat(chunks).toString());
+      if (bytes <= v2Limits.formBytesMax) resolve(body.take().toString());
       else reject(new V2Error(210, "http: POST too large"));
     });
     // A connection that broke is told by the response.

@@ -25,7 +25,7 @@ class Store {
   expire(ms: number): string[] {
     const gone: string[] = [];
     for (;;) {
-      const [node] = this.#tree.expiredAt(ms);
+      const node = this.#tree.firstExpiredAt(ms);
       if (node === undefined) return gone;
       gone.push(node.path);
       this.#apply(decideExpiry(this.basis, node));

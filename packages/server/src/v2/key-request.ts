@@ -105,6 +105,8 @@ function readExpiration(form: Form, nowMs: number): number | undefined {
 }
 
 function readUint64(text: string): bigint | undefined {
-  const value = /^[0-9]+$/.test(text) ? BigInt(text) : undefined;
+  // Millions of digits would take BigInt seconds.
+  const digits = /^0*([0-9]{1,20})$/.exec(text)?.[1];
+  const value = digits === undefined ? undefined : BigInt(digits);
   return value === undefined || value > 0xffff_ffff_ffff_ffffn ? undefined : value;
 }

@@ -1,3 +1,4 @@
+import { TimeHeap } from "@kvorum/base";
 import type { V2Event } from "./event.js";
 
 /** A key or a directory. */
@@ -33,6 +34,8 @@ export class Tree {
     ...{ createdIndex: 0, modifiedIndex: 0, expirationMs: undefined },
   };
   readonly #expiring = new Map<string, V2Node>();
+  /** Also nodes that were replaced or removed since, until they come to the top or are half of all. */
+  readonly #byExpiry = new TimeHeap<V2Node>();
 
   find(path: string): Found {
     let node = this.#root;
@@ -45,11 +48,11 @@ export class Tree {
     return { kind: "node", node };
   }
 
-  /** Those whose time has come, the earliest first. */
-  expiredAt(ms: number): V2Node[] {
-    return [...this.#expiring.values()]
-      .filter(({ expirationMs }) => expirationMs! <= ms)
-      .sort((left, right) => left.expirationMs! - right.expirationMs!);
+  /** The earliest of those whose time has come. */
+  firstExpiredAt(ms: number): V2Node | undefined {
+    const heap = this.#byExpiry;
+    while (heap.first !== undefined && !this.#isExpiring(heap.first)) heap.pop();
+    return heap.firstMs <= ms ? heap.first : undefined;
   }
 
   /** @returns the paths that are gone, each behind those below it */
@@ -67,7 +70,17 @@ export class Tree {
     if (parent.kind !== "node" || parent.node.children === undefined) return;
     parent.node.children.set(node.path.slice(at + 1), node);
     if (node.expirationMs === undefined) this.#expiring.delete(node.path);
-    else this.#expiring.set(node.path, node);
+    else {
+      this.#expiring.set(node.path, node);
+      this.#byExpiry.push(node.expirationMs, node);
+    }
+    if (this.#byExpiry.size > 2 * this.#expiring.size) {
+      this.#byExpiry.sweep((_, each) => this.#isExpiring(each));
+    }
+  }
+
+  #isExpiring(node: V2Node): boolean {
+    return this.#expiring.get(node.path) === node;
   }
 
   #remove(node: V2Node, gone: string[]): void {

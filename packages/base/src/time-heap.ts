@@ -16,6 +16,11 @@ export class TimeHeap<Item> {
     return this.#times[0] ?? Number.POSITIVE_INFINITY;
   }
 
+  /** The earliest item, which stays. */
+  get first(): Item | undefined {
+    return this.#items[0];
+  }
+
   push(timeMs: number, item: Item): void {
     let at = this.#items.length;
     this.#times.push(timeMs);

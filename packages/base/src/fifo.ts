@@ -8,6 +8,11 @@ export class Fifo<Item> {
     return this.#incoming.length + this.#outgoing.length;
   }
 
+  /** The oldest, which stays. */
+  get first(): Item | undefined {
+    return this.#outgoing.length > 0 ? this.#outgoing.at(-1) : this.#incoming[0];
+  }
+
   push(item: Item): void {
     this.#incoming.push(item);
   }

@@ -1,5 +1,5 @@
-import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
+import { createPrng } from "./prng.js";
 import { TimeHeap } from "./time-heap.js";
 
 it("gives back items in order of time", () => {
