@@ -17,6 +17,8 @@ const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
  */
 export function refusePastedQuotes(line: string): void {
   const text = readable(line);
+  // First, since QUOTED takes quadratic time where a quotation is never closed.
+  if (!/[\u2018-\u201f]/.test(text)) return;
   if (!TYPOGRAPHIC.test(text.replaceAll(QUOTED, ""))) return;
   const remedy = "write plain ones, or put plain ones around them";
   throw new CtlError("invalidInput", `typographic quotation marks in ${text}: ${remedy}`);

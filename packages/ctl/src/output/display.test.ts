@@ -187,3 +187,18 @@ test("values go byte for byte into a pipe, and visibly onto a terminal", () => {
   expect(seen.length).toBeLessThan(20_000);
   expect(seen).toContain("983616 more bytes, shown when the output is piped");
 });
+
+test.each(["simple", "json", "fields"])(
+  "%s writes many keys in few pieces, none long",
+  (format) => {
+    const lengths: number[] = [];
+    const stdout = {
+      ...memorySink(),
+      write: ({ length }: string | Uint8Array) => void lengths.push(length),
+    };
+    const kvs = Array.from({ length: 2_000 }, () => ({ ...pair, value: Buffer.alloc(200, "a") }));
+    new Display({ stdout, stderr: stdout, format, isHex: false }).show("get", { ...get, kvs });
+    expect(lengths.length).toBeLessThan(20);
+    expect(Math.max(...lengths)).toBeLessThan(70_000);
+  },
+);

@@ -2,6 +2,7 @@ import { CtlError } from "../cli/ctl-error.js";
 import type { Sink } from "../cli/io.js";
 import { fields } from "./fields.js";
 import type { Formatter } from "./formatter.js";
+import { GatheredSink } from "./gathered-sink.js";
 import { json } from "./json.js";
 import { protobuf } from "./protobuf.js";
 import type { ResultKind, Results } from "./results.js";
@@ -46,12 +47,22 @@ export class Display {
       throw new CtlError("badFeature", `${this.format} not supported as output format`);
     }
     const { stdout, stderr, isHex } = this.#options;
-    format(result, {
-      out: stdout,
-      err: stderr,
-      isHex,
-      valueOnly: options.valueOnly ?? false,
-      line: (text) => stdout.write(`${text}\n`),
-    });
+    const out = new GatheredSink(stdout);
+    try {
+      format(result, {
+        out,
+        err: {
+          write(bytes) {
+            out.flush();
+            stderr.write(bytes);
+          },
+        },
+        isHex,
+        valueOnly: options.valueOnly ?? false,
+        line: (text) => out.write(`${text}\n`),
+      });
+    } finally {
+      out.flush();
+    }
   }
 }

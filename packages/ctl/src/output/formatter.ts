@@ -9,7 +9,7 @@ export type Formatter = {
 /** How a formatter prints. */
 export interface Printer {
   readonly out: Sink;
-  readonly err: Sink;
+  readonly err: Pick<Sink, "write">;
   /** --hex */
   readonly isHex: boolean;
   /** `get --print-value-only` */

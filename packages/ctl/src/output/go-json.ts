@@ -1,3 +1,5 @@
+import { asBuffer } from "@kvorum/base";
+
 /** What Go's encoding/json would be given: bytes as base64, ids as bigints. */
 export type GoJson =
   | null
@@ -13,13 +15,35 @@ export type GoJson =
 export function goJson(value: GoJson): string {
   if (typeof value === "string") return jsonString(value);
   if (value === null || typeof value !== "object") return String(value);
-  if (value instanceof Uint8Array) return `"${Buffer.from(value).toString("base64")}"`;
-  if (isArray(value)) return `[${value.map(goJson).join(",")}]`;
-  const members: string[] = [];
-  for (const [name, member] of Object.entries(value)) {
-    if (member !== undefined) members.push(`${jsonString(name)}:${goJson(member)}`);
+  if (value instanceof Uint8Array) return `"${asBuffer(value).toString("base64")}"`;
+  const pieces: string[] = [];
+  writeGoJson(value, (piece) => pieces.push(piece));
+  return pieces.join("");
+}
+
+/** The same in pieces, for what may be longer than the 512 MB of a string. */
+export function writeGoJson(value: GoJson, write: (piece: string) => void): void {
+  if (value === null || typeof value !== "object" || value instanceof Uint8Array) {
+    write(goJson(value));
+    return;
   }
-  return `{${members.join(",")}}`;
+  let separator = "";
+  const writeMember = (head: string, member: GoJson): void => {
+    write(separator + head);
+    writeGoJson(member, write);
+    separator = ",";
+  };
+  if (isArray(value)) {
+    write("[");
+    for (const member of value) writeMember("", member);
+    write("]");
+    return;
+  }
+  write("{");
+  for (const [name, member] of Object.entries(value)) {
+    if (member !== undefined) writeMember(`${jsonString(name)}:`, member);
+  }
+  write("}");
 }
 
 /** A member with `omitempty`: zero, false, empty text, bytes and lists are left out. */

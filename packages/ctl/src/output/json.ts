@@ -1,7 +1,7 @@
 import { hexId } from "@kvorum/base";
 import type { KeyValue, Member, ResponseHeader, TxnResponse, WatchEvent } from "@kvorum/client";
 import type { Formatter, Printer } from "./formatter.js";
-import { type GoJson, goJson, omitEmpty } from "./go-json.js";
+import { type GoJson, omitEmpty, writeGoJson } from "./go-json.js";
 import type { Results } from "./results.js";
 
 /** `-w json`: the response structs of etcd's client as Go's encoding/json writes them. */
@@ -98,8 +98,9 @@ function printHeader(
   print({ header: headerJson(response.header) }, printer);
 }
 
-function print(value: GoJson, { line }: Printer): void {
-  line(goJson(value));
+function print(value: GoJson, { out }: Printer): void {
+  writeGoJson(value, (piece) => out.write(piece));
+  out.write("\n");
 }
 
 /** Go writes a list that was never appended to as null. */
