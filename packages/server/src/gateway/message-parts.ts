@@ -16,9 +16,9 @@ export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   return bytes;
 }
 
-/** What etcd's gateway says of a message that it does not take. */
+/** What etcd's gateway says of an answer that it does not take, and the remedy. */
 export function tooLongText(length: number, lengthMax: number): string {
-  return `grpc: received message larger than max (${length} vs. ${lengthMax})`;
+  return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts, or by gRPC`;
 }
 
 /** A zero byte, then the length of the message in four. */

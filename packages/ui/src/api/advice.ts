@@ -36,6 +36,10 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     { what: "The cluster has not reached this revision.", remedy: "Choose an earlier revision." },
   ],
   [
+    /answer is too long for JSON/,
+    { what: "The answer is too long for the page.", remedy: "Ask for fewer keys at a time." },
+  ],
+  [
     /request is too large|larger than max/,
     {
       what: "The request is larger than the cluster takes.",
