@@ -15,6 +15,7 @@ import { noise, revisionKey } from "../conformance/model.js";
 import type { Op } from "../port.js";
 import { engine } from "./engine.js";
 import { FIRST_KEY } from "./key-codec.js";
+import { BLOCK_BYTES } from "./log-format.js";
 import { openStore } from "./open-store.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
@@ -64,6 +65,29 @@ test("a last commit of which any pages are lost is dropped as a whole", async ()
     expect(await recordsOf(torn.subarray(0, length)), `round ${round}`).toEqual([1, 12, 1, 0]);
   }
 });
+
+test.each([0, 1, 6, 7])(
+  "so is one that is cut short behind %i last bytes of a block",
+  async (gap) => {
+    const directory = join(parent, `gap-${gap}`);
+    const store = await engine.open({ directory });
+    const put = (commit: number, bytes: number) =>
+      store.commit([{ bucket: "key", key: revisionKey(commit, 0), value: noise(bytes, commit) }]);
+    const length = () => readFileSync(logIn(directory)).length;
+    await put(0, 1_000);
+    const overhead = length() - 1_000;
+    await put(1, BLOCK_BYTES - gap - length() - overhead - 1);
+    expect(length()).toBe(BLOCK_BYTES - gap);
+    await put(2, 100_000);
+    const cut = copyOf(directory);
+    await store.close();
+    truncateSync(logIn(cut), 2 * BLOCK_BYTES);
+    const again = await engine.open({ directory: cut });
+    const found = [0, 1, 2].map((commit) => again.get("key", revisionKey(commit, 0)) !== undefined);
+    await again.close();
+    expect(found).toEqual([true, true, false]);
+  },
+);
 
 test("a log that goes on with zeros has all its commits", async () => {
   expect(await recordsOf(Buffer.concat([log, Buffer.alloc(100_000)]))).toEqual(COUNTS);

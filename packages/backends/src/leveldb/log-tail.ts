@@ -1,6 +1,7 @@
 import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import {
+  BLOCK_BYTES,
   endOfBlock,
   endOfFragment,
   FRAGMENT,
@@ -26,12 +27,15 @@ const SECTOR_BYTES = 512;
  * @throws BackendError "CORRUPT"
  */
 export function checkLogTail(file: string, log: Buffer, recordsEnd: number): void {
+  // Where a block has no room left for a header, LevelDB pads it and begins in the next one.
+  const left = BLOCK_BYTES - (recordsEnd % BLOCK_BYTES);
+  const first = left < HEADER_BYTES ? recordsEnd + left : recordsEnd;
   let at = recordsEnd;
   while (at < log.length && !isZero(log, at, log.length)) {
     const blockEnd = endOfBlock(log, at);
     const next = at + HEADER_BYTES > blockEnd ? blockEnd : endOfFragment(log, at);
     if (next <= blockEnd && (next - at < HEADER_BYTES || isWhole(log, at, next))) {
-      if (at !== recordsEnd && isStart(log, at, next)) throw damagedLog(file, recordsEnd);
+      if (at !== first && isStart(log, at, next)) throw damagedLog(file, recordsEnd);
       at = next;
       continue;
     }
