@@ -174,8 +174,11 @@ function readContext(config: TlsConfig): SecureContextOptions {
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
     ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
     ...(ciphers === undefined ? {} : { ciphers }),
-    // A resumed session is not verified again, and would outlive its certificate.
-    ...(demandsCertificate(config) ? { secureOptions: constants.SSL_OP_NO_TICKET } : {}),
+    // A certificate is checked after the first handshake alone: a second one could bring another,
+    // and a resumed session would outlive it.
+    secureOptions:
+      constants.SSL_OP_NO_RENEGOTIATION |
+      (demandsCertificate(config) ? constants.SSL_OP_NO_TICKET : 0),
   };
   checkedContext(context, [config.certFile, config.keyFile, trustedCaFile]);
   return context;
