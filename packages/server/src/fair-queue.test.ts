@@ -27,3 +27,12 @@ test("what is stale goes from the head of each line", () => {
   expect(dropped).toEqual([1, 2, 4]);
   expect([queue.size, queue.has(calm), queue.take(), queue.take()]).toEqual([2, false, 9, 3]);
 });
+
+test("a client that sits out does not pile up what it has given up", () => {
+  const queue = new FairQueue<number>((item) => item > 0);
+  queue.add(busy, 0);
+  expect([queue.take(() => true), queue.size]).toEqual([undefined, 0]);
+  for (let i = 1; i <= 1_000; i++) queue.add(busy, i);
+  queue.rejoin(busy);
+  expect([queue.size, queue.take()]).toEqual([2, 0]);
+});

@@ -1,7 +1,9 @@
 /** What waits of one client, oldest first; those before `head` are gone. */
 interface Line<T> {
-  readonly items: (T | undefined)[];
+  items: (T | undefined)[];
   head: number;
+  /** While it sits out: at this length it is cleared of what is given up. */
+  sweepAt?: number;
 }
 
 /**
@@ -16,6 +18,12 @@ export class FairQueue<T, Client extends object = object> {
   /** Stands before the first of them. A new one would walk over the places of all that are gone. */
   #turns: Iterator<[Client, Line<T>], undefined> | undefined;
   #size = 0;
+  readonly #isGivenUp: (item: T) => boolean;
+
+  /** @param isGivenUp such items of a client that sits out are dropped, whenever its line has doubled */
+  constructor(isGivenUp: (item: T) => boolean = () => false) {
+    this.#isGivenUp = isGivenUp;
+  }
 
   get size(): number {
     return this.#size;
@@ -28,6 +36,7 @@ export class FairQueue<T, Client extends object = object> {
   add(client: Client, item: T): void {
     const aside = this.#aside.get(client);
     if (aside !== undefined) {
+      if (lengthOf(aside) >= (aside.sweepAt ?? 0)) this.#sweep(aside);
       aside.items.push(item);
       return;
     }
@@ -56,12 +65,6 @@ export class FairQueue<T, Client extends object = object> {
     return item;
   }
 
-  /** How much a client has waiting while it sits out. */
-  asideOf(client: Client): number {
-    const line = this.#aside.get(client);
-    return line === undefined ? 0 : lengthOf(line);
-  }
-
   /** Of a client that sits out. */
   rejoin(client: Client): void {
     const line = this.#aside.get(client)!;
@@ -80,6 +83,12 @@ export class FairQueue<T, Client extends object = object> {
       }
       if (line.head === line.items.length) this.#lines.delete(client);
     }
+  }
+
+  #sweep(line: Line<T>): void {
+    line.items = line.items.slice(line.head).filter((item) => !this.#isGivenUp(item!));
+    line.head = 0;
+    line.sweepAt = 2 * line.items.length;
   }
 
   #shift(line: Line<T>): T {

@@ -1,4 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
+import type { ReplyRoom } from "@kvorum/grpc";
 import { expect, test } from "vitest";
 import { WorkTurns } from "./work-turns.js";
 
@@ -9,12 +10,16 @@ function serve(ms: number) {
   const clock = new SimulatedClock();
   const reads = new WorkTurns(clock);
   const begun: string[] = [];
-  const ask = (name: string, call = caller()) => {
-    const found = reads.run(call, () => {
-      begun.push(name);
-      clock.stall(ms);
-      return name;
-    });
+  const ask = (name: string, call = caller(), room?: ReplyRoom) => {
+    const found = reads.run(
+      call,
+      () => {
+        begun.push(name);
+        clock.stall(ms);
+        return name;
+      },
+      room,
+    );
     return { call, found };
   };
   return { clock, reads, begun, ask };
@@ -58,11 +63,10 @@ test("a client without room for replies sits out, and then goes on in its order"
   const { clock, begun, ask } = serve(0);
   const frees: (() => void)[] = [];
   const room = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
-  const peer = { room };
-  ask("first", caller(peer));
+  ask("first", caller(), room);
   ask("other");
   clock.advance(0);
-  ask("second", caller(peer));
+  ask("second", caller(), room);
   clock.advance(0);
   expect([begun, frees.length]).toEqual([["other"], 1]);
   room.isShort = false;

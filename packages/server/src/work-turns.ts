@@ -1,20 +1,21 @@
-import { apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
-import type { Peer } from "@kvorum/grpc";
+import type { ReplyRoom } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
 /** For whom something is done. */
 export interface Waiter {
-  readonly peer: Pick<Peer, "room">;
+  readonly peer: object;
   /** Nobody waits any more. */
   readonly cancelled: boolean;
 }
 
+interface Waiting {
+  readonly call: Waiter;
+  begin(): void;
+}
+
 /** Work under way that takes several turns of the event loop, some milliseconds in each. */
 const UNDER_WAY_MAX = 16;
-
-/** Calls that wait for room on one connection, with those given up. Source: its `openStreamsMax`. */
-const WITHOUT_ROOM_MAX = 65_536;
 
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
@@ -26,7 +27,7 @@ const TURN_MS = 10;
  */
 export class WorkTurns {
   readonly #clock: Clock;
-  readonly #waiting = new FairQueue<() => void, Waiter["peer"]>();
+  readonly #waiting = new FairQueue<Waiting, Partial<ReplyRoom>>(({ call }) => call.cancelled);
   #underWay = 0;
   #spentMs = 0;
   #isScheduled = false;
@@ -38,22 +39,21 @@ export class WorkTurns {
   /**
    * @param work what it throws is thrown here, or rejects the promise; it should queue its reply, too,
    *   so that the next one sees what room is left
-   * @throws ApiError tooManyRequests
+   * @param room where that reply goes
    */
-  run<T>(call: Waiter, work: () => T | Promise<T>): T | Promise<T> {
-    if (call.peer.room?.isShort) {
-      if (this.#waiting.asideOf(call.peer) >= WITHOUT_ROOM_MAX) throw apiError("tooManyRequests");
-      this.#schedule();
-    } else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
+  run<T>(call: Waiter, work: () => T | Promise<T>, room?: ReplyRoom): T | Promise<T> {
+    if (room?.isShort) this.#schedule();
+    else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
     return new Promise((resolve, reject) => {
-      this.#waiting.add(call.peer, () => {
+      const begin = (): void => {
         if (call.cancelled) return;
         try {
           resolve(this.#begin(work));
         } catch (error) {
           reject(error);
         }
-      });
+      };
+      this.#waiting.add(room ?? call.peer, { call, begin });
     });
   }
 
@@ -80,10 +80,10 @@ export class WorkTurns {
     this.#clock.soon(this.#turn);
   }
 
-  readonly #lacksRoom = (peer: Waiter["peer"]): boolean => {
-    if (!peer.room?.isShort) return false;
-    peer.room.whenFree(() => {
-      this.#waiting.rejoin(peer);
+  readonly #lacksRoom = (client: Partial<ReplyRoom>): boolean => {
+    if (!client.isShort) return false;
+    client.whenFree!(() => {
+      this.#waiting.rejoin(client);
       this.#schedule();
     });
     return true;
@@ -92,7 +92,7 @@ export class WorkTurns {
   readonly #turn = (): void => {
     this.#isScheduled = false;
     this.#spentMs = 0;
-    while (this.#waiting.size > 0 && this.#mayBegin) this.#waiting.take(this.#lacksRoom)?.();
+    while (this.#waiting.size > 0 && this.#mayBegin) this.#waiting.take(this.#lacksRoom)?.begin();
     // With too many under way, the end of one of them goes on here.
     if (this.#waiting.size > 0 && this.#underWay < UNDER_WAY_MAX) this.#schedule();
   };

@@ -34,6 +34,7 @@ import type { WorkTurns } from "../work-turns.js";
 import { hasCallerGone } from "./local-client.js";
 import { answerPermitted } from "./permitted-read.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
+import { answerWithRoom, readInTurn, roomOf } from "./read-turns.js";
 import { fail, failRead, type Replier } from "./reply.js";
 import {
   isReadOnlyTxn,
@@ -276,7 +277,7 @@ class KeyRead implements ReadOwner, GatheredRead {
     const { replier, opened, readTurns } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
-    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && this.#call.peer.room?.isShort) {
+    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && roomOf(this.#call)?.isShort) {
       this.#answerLater(readTurns);
       return;
     }
@@ -285,7 +286,7 @@ class KeyRead implements ReadOwner, GatheredRead {
 
   /** Apart from `#answer`, which would make a context for the closure at each call. */
   #answerLater(turns: WorkTurns): void {
-    inTurn(this.#call, turns, () => this.fetched());
+    readInTurn(this.#call, turns, () => this.fetched());
   }
 
   failed(error: ApiError): void {
@@ -360,10 +361,10 @@ class StoreRead<Request> implements ReadOwner {
   /** Short reads answer at once; long ones give other requests a turn and answer later. */
   #read(answer: (response: RawResponse) => void): void {
     const call = this.#call;
-    inTurn(call, this.#options.readTurns, () => {
+    readInTurn(call, this.#options.readTurns, () => {
       const response = this.#query.read(this.#options.opened.store, this.#request, call);
       if (!(response instanceof Promise)) return answer(response);
-      return response.then((late) => (call.cancelled ? undefined : answer(late)));
+      return response.then((late) => answerWithRoom(call, () => answer(late)));
     });
   }
 
@@ -377,10 +378,4 @@ class StoreRead<Request> implements ReadOwner {
       read: (answer) => this.#read(answer),
     });
   }
-}
-
-/** @throws what `work` throws at once; what it throws later fails the call */
-function inTurn(call: UnaryCall, turns: WorkTurns, work: () => void | Promise<void>): void {
-  const done = turns.run(call, work);
-  if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }

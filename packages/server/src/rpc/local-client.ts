@@ -96,6 +96,11 @@ export class LocalClient {
   }
 }
 
+/** Whether the member makes this call itself. */
+export function isLocal(call: UnaryCall): boolean {
+  return call instanceof LocalCall;
+}
+
 /** Whether the member makes this call for a client that no longer waits. */
 export function hasCallerGone(call: UnaryCall): boolean {
   return call instanceof LocalCall && call.hasCallerGone;

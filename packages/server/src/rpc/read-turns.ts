@@ -1,0 +1,38 @@
+// When a read may begin, and when its reply may join those that wait for the client.
+import type { ReplyRoom, UnaryCall } from "@kvorum/grpc";
+import type { WorkTurns } from "../work-turns.js";
+import { isLocal } from "./local-client.js";
+import { failRead } from "./reply.js";
+
+/** @throws what `work` throws at once; what it throws later fails the call */
+export function readInTurn(
+  call: UnaryCall,
+  turns: WorkTurns,
+  work: () => void | Promise<void>,
+): void {
+  const done = turns.run(call, work, roomOf(call));
+  if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
+}
+
+/** None for the member's own reads: their replies join no queue, and others wait for a lock's. */
+export function roomOf(call: UnaryCall): ReplyRoom | undefined {
+  return isLocal(call) ? undefined : call.peer.room;
+}
+
+/**
+ * For a read that took several turns, in which others may have filled the room. Few wait so, since no
+ * more begin meanwhile.
+ * @throws what `answer` throws at once; what it throws later fails the call
+ */
+export function answerWithRoom(call: UnaryCall, answer: () => void): void {
+  if (call.cancelled) return;
+  const room = roomOf(call);
+  if (!room?.isShort) {
+    answer();
+    return;
+  }
+  // Not from within the transport, which is sending when it calls back.
+  new Promise<void>((resolve) => room.whenFree(resolve))
+    .then(() => answerWithRoom(call, answer))
+    .catch((error: unknown) => failRead(call, error));
+}
