@@ -13,6 +13,7 @@ import type { VerifyMessage } from "../common/serve-verification.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import {
+  LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_DELETED_BYTES,
   LEVELDB_RECLAIM_BYTES_MIN,
   LEVELDB_RECLAIM_PARTS,
@@ -177,7 +178,19 @@ export class LeveldbBackend implements FastBackend {
     this.#isDefragmentAsked = true;
     await this.#reclaiming;
     this.#isDefragmentAsked = false;
-    await this.#defragmentation.run(() => this.#defragment((host) => defragment(host, onProgress)));
+    await this.#defragmentation.run(async () => {
+      await this.#defragment((host) => defragment(host, onProgress));
+      await this.#replacedChecked();
+    });
+  }
+
+  /** Until then their links hold the space. A scan may hold the check up for as long as it likes. */
+  async #replacedChecked(): Promise<void> {
+    while (this.#unverified !== undefined && this.#views.size === 0) {
+      this.#health.check();
+      this.#defragmentation.check();
+      await this.#defragmentation.rest(LEVELDB_BACKLOG_POLL_MS);
+    }
   }
 
   async close(): Promise<void> {

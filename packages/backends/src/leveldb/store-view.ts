@@ -76,8 +76,10 @@ export class StoreView implements ServedView {
     }
   }
 
-  files(): Iterable<SentFile> {
-    return this.#files.toSend();
+  *files(): Iterable<SentFile> {
+    // A table that LevelDB made of a damaged one is whole by itself.
+    this.#verification?.tables.check(storedRange("key", {}), (number) => this.#files.has(number));
+    yield* this.#files.toSend();
   }
 
   /** This thread also makes the commits. */

@@ -102,6 +102,24 @@ test("damage in a table that LevelDB replaced before the check outlasts the run"
   expect(readdirSync(copy)).not.toContain(basename(links));
 });
 
+test("a defragmentation right after the start leaves no replaced table behind", async () => {
+  const copy = join(parent, "emptied");
+  cpSync(directory, copy, { recursive: true });
+  const store = await engine.open({ directory: copy });
+  // A scan under way holds the check up, so that the compaction comes first.
+  const view = await store.view();
+  await view.scan("key")[Symbol.asyncIterator]().next();
+  const keys = Array.from({ length: COMMITS }, (_, commit) => revisionKey(commit, 0));
+  await store.commit(keys.map((key) => ({ bucket: "key", key, value: undefined })));
+  let closed: Promise<void> | undefined;
+  await store.defragment(({ doneBytes, totalBytes }) => {
+    if (doneBytes === totalBytes) closed ??= view.close();
+  });
+  await closed;
+  await store.close();
+  expect(readdirSync(copy).filter((name) => name.startsWith("unverified"))).toEqual([]);
+});
+
 test("without hard links a store is checked before it is opened", async () => {
   const refuse = (): void => {
     throw Object.assign(new Error("operation not permitted"), { code: "EPERM" });
