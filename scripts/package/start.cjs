@@ -3,7 +3,6 @@
 // not before.
 const {
   constants,
-  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -143,10 +142,18 @@ function keepCode(script, file, run) {
       renameSync(begun, file);
     } catch {
       // The package belongs to somebody else, or the disk is full: it works without.
-      if (existsSync(begun)) rmSync(begun);
+      removeIfPossible(begun);
     }
   };
   const timer = setTimeout(keep, KEEP_AFTER_MS).unref();
   // `kvorum --version` would keep too little for a start.
   if (run === "short") process.on("exit", keep);
+}
+
+function removeIfPossible(file) {
+  try {
+    rmSync(file);
+  } catch {
+    // It was never made, or is another user's.
+  }
 }

@@ -88,6 +88,12 @@ test.each([
   expect(argumentsOf(args, env)).toContain(`--listen-client-urls=${scheme}://0.0.0.0:2379`);
 });
 
+test("with TLS a container advertises no name of its own choice", () => {
+  expect(() => configOf(argumentsOf(["--auto-tls"]))).toThrow(
+    "--advertise-client-urls is required",
+  );
+});
+
 test("an empty variable makes way for the container's flag", () => {
   const env = { ETCD_DATA_DIR: "" };
   expect(argumentsOf([], env, "printenv ETCD_DATA_DIR || echo unset")).toEqual(["unset"]);
