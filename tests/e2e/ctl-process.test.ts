@@ -164,6 +164,19 @@ test("a restored member does not replay the log from before the restore", async 
   await expect(started).rejects.toThrow("was restored with its log in");
 });
 
+test("nor where the restore was given another --wal-dir", async () => {
+  const directory = scratchDirectory("other-log");
+  const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored")];
+  const [usual, other] = [join(directory, "wal"), join(directory, "wal-new")];
+  const start = (at: string, log: string) =>
+    startKvorum("lmdb", { dataDir: at, args: ["--wal-dir", log] }).then((node) => node.stop());
+  await start(join(directory, "old"), usual);
+  const restore = `utl snapshot restore ${file} --data-dir ${dataDir} --wal-dir ${other}`;
+  await shell(`ctl put a b && ctl snapshot save ${file} && ${restore}`);
+  await expect(start(dataDir, usual)).rejects.toThrow("is from before that");
+  await start(dataDir, other);
+});
+
 test("the output of a watch's command comes behind the whole event", async () => {
   const { out } = await shell(
     `head -c 100000 /dev/zero | tr '\\0' v | ctl put long >/dev/null

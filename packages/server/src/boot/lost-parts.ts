@@ -1,5 +1,5 @@
 // Starts whose engine and log don't belong together. All throw StorageError.
-import { REPLACE_MEMBER } from "@kvorum/backends";
+import { type Backend, REPLACE_MEMBER } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
 import type { Position } from "../state/position.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
@@ -13,8 +13,8 @@ export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Po
   throw new StorageError(
     "NOT_FOUND",
     `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
-      "the log is kept elsewhere, name that place with --wal-dir; if it was lost, remove this " +
-      "member and add it again, or restore the whole cluster from a snapshot. Nothing was changed.",
+      "the log is kept elsewhere, name that place with --wal-dir; if it was lost, " +
+      `${REPLACE_MEMBER}. Nothing was changed.`,
     { path: walDirectory },
   );
 }
@@ -36,6 +36,37 @@ export async function refuseOldLog(
       "Nothing was changed.",
     { path: walDirectory },
   );
+}
+
+/**
+ * The same where the restore's log is elsewhere. Only a restore leaves revisions in an engine of the
+ * founding term, and its log has a snapshot record of that term.
+ */
+export async function refuseOtherLog(
+  { path, walDirectory }: DataDirPaths,
+  backend: Backend,
+  found: { readonly snapshots: readonly WalSnapshot[]; readonly position: Position },
+): Promise<void> {
+  const { snapshots, position } = found;
+  if (position.term !== FOUNDING_TERM || snapshots.some(({ term }) => term === FOUNDING_TERM))
+    return;
+  if (!(await hasRevisions(backend))) return;
+  throw new StorageError(
+    "EXISTS",
+    `${path} was restored from a snapshot, but the log in ${walDirectory} is from before that. ` +
+      "Start with the --wal-dir that the restore was given.",
+    { path: walDirectory },
+  );
+}
+
+async function hasRevisions(backend: Backend): Promise<boolean> {
+  const view = await backend.view();
+  try {
+    for await (const _ of view.scan("key")) return true;
+    return false;
+  } finally {
+    await view.close();
+  }
 }
 
 /** The log of a restore begins at index 1, like any other, but has none of the data. */

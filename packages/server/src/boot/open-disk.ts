@@ -31,7 +31,13 @@ import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
-import { lostEngine, refuseLostLog, refuseLostRestore, refuseOldLog } from "./lost-parts.js";
+import {
+  lostEngine,
+  refuseLostLog,
+  refuseLostRestore,
+  refuseOldLog,
+  refuseOtherLog,
+} from "./lost-parts.js";
 
 /** What a member has on its disk, opened and locked. */
 export interface OpenedDisk {
@@ -89,6 +95,7 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     await refuseOldLog(fs, dataDir, stored);
     if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
+    await refuseOtherLog(dataDir, backend, { snapshots, position: stored });
     let { engineDirectory } = dataDir;
     const received = await receivedToTakeUp(place, { snapshots, position: stored });
     if (received !== undefined) {
