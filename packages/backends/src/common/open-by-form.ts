@@ -26,7 +26,7 @@ export async function openByForm(options: OpenOptions, form: KnownForm): Promise
     if (store === undefined) throw error;
     warn?.(
       `${directory} is not in the form that Kvorum reads by itself, so ${form.library} does it, ` +
-        "which takes longer; a snapshot that is restored into a new directory may have that form",
+        "which takes longer; a member that takes its place, in a new directory, may have that form",
     );
     return store;
   }

@@ -10,6 +10,7 @@ export function otherFormat(file: string, library: string, found: string): Backe
     "ENGINE",
     `${file}: ${found}, which this version of Kvorum does not read. Another version of the npm ` +
       `package ${library} wrote it: start the Kvorum that ran here before, save a snapshot ` +
-      "(kvorumctl snapshot save FILE), and restore that here (kvorumutl snapshot restore FILE)",
+      "(kvorumctl snapshot save FILE), and restore that here (kvorumutl snapshot restore FILE). " +
+      "One member of several is removed and added again instead",
   );
 }

@@ -3,4 +3,4 @@
  * several: a restore begins a new log, and beside the old one the member would apply entries twice.
  */
 export const REPLACE_MEMBER =
-  "remove this member and add it again, or restore the whole cluster from a snapshot";
+  "replace this member, or restore the whole cluster from a snapshot (docs/operations.md)";

@@ -107,6 +107,7 @@ export function unknownFormat(file: string, what: string): BackendError {
   return new BackendError(
     "ENGINE",
     `${file}: ${what}, which the LevelDB in the package classic-level can't read; ` +
-      "start with the release that wrote it, save a snapshot there and restore it here",
+      "start with the release that wrote it, save a snapshot there and restore it here. " +
+      "One member of several is removed and added again instead",
   );
 }

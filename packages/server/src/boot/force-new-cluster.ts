@@ -42,7 +42,13 @@ export async function forceNewCluster(
       "number-of-discarded-entries": log.entries.length - committed.length,
     });
   }
-  const changes = changesToSelf(log, membersOf(log, committed), commit);
+  const members = membersOf(log, committed);
+  const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
+  if (dropped.length > 0) {
+    const text = "--force-new-cluster removes all other members; take it out before you add any";
+    logger.warn(text, { "removed-member-ids": dropped });
+  }
+  const changes = changesToSelf(log, members, commit);
   const hardState: HardState = { ...log.hardState, commit: commit + changes.length };
   await log.wal.append(hardState, changes, { sync: true });
   logger.info("forcing restart member", {

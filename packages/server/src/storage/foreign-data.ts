@@ -12,6 +12,7 @@ const KEEP_OUT = `This is the data directory of a Kvorum member: there is no etc
 To move the data to etcd, save a snapshot from the running member
 (kvorumctl snapshot save FILE), restore it into a new directory
 (etcdutl snapshot restore FILE --data-dir DIR), and start etcd there.
+One member of several is removed and added again instead.
 Leave this file here: it keeps etcd from starting on this directory.
 `;
 /** What tells the file, also when a later release words the rest differently. */
@@ -36,7 +37,8 @@ export async function refuseForeignData(
     `${paths.path} is the data directory of an etcd member (${database} is a bbolt file). ` +
     "To move its data here, save a snapshot from the running etcd (etcdctl snapshot save FILE), " +
     `restore it into a new directory (kvorumutl snapshot restore FILE --backend ${engine} ` +
-    "--data-dir DIR), and start there. Nothing was changed.";
+    "--data-dir DIR), and start there. One member of several is removed and added again " +
+    "instead (docs/migration.md). Nothing was changed.";
   throw new StorageError("FOREIGN_DATA", message, { path: database });
 }
 
