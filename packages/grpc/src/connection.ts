@@ -72,7 +72,7 @@ export class Connection implements Reader {
     this.nowMs = clock.nowMs();
     this.guard = new FloodGuard(limits, this.nowMs);
     this.sender = new Sender(this, context);
-    this.#room = new QueueRoom(this.sender, limits.queuedReplySoftBytesMax);
+    this.#room = new QueueRoom(this);
     this.peer = { socket, address: formatAddress(socket), room: this.#room, state: undefined };
     this.window = new ConnectionWindow(this.sender.output, limits, () => this.wake());
     this.#messages = new MessageReceiver(context, this.sender, {
@@ -119,7 +119,7 @@ export class Connection implements Reader {
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     const { sender } = this;
     const bytes = mayPump ? sender.pump() : 0;
-    this.#room.look();
+    this.#room.look(bytes);
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
@@ -179,6 +179,10 @@ export class Connection implements Reader {
     this.forget(stream, stream.remoteDone ? "end" : "reset");
   }
 
+  onOverflow(): void {
+    this.#room.onOverflow();
+  }
+
   /** The client takes nothing in and asks for ever more. */
   onStuck(): void {
     this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "replies are not read"));
@@ -209,7 +213,7 @@ export class Connection implements Reader {
     this.sender.dropQueue(stream);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
-    this.#room.look();
+    this.#room.look(0);
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 

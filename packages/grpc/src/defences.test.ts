@@ -113,6 +113,19 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
     client.close();
   });
 
+  it("but calls that were waited for may all be given up together", async () => {
+    const { client, clock } = await start(BURST);
+    client.send(repeat(100, (i) => headersFrame(2 * i + 1, requestFields(HANG))));
+    client.send(unaryRequest(201, UNARY, Buffer.alloc(1)));
+    await client.trailers(201);
+    clock.advance(100);
+    const cancel = uint32(ErrorCode.CANCEL);
+    client.send(repeat(100, (i) => frame(FrameType.RST_STREAM, 0, 2 * i + 1, cancel)));
+    client.send(unaryRequest(203, UNARY, Buffer.alloc(1)));
+    expect((await client.trailers(203)).get("grpc-status")).toBe("0");
+    client.close();
+  });
+
   it("but a steady rate below the limit is borne", async () => {
     const { client, clock } = await start({ ...BURST, resetsPerSecond: 1000 });
     for (let round = 0; round < 5; round++) {
@@ -163,24 +176,27 @@ describe("time-outs", () => {
 });
 
 describe("bounds", () => {
-  it("streams above the announced number are REFUSED_STREAM", async () => {
-    harness = await startHarness({ concurrentStreamsMax: 2 });
-    const client = await RawClient.handshake(harness.port);
-    const settings = await client.waitFor((f) => f.type === FrameType.SETTINGS);
-    const found = new Map<number, number>();
-    for (let i = 0; i < settings.payload.length; i += 6) {
-      found.set(settings.payload.readUInt16BE(i), settings.payload.readUInt32BE(i + 2));
-    }
-    expect(found.get(Setting.MAX_CONCURRENT_STREAMS)).toBe(2);
-    client.send(repeat(3, (i) => headersFrame(2 * i + 1, requestFields(HANG))));
-    expect(await client.reset(5)).toBe(ErrorCode.REFUSED_STREAM);
-    client.send(
-      frame(FrameType.RST_STREAM, 0, 1, uint32(8)),
-      unaryRequest(7, UNARY, Buffer.alloc(1)),
-    );
-    expect((await client.trailers(7)).get("grpc-status")).toBe("0");
-    client.close();
-  });
+  it.each([{ concurrentStreamsMax: 2 }, { limits: { openStreamsMax: 2 } }])(
+    "streams above the announced number are REFUSED_STREAM: %j",
+    async (options) => {
+      harness = await startHarness(options);
+      const client = await RawClient.handshake(harness.port);
+      const settings = await client.waitFor((f) => f.type === FrameType.SETTINGS);
+      const found = new Map<number, number>();
+      for (let i = 0; i < settings.payload.length; i += 6) {
+        found.set(settings.payload.readUInt16BE(i), settings.payload.readUInt32BE(i + 2));
+      }
+      expect(found.get(Setting.MAX_CONCURRENT_STREAMS)).toBe(2);
+      client.send(repeat(3, (i) => headersFrame(2 * i + 1, requestFields(HANG))));
+      expect(await client.reset(5)).toBe(ErrorCode.REFUSED_STREAM);
+      client.send(
+        frame(FrameType.RST_STREAM, 0, 1, uint32(8)),
+        unaryRequest(7, UNARY, Buffer.alloc(1)),
+      );
+      expect((await client.trailers(7)).get("grpc-status")).toBe("0");
+      client.close();
+    },
+  );
 
   it("a client that provokes replies and reads none is closed, its memory bounded", async () => {
     harness = await startHarness({

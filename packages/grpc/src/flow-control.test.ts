@@ -293,8 +293,8 @@ describe("sending", () => {
     client.send(headersFrame(9, requestFields("/test.Echo/Write")));
     client.send(dataFrame(9, grpcMessage(Buffer.alloc(1)), 1));
     expect((await client.trailers(9)).get("grpc-message")).toBe("served");
-    // An open stream may still add to the queue, up to the hard limit.
-    for (let i = 0; i < 12; i++) client.send(dataFrame(1, grpcMessage(Buffer.alloc(16_000))));
+    // An open stream may still add to the queue, up to four times the hard limit.
+    for (let i = 0; i < 56; i++) client.send(dataFrame(1, grpcMessage(Buffer.alloc(16_000))));
     expect(await client.goAway()).toMatchObject({ errorCode: ErrorCode.ENHANCE_YOUR_CALM });
     await client.closed();
   });

@@ -194,7 +194,9 @@ export class FrameReceiver implements FrameSink {
     }
     stream.cancel();
     host.forget(stream, "reset");
-    host.guard.onReset(host.nowMs);
+    // Under overload tens of thousands of deadlines pass together.
+    const isRapid = ((host.nowMs - stream.openedMs) | 0) < host.context.limits.rapidResetMs;
+    if (isRapid) host.guard.onReset(host.nowMs);
   }
 
   #requireNotIdle(streamId: number, name: string): void {

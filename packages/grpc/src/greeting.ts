@@ -3,8 +3,6 @@ import { writeSettings, writeWindowUpdate } from "./http2/frame-writer.js";
 import type { Output } from "./http2/output.js";
 import type { ServerContext } from "./server-context.js";
 
-const MAX_UINT32 = 0xffff_ffff;
-
 /** The server's preface: its settings, and the window of the whole connection. */
 export function writeGreeting(
   output: Output,
@@ -15,10 +13,8 @@ export function writeGreeting(
     [Setting.MAX_FRAME_SIZE, limits.receiveFrameBytesMax],
     [Setting.HEADER_TABLE_SIZE, limits.headerTableBytes],
     [Setting.MAX_HEADER_LIST_SIZE, limits.headerListBytesMax],
+    [Setting.MAX_CONCURRENT_STREAMS, Math.min(concurrentStreamsMax, limits.openStreamsMax)],
   ];
-  if (concurrentStreamsMax < MAX_UINT32) {
-    settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
-  }
   writeSettings(output, settings);
   const growBytes = limits.connectionWindowBytes - INITIAL_WINDOW_BYTES;
   if (growBytes > 0) writeWindowUpdate(output, 0, growBytes);

@@ -17,7 +17,7 @@ export interface GrpcServerOptions {
   readonly clock: Clock;
   /** Longest request message, also after inflating; etcd: --max-request-bytes + 512 KiB. */
   readonly maxReceiveMessageBytes: number;
-  /** Announced to clients; 4294967295 (the default) announces none. `openStreamsMax` holds too. */
+  /** Announced to clients, unless `openStreamsMax` is less, as it is by default. */
   readonly concurrentStreamsMax?: number;
   /** Default: 5 s, 2 h, 20 s as etcd's. An interval of 0 sends no pings. */
   readonly keepalive?: Partial<KeepaliveOptions>;

@@ -38,7 +38,7 @@ export interface TransportLimits {
   readonly headerCacheEntries: number;
   /** Longest header block worth remembering. */
   readonly headerCacheBlockBytesMax: number;
-  /** Open streams of a connection, whatever number was announced; more are REFUSED_STREAM. */
+  /** Open streams of a connection. It is announced, so clients wait; more are REFUSED_STREAM. */
   readonly openStreamsMax: number;
   /** Received bytes of unfinished or undelivered messages, a connection; more fails the call. */
   readonly heldReceiveBytesMax: number;
@@ -48,9 +48,13 @@ export interface TransportLimits {
    * limit: behind a proxy the connection is that of many clients, and some must not fail the others.
    */
   readonly queuedReplySoftBytesMax: number;
-  /** Reply bytes queued for one connection above which it is closed: a reader that stands still. */
+  /** Reply bytes queued for one connection above which a unary call with a long reply is failed. */
   readonly queuedReplyHardBytesMax: number;
-  /** Streams a client resets before their answer: burst and refill. CVE-2023-44487, CVE-2025-8671. */
+  /** A connection above that limit is closed when its client takes nothing for so long. */
+  readonly stuckReaderMs: number;
+  /** A client that resets a stream within this time has not waited for an answer. */
+  readonly rapidResetMs: number;
+  /** Such resets, and those that a client provokes: burst and refill. CVE-2023-44487, CVE-2025-8671. */
   readonly resetBurst: number;
   readonly resetsPerSecond: number;
   /** SETTINGS frames: burst and refill. CVE-2019-9515. */
@@ -140,6 +144,8 @@ export const defaultLimits: TransportLimits = {
   heldReceiveBytesMax: 256 * MIB,
   queuedReplySoftBytesMax: 256 * MIB,
   queuedReplyHardBytesMax: 1024 * MIB,
+  stuckReaderMs: 10_000,
+  rapidResetMs: 10,
   resetBurst: 20_000,
   resetsPerSecond: 2_000,
   settingsBurst: 100,

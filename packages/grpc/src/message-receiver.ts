@@ -1,4 +1,4 @@
-import { Fifo } from "@kvorum/base";
+import { Fifo, type GatheredBytes } from "@kvorum/base";
 import type { ConnectionWindow } from "./connection-window.js";
 import { inflateMessage } from "./gzip.js";
 import { writeWindowUpdate } from "./http2/frame-writer.js";
@@ -203,7 +203,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     return undefined;
   }
 
-  #onPlainBody(stream: Stream, body: Buffer[], piece: Buffer): void {
+  #onPlainBody(stream: Stream, body: GatheredBytes, piece: Buffer): void {
     if (piece.length === 0) return;
     body.push(piece);
     this.#hold(stream, piece.length);
@@ -213,7 +213,7 @@ export class MessageReceiver implements MessageSink<Stream> {
   }
 
   #openExchange(stream: Stream): void {
-    const body = Buffer.concat(stream.plainBody!);
+    const body = stream.plainBody!.take();
     const exchange = createExchange(stream, body, (target, status, fields) =>
       this.#sender.begin(target, [[":status", String(status)], ...fields]),
     );

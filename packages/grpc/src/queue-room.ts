@@ -1,28 +1,64 @@
+import type { Timer } from "@kvorum/base";
+import type { ServerContext } from "./server-context.js";
 import type { ReplyRoom } from "./types.js";
 
-/** The `ReplyRoom` of a connection, which calls `look` when its queues may have shrunk. */
-export class QueueRoom implements ReplyRoom {
-  readonly #queues: { readonly queuedBytes: number };
-  readonly #bytesMax: number;
-  #waiting: (() => void)[] = [];
+/** Times the hard limit at which a connection ends at once, whether its client reads or not. */
+const CEILING_FACTOR = 4;
 
-  constructor(queues: { readonly queuedBytes: number }, bytesMax: number) {
-    this.#queues = queues;
-    this.#bytesMax = bytesMax;
+interface QueueRoomHost {
+  readonly sender: { readonly queuedBytes: number };
+  readonly context: Pick<ServerContext, "clock" | "limits">;
+  onStuck(): void;
+}
+
+/**
+ * The `ReplyRoom` of a connection, and the watch over queues beyond their hard limit. One burst takes
+ * them there, as when a large value goes to a thousand watches; that does no harm if the client reads.
+ */
+export class QueueRoom implements ReplyRoom {
+  readonly #host: QueueRoomHost;
+  readonly #waiting: (() => void)[] = [];
+  #timer: Timer | undefined;
+  #hasSent = false;
+
+  constructor(host: QueueRoomHost) {
+    this.#host = host;
   }
 
   get isShort(): boolean {
-    return this.#queues.queuedBytes > this.#bytesMax;
+    const { sender, context } = this.#host;
+    return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
   }
 
   whenFree(callback: () => void): void {
     this.#waiting.push(callback);
   }
 
-  look(): void {
-    if (this.#waiting.length === 0 || this.isShort) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const callback of waiting) callback();
+  /** The queues may have shrunk. @param sentBytes of them that went to the client */
+  look(sentBytes: number): void {
+    if (sentBytes > 0) this.#hasSent = true;
+    if ((this.#waiting.length === 0 && this.#timer === undefined) || this.isShort) return;
+    this.#timer?.clear();
+    this.#timer = undefined;
+    for (const callback of this.#waiting.splice(0)) callback();
   }
+
+  /** The queues have grown, beyond the hard limit. */
+  onOverflow(): void {
+    const { sender, context } = this.#host;
+    if (sender.queuedBytes > CEILING_FACTOR * context.limits.queuedReplyHardBytesMax) {
+      this.#host.onStuck();
+    } else if (this.#timer === undefined) {
+      this.#hasSent = false;
+      this.#timer = context.clock.after(context.limits.stuckReaderMs, this.#check);
+    }
+  }
+
+  readonly #check = (): void => {
+    const { sender, context } = this.#host;
+    this.#timer = undefined;
+    if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return;
+    if (this.#hasSent) this.onOverflow();
+    else this.#host.onStuck();
+  };
 }

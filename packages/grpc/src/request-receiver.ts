@@ -1,3 +1,4 @@
+import { GatheredBytes } from "@kvorum/base";
 import type { ClosedStreams } from "./closed-streams.js";
 import type { FloodGuard } from "./flood-guard.js";
 import { HeaderAssembly } from "./header-assembly.js";
@@ -205,6 +206,7 @@ export class RequestReceiver {
   #open(streamId: number, endsStream: boolean, head: RequestHead): void {
     const host = this.#host;
     const stream = new Stream(streamId, head, host);
+    stream.openedMs = host.nowMs | 0;
     host.streams.add(stream);
     this.#newest = stream;
     if (head.refusal !== undefined) {
@@ -213,7 +215,7 @@ export class RequestReceiver {
       return;
     }
     if (head.method === undefined) {
-      stream.plainBody = [];
+      stream.plainBody = new GatheredBytes();
     } else {
       if (head.timeoutMs !== Number.POSITIVE_INFINITY) {
         stream.deadlineMs = host.nowMs + head.timeoutMs;

@@ -29,8 +29,8 @@ export interface SenderHost {
   wake(): void;
   /** END_STREAM has been written for `stream`. */
   onSent(stream: Stream): void;
-  /** More than `queuedReplyHardBytesMax` is queued: the connection must end. */
-  onStuck(): void;
+  /** More than `queuedReplyHardBytesMax` is queued. */
+  onOverflow(): void;
 }
 
 /**
@@ -304,7 +304,7 @@ export class Sender implements StreamSender {
     const isHigh = queue.bytes > this.#limits.streamHighBytes;
     if (isHigh && !this.#feedsOn(stream)) stream.wantsDrain = true;
     this.#joinRing(stream);
-    if (this.queuedBytes > this.#limits.queuedReplyHardBytesMax) this.#host.onStuck();
+    if (this.queuedBytes > this.#limits.queuedReplyHardBytesMax) this.#host.onOverflow();
   }
 
   #joinRing(stream: Stream): void {

@@ -1,4 +1,4 @@
-import type { Fifo } from "@kvorum/base";
+import type { Fifo, GatheredBytes } from "@kvorum/base";
 import type { DeadlineEntry } from "./deadline-wheel.js";
 import { REPLY_BYTES_MAX } from "./limits.js";
 import type { MessageReader } from "./message-reader.js";
@@ -19,10 +19,15 @@ import {
   type UnaryCall,
 } from "./types.js";
 
+const NO_ROOM_TEXT =
+  "too many replies wait on this connection; what the request wrote stands. Send fewer at once";
+
 /** How a stream's messages go out; `Sender` does it. */
 export interface StreamSender {
   /** What the client grants a new stream. */
   readonly initialWindow: number;
+  /** Of all streams together. */
+  readonly queuedBytes: number;
   /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
   send(stream: Stream, message: Uint8Array): void;
   sendParts(stream: Stream, parts: readonly MessagePart[]): void;
@@ -78,6 +83,8 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   onDrain: (() => void) | undefined = undefined;
 
   // The receiving side's.
+  /** When its HEADERS arrived, cut to 32 bits: a fraction would be an object of its own. */
+  openedMs = 0;
   /** The handler was called: its observer is told of the end. */
   begun = false;
   /** The client has sent END_STREAM. */
@@ -99,7 +106,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   /** Bytes of `inbox`, `reader` and a waiting `request`, counted against the connection's bound. */
   heldBytes = 0;
   /** The request body when this is no gRPC call but plain HTTP/2. */
-  plainBody: Buffer[] | undefined = undefined;
+  plainBody: GatheredBytes | undefined = undefined;
 
   // The sending side's.
   sendWindow: number;
@@ -146,13 +153,13 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   respond(message: Uint8Array): void {
-    if (this.ended || this.cancelled) return;
+    if (this.ended || this.cancelled || this.#failsForRoom([message])) return;
     this.#host.sender.send(this, message);
     this.#finish();
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    if (this.ended || this.cancelled) return;
+    if (this.ended || this.cancelled || this.#failsForRoom(parts)) return;
     this.#host.sender.sendParts(this, parts);
     this.#finish();
   }
@@ -170,6 +177,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   refusesReply(length: number): boolean {
+    if (this.head.method?.kind === "unary" && this.#failsForRoom([{ length }])) return true;
     if (length <= REPLY_BYTES_MAX) return false;
     const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
     this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
@@ -279,6 +287,16 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.onCancel = undefined;
     onCancel?.();
     if (this.begun) this.head.method?.observer?.ended(this, code);
+  }
+
+  /** A reply to a write can't be put off, as a read can; without a bound one batch could take all memory. */
+  #failsForRoom(parts: readonly { readonly length: number }[]): boolean {
+    const { sender, context } = this.#host;
+    if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    if (length <= context.limits.copyReplyBytesMax) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, NO_ROOM_TEXT);
+    return true;
   }
 
   #finish(): void {
