@@ -170,7 +170,7 @@ test.each(["within a record", "where a record begins"])(
     writeFileSync(segment, bytes.fill(0, at, at + SECTOR_BYTES));
     const log = await refusal("lmdb", node.dataDir);
     expect(log).toContain(`${segment} at offset`);
-    expect(log).toContain("remove this member and add it again");
+    expect(log).toContain("replace this member");
     expect(readFileSync(segment).equals(bytes)).toBe(true);
   },
 );

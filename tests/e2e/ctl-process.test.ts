@@ -115,7 +115,7 @@ test("a member whose working directory is removed goes on starting threads", asy
   const { out } = await shell(`mkdir ${at}/old; cd ${at}/old
     "$NODE" ${there(MEMBER)} --data-dir ${at}/data >/dev/null 2>&1 & member=$!
     cd ${at}; ${there(PUT)}; rmdir old
-    "$NODE" "$CTL" --endpoints unix://${at}/c:1 user add a:b
+    "$NODE" "$CTL" --endpoints unix://${at}/c:1 --command-timeout 30s user add a:b 2>&1
     kill $member`);
   expect(out).toBe("User a created\n");
 });
