@@ -48,6 +48,7 @@ export async function refuseOtherLog(
   found: { readonly snapshots: readonly WalSnapshot[]; readonly position: Position },
 ): Promise<void> {
   const { snapshots, position } = found;
+  if (walDirectory === dataDirPaths(path).walDirectory) return;
   if (position.term !== FOUNDING_TERM || snapshots.some(({ term }) => term === FOUNDING_TERM))
     return;
   if (!(await hasRevisions(backend))) return;

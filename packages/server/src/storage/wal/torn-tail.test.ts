@@ -160,7 +160,7 @@ describe("damage that no torn write explains", () => {
     const error: unknown = await openWal(fs, { segmentBytes: SEGMENT_BYTES }).catch((e) => e);
     expect(error).toMatchObject({ code: "CORRUPT", path: PATH, offsetBytes: 80 });
     expect((error as StorageError).message).toMatch(
-      /wal at offset 80: checksum 0x[0-9a-f]{8} where 0x[0-9a-f]{8} was expected; .*restore it/,
+      /wal at offset 80: checksum 0x[0-9a-f]{8} where 0x[0-9a-f]{8} was expected; .*replace this member/,
     );
   });
 
