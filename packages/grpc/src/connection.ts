@@ -183,7 +183,7 @@ export class Connection implements Reader {
     this.#room.onOverflow();
   }
 
-  /** The client takes nothing in and asks for ever more. */
+  /** The client asks for far more than it takes in. */
   onStuck(): void {
     this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "replies are not read"));
   }

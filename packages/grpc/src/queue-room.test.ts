@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FrameType, Setting } from "./http2/frame.js";
 import { ErrorCode } from "./http2/http2-error.js";
@@ -31,16 +32,21 @@ afterEach(async () => {
   await harness.close();
 });
 
+async function outwait(): Promise<void> {
+  for (let ms = 0; ms <= defaultLimits.stuckReaderMs; ms += 500) clock.advance(500);
+  await setImmediate();
+}
+
 test("beyond the hard limit a long reply fails alone, and a client that reads stays", async () => {
   expect((await client.trailers(7)).get("grpc-message")).toContain("what the request wrote stands");
   client.send(windowUpdate(1, 1_000));
   await client.waitFor(({ type }) => type === FrameType.DATA);
-  clock.advance(defaultLimits.stuckReaderMs + 1);
+  await outwait();
   client.send(windowUpdate(9, 1_000));
   expect((await client.trailers(9)).get("grpc-status")).toBe("0");
 });
 
 test("one that takes nothing for long is closed", async () => {
-  clock.advance(defaultLimits.stuckReaderMs + 1);
+  await outwait();
   expect(await client.goAway()).toMatchObject({ errorCode: ErrorCode.ENHANCE_YOUR_CALM });
 });

@@ -1,4 +1,4 @@
-import type { Timer } from "@kvorum/base";
+import { type Timer, waitForSign } from "@kvorum/base";
 import type { ServerContext } from "./server-context.js";
 import type { ReplyRoom } from "./types.js";
 
@@ -50,7 +50,7 @@ export class QueueRoom implements ReplyRoom {
       this.#host.onStuck();
     } else if (this.#timer === undefined) {
       this.#hasSent = false;
-      this.#timer = context.clock.after(context.limits.stuckReaderMs, this.#check);
+      this.#timer = waitForSign(context.clock, context.limits.stuckReaderMs, this.#check);
     }
   }
 

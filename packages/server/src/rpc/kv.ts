@@ -364,7 +364,7 @@ class StoreRead<Request> implements ReadOwner {
     readInTurn(call, this.#options.readTurns, () => {
       const response = this.#query.read(this.#options.opened.store, this.#request, call);
       if (!(response instanceof Promise)) return answer(response);
-      return response.then((late) => answerWithRoom(call, () => answer(late)));
+      return response.then((late) => answerWithRoom(call, late, answer));
     });
   }
 

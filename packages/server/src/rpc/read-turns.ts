@@ -1,4 +1,5 @@
 // When a read may begin, and when its reply may join those that wait for the client.
+import type { RawResponse, UnreadList } from "@kvorum/api";
 import type { ReplyRoom, UnaryCall } from "@kvorum/grpc";
 import type { WorkTurns } from "../work-turns.js";
 import { isLocal } from "./local-client.js";
@@ -21,18 +22,31 @@ export function roomOf(call: UnaryCall): ReplyRoom | undefined {
 
 /**
  * For a read that took several turns, in which others may have filled the room. Few wait so, since no
- * more begin meanwhile.
+ * more begin meanwhile. Its revision is kept as for a client that reads slowly.
  * @throws what `answer` throws at once; what it throws later fails the call
  */
-export function answerWithRoom(call: UnaryCall, answer: () => void): void {
+export function answerWithRoom(
+  call: UnaryCall,
+  response: RawResponse,
+  answer: (response: RawResponse) => void,
+): void {
   if (call.cancelled) return;
   const room = roomOf(call);
   if (!room?.isShort) {
-    answer();
+    answer(response);
     return;
   }
+  const releases = unreadOf(response).map((unread) => unread.keep());
   // Not from within the transport, which is sending when it calls back.
   new Promise<void>((resolve) => room.whenFree(resolve))
-    .then(() => answerWithRoom(call, answer))
-    .catch((error: unknown) => failRead(call, error));
+    .then(() => answerWithRoom(call, response, answer))
+    .catch((error: unknown) => failRead(call, error))
+    .finally(() => {
+      for (const release of releases) release();
+    });
+}
+
+function unreadOf(response: RawResponse): UnreadList[] {
+  if (response.kind === "txn") return response.responses.flatMap(unreadOf);
+  return response.unread === undefined ? [] : [response.unread];
 }
