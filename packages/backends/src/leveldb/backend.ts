@@ -184,9 +184,11 @@ export class LeveldbBackend implements FastBackend {
     });
   }
 
-  /** Until then their links hold the space. A scan may hold the check up for as long as it likes. */
+  /** Until then their links hold the space. A scan may hold the check up, so views get a second. */
   async #replacedChecked(): Promise<void> {
-    while (this.#unverified !== undefined && this.#views.size === 0) {
+    let viewedMs = 0;
+    while (this.#unverified !== undefined && viewedMs < 1_000) {
+      viewedMs = this.#views.size > 0 ? viewedMs + LEVELDB_BACKLOG_POLL_MS : 0;
       this.#health.check();
       this.#defragmentation.check();
       await this.#defragmentation.rest(LEVELDB_BACKLOG_POLL_MS);
