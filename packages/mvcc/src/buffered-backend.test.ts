@@ -302,6 +302,16 @@ test("what comes during a long commit is committed in parts, in order", async ()
   expect([manual.underWay, store.bufferedBytes]).toEqual([0, 0]);
 });
 
+test("an engine that has nothing to do gets a mebibyte before the interval is over", async () => {
+  const store = open();
+  store.putRecord(1, 0, Buffer.alloc(limits.commitBytesEnough / 2), false);
+  await turns();
+  expect(manual.commits).toEqual([]);
+  store.putRecord(2, 0, Buffer.alloc(limits.commitBytesEnough / 2), false);
+  await turns();
+  expect(manual.commits.map((ops) => ops.length)).toEqual([2]);
+});
+
 test("an engine gets no more deletions in one commit than it wants", async () => {
   const capabilities = { ...manual.backend.capabilities, deletedBytesMax: 1_000 };
   const store = open({ backend: { ...manual.backend, capabilities } });

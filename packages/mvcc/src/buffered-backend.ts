@@ -65,7 +65,7 @@ interface Sealed {
  * - One commit is under way at a time, so commits settle in order.
  * - Sealing happens in a turn of its own: what one turn writes is never torn apart.
  * - A seal follows the first write after `commitIntervalMs`, or as soon as the active generation
- *   holds `commitOpsMax` operations or a flush waits; a commit under way delays all three.
+ *   holds `commitOpsMax` operations or `commitBytesEnough`, or a flush waits; a commit under way delays all.
  * - A trickle of writes is gathered for up to `commitDelayMsMax`: the log has made it durable, and a
  *   commit costs a sync and a thread's turn however little it holds.
  * - A full generation is sealed at once and waits for its turn: an engine holds what it commits several
@@ -310,7 +310,9 @@ export class BufferedBackend implements RecordStore {
 
   #written(): void {
     if (!this.#isSealable) return;
-    if (this.#isFull || this.#active.ops >= this.#commitOpsMax) this.#scheduleSeal();
+    const { ops, bytes } = this.#active;
+    const isEnough = ops >= this.#commitOpsMax || bytes >= limits.commitBytesEnough;
+    if (isEnough || this.#isFull) this.#scheduleSeal();
     else if (this.#timer === undefined) this.#gather(this.#commitIntervalMs);
   }
 

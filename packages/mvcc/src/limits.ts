@@ -10,6 +10,11 @@ export const limits = {
    */
   commitBytesMax: 4 * 1024 ** 2,
   /**
+   * With so many an engine that has nothing to do gets its commit before the interval is over. Source:
+   * against 4 MiB, puts at full speed were no slower on any engine, and left up to 7 MiB less resident.
+   */
+  commitBytesEnough: 1024 ** 2,
+  /**
    * Bytes put or deleted from which on a commit waits for no further interval. Source: a disk of
    * 125 MB a second keeps the log waiting for 8 ms while it writes them.
    */

@@ -149,7 +149,7 @@ const table = [
   m("quota-backend-bytes", "int64", "0", "Size of the store in bytes at which writes are refused; 0 means 2 GiB, below 0 no quota."),
   m("backend-bbolt-freelist-type", "string", "", "Kind of free-page list of etcd's own engine.", { status: "ignored" }),
   m("backend-batch-interval", "duration", "0s", "Longest time between two engine commits; 0 means 100ms, and up to 1s while less than 1 MiB trickles in."),
-  m("backend-batch-limit", "int", "0", "Operations after which the engine commits; 0 means 10000."),
+  m("backend-batch-limit", "int", "0", "Operations after which the engine commits, if 1 MiB has not come before; 0 means 10000."),
   m("max-txn-ops", "uint", "128", "Operations allowed in one transaction."),
   m("max-request-bytes", "uint", "1572864", "Largest client request in bytes."),
   m("max-concurrent-streams", "uint32", "4294967295", "Streams a client may have open on a connection."),
