@@ -29,13 +29,12 @@ exports.start = (name, run) => {
   const file = join(__dirname, "commands", name);
   const kept = join(__dirname, "cache", `${name}-${process.version}-${process.arch}`);
   const cachedData = read(kept);
-  // The file is in ASCII, so that this makes a string of one byte a letter.
-  const source = readBundle(file);
   const parameters = "exports, require, module, __filename, __dirname, importModule";
   // On the first line, so that the numbers of lines in errors and logs stay right.
-  const code = `(function (${parameters}) {${source}\n})`;
+  const code = wrapped(`(function (${parameters}) {`, readBundle(file), "\n})");
   const script = new Script(code, { filename: file, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) keepCode(script, kept, run);
+  free(cachedData);
   // Known to Node as if it had loaded it: other files of the bundle require it.
   const module = new Module(file);
   module.filename = file;
@@ -95,9 +94,20 @@ function useOwnPipe(fd, run) {
   Object.defineProperty(process, fd === 1 ? "stdout" : "stderr", { value });
 }
 
+/** The file is in ASCII. Joined as bytes, it becomes one string of a byte a letter, and no second one. */
+function wrapped(head, source, tail) {
+  return Buffer.concat([Buffer.from(head), source, Buffer.from(tail)]).toString("latin1");
+}
+
+/** Hands the memory to an object that dies young: else it would wait for the first full collection. */
+function free(bytes) {
+  const isOwn = bytes !== undefined && bytes.length === bytes.buffer.byteLength;
+  if (isOwn) structuredClone(bytes.buffer, { transfer: [bytes.buffer] });
+}
+
 function readBundle(file) {
   try {
-    return readFileSync(file, "latin1");
+    return readFileSync(file);
   } catch (error) {
     refuse(error.message);
   }

@@ -239,6 +239,12 @@ export const SQLITE_JOURNAL_PAGES = 1_000;
 export const SQLITE_CACHE_KIB = 16_384;
 
 /**
+ * The same for the writer, while the file has less than `belowBytes`. It would fill the cache with pages
+ * that it never reads again. Source: puts took the same processor time as with 16 MiB.
+ */
+export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const;
+
+/**
  * Time without work after which an engine ends a thread, which takes some 10 MB: twice this at most.
  * Source: to start it again takes 100 ms of processor time, less than a hundredth of this.
  */

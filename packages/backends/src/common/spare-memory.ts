@@ -14,7 +14,12 @@ export class SpareMemory {
       this.#spare = undefined;
       return spare;
     }
-    return Buffer.allocUnsafeSlow(Math.ceil((bytes + 1) / GRAIN_BYTES) * GRAIN_BYTES);
+    // All that may be kept, at once: pages that nobody touches take no memory, but each buffer that
+    // was outgrown would wait for a full collection.
+    const least = bytes > GRAIN_BYTES ? SPARE_MEMORY_BYTES_MAX : 0;
+    return Buffer.allocUnsafeSlow(
+      Math.max(least, Math.ceil((bytes + 1) / GRAIN_BYTES) * GRAIN_BYTES),
+    );
   }
 
   /** Gives memory back when nobody reads it any more. */

@@ -55,7 +55,7 @@ export interface SqliteBackendOptions {
    */
   readonly descriptor: number;
   readonly committer: Committer;
-  readonly scans: ScanThread;
+  readonly scans: ScanThread | undefined;
   /** Starts another one, once that was ended for want of work. */
   readonly startScans: () => ScanThread;
   /** For reads on this thread. */

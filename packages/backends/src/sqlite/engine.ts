@@ -1,4 +1,4 @@
-import { closeSync, openSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { toBackendError } from "../common/backend-errors.js";
 import type { CommitWarning } from "../common/commit-messages.js";
@@ -38,6 +38,7 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
   let connection: Connection | undefined;
   try {
     await prepareDirectory(directory);
+    const isNew = !existsSync(file);
     checkVersion(file);
     await settleFile(file);
     committer = new CommitThread({
@@ -47,9 +48,9 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
       file,
       warn,
     });
-    // A store is scanned as soon as it is open; the thread gets ready meanwhile.
+    // A store with content is scanned as soon as it is open; the thread gets ready meanwhile.
     const startScans = () => startScanThread(file, warn);
-    scans = startScans();
+    if (!isNew) scans = startScans();
     // The worker creates the tables before it answers.
     const stat = await committer.ask("open");
     await syncDirectory(directory);

@@ -7,9 +7,11 @@ import { deletedKeys } from "../common/packed-ops.js";
 import { openForHints, ReadAhead } from "../common/read-ahead.js";
 import { serveCommits, warnThrough } from "../common/serve-commits.js";
 import {
+  SQLITE_CACHE_KIB,
   SQLITE_JOURNAL_BYTES,
   SQLITE_JOURNAL_PAGES,
   SQLITE_REST_MS,
+  SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
 } from "../limits.js";
 import type { BackendStat } from "../port.js";
@@ -42,6 +44,7 @@ let rest: Timer | undefined;
 /** Of a checkpoint. */
 let failure: { readonly error: unknown } | undefined;
 const readAhead = new ReadAhead({ warn: warnThrough(port) });
+let cacheKib = SQLITE_CACHE_KIB;
 let hintsDescriptor: number | undefined;
 let pagedTables: PagedTables | undefined;
 
@@ -52,7 +55,9 @@ serveCommits<Work, BackendStat>(port, file, {
     writer ??= openWriter();
     applyPacked(writer, packed);
     afterWriting(writer.connection);
-    return statOf(writer);
+    const stat = statOf(writer);
+    fitCache(writer.connection, stat);
+    return stat;
   },
   work(work) {
     refuseAfterFailure();
@@ -68,6 +73,13 @@ serveCommits<Work, BackendStat>(port, file, {
     writer.connection.close();
   },
 });
+
+function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
+  const { kib, belowBytes } = SQLITE_SMALL_CACHE;
+  const fitting = sizeBytes < belowBytes ? kib : SQLITE_CACHE_KIB;
+  if (fitting !== cacheKib) connection.pragma(`cache_size = -${fitting}`);
+  cacheKib = fitting;
+}
 
 /** Keeps the journal short, and empties it once nothing more is written. */
 function afterWriting(connection: Connection): void {
