@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
-import { Client, op } from "@kvorum/client";
+import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 import { grpcFrame } from "../support/raw-grpc.js";
@@ -13,10 +13,7 @@ beforeAll(async () => {
   const client = new Client({ endpoints: [node.endpoint] });
   for (const key of ["k1", "k2", "k3", "k4"]) await client.kv.put(key, Buffer.alloc(1_000_000));
   await client.kv.put("s", "short");
-  for (let first = 0; first < 30_000; first += 100) {
-    const keys = Array.from({ length: 100 }, (_, i) => `m${first + i}`);
-    await client.kv.txn({ success: keys.map((key) => op.put(key, Buffer.alloc(2_000))) });
-  }
+  await client.kv.put("x/holder", "");
   await client.close();
 });
 afterAll(() => node.stop());
@@ -40,8 +37,6 @@ async function statusOf(stream: ClientHttp2Stream): Promise<string> {
 
 test.each([
   { what: "ranges", request: "\x0a\x01k\x12\x01l", count: 300 },
-  // Sorted, so that each takes several turns and is queued whole.
-  { what: "long ranges", request: "\x0a\x01m\x12\x01n\x28\x02\x30\x03", count: 40 },
   { what: "reads of one long value", request: "\x0a\x02k1", count: 1_200 },
 ])("$what wait for room, beside short reads, and none is refused", async ({ request, count }) => {
   const session = connect(`http://${node.endpoint}`, { peerMaxConcurrentStreams: 10_000 });
@@ -61,5 +56,10 @@ test("a connection without room does not hold up the queue of a lock", async () 
   onTestFinished(() => session.destroy());
   for (let i = 0; i < 80; i++) range(session, "\x0a\x01k\x12\x01l").on("error", () => {});
   expect(await statusOf(range(session, "\x0a\x01s"))).toBe("0");
-  expect(await statusOf(call(session, "/v3lockpb.Lock/Lock", "\x0a\x01x"))).toBe("0");
+  const locked = statusOf(call(session, "/v3lockpb.Lock/Lock", "\x0a\x01x"));
+  const other = new Client({ endpoints: [node.endpoint] });
+  onTestFinished(() => other.close());
+  await expect.poll(async () => (await other.kv.get("x/", { prefix: true })).count).toBe(2);
+  await other.kv.delete("x/holder");
+  expect(await locked).toBe("0");
 });

@@ -6,7 +6,8 @@ import type { Config } from "../config/config.js";
 
 /**
  * Changes to the root once the working directory is removed, as that of an old release may be: Node
- * starts no thread without one, so snapshots, hashes and logins would fail.
+ * starts no thread without one, so snapshots, hashes and logins would fail. One that is starting at that
+ * moment still does.
  * With a relative path to data or certificates the directory is kept, as `../data` may still lead there.
  */
 export function leaveRemovedDirectory({ member, clientTls, peerTls }: Config): void {
