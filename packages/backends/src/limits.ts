@@ -178,6 +178,9 @@ export const LEVELDB_PACE_LOOK_MS = 250;
 export const LEVELDB_BACKLOG_WAIT_MS = 10_000;
 export const LEVELDB_BACKLOG_POLL_MS = 100;
 
+/** A defragmentation waits so long for the start's check while views are open. Source: own figure. */
+export const LEVELDB_VIEWS_WAIT_MS = 1_000;
+
 /**
  * How often it is looked whether LevelDB's tables hold much that was deleted: when so many bytes have
  * changed, or such a part of the store. A look takes some 5 milliseconds for 32 MiB of tables.

@@ -1,5 +1,5 @@
 /**
- * The remedy for a member whose files are lost or damaged. A snapshot is none for one member of
+ * The remedy for a member whose files are lost or damaged. A backup is none for one member of
  * several: a restore begins a new log, and beside the old one the member would apply entries twice.
  */
 export const REPLACE_MEMBER =

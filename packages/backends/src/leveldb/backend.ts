@@ -17,6 +17,7 @@ import {
   LEVELDB_DELETED_BYTES,
   LEVELDB_RECLAIM_BYTES_MIN,
   LEVELDB_RECLAIM_PARTS,
+  LEVELDB_VIEWS_WAIT_MS,
 } from "../limits.js";
 import {
   BackendError,
@@ -184,10 +185,10 @@ export class LeveldbBackend implements FastBackend {
     });
   }
 
-  /** Until then their links hold the space. A scan may hold the check up, so views get a second. */
+  /** Until then their links hold the space. A scan may hold the check up, so the wait for views is bounded. */
   async #replacedChecked(): Promise<void> {
     let viewedMs = 0;
-    while (this.#unverified !== undefined && viewedMs < 1_000) {
+    while (this.#unverified !== undefined && viewedMs < LEVELDB_VIEWS_WAIT_MS) {
       viewedMs = this.#views.size > 0 ? viewedMs + LEVELDB_BACKLOG_POLL_MS : 0;
       this.#health.check();
       this.#defragmentation.check();

@@ -9,6 +9,8 @@ import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.js";
 import { openStore } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
 import type { StoredRange } from "./record-cursor.js";
+import type { StoreFiles } from "./store-files.js";
+import { StoreView } from "./store-view.js";
 import { linkTables, releaseLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 import type { LiveTable } from "./version-edit.js";
@@ -100,6 +102,22 @@ test("damage in a table that LevelDB replaced before the check outlasts the run"
   writeFileSync(kept, bytes);
   await (await engine.open({ directory: copy })).close();
   expect(readdirSync(copy)).not.toContain(basename(links));
+});
+
+test("no files are sent that may have been made of a damaged table", async () => {
+  await damaged(async (path) => {
+    const linked = (await linkTables(directory, tables))!;
+    const unverified = new UnverifiedTables(directory, linked);
+    const successors = { has: () => false, toSend: () => [] } as unknown as StoreFiles;
+    const view = new StoreView(directory, successors, {
+      tables: unverified,
+      pause() {},
+      resume() {},
+    });
+    expect(() => [...view.files()]).toThrow(path);
+    unverified.close();
+    await removeLinks(linked.links);
+  });
 });
 
 test("a defragmentation right after the start leaves no replaced table behind", async () => {

@@ -84,6 +84,14 @@ describe("the log of a cluster of two", () => {
     expect(shown(forced.entries).slice(3)).toEqual(["4 b", "5@3 RemoveNode 1"]);
   });
 
+  test("a warning names who is removed", async () => {
+    const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
+    const warned: unknown[] = [];
+    const logger = recordingLogger((level, _, fields) => level === "warn" && warned.push(fields));
+    await (await forceNewCluster(log, { consistentIndex: 0, logger })).wal.close();
+    expect(warned).toEqual([{ "removed-member-ids": ["1"] }]);
+  });
+
   test("forcing it again changes nothing more", async () => {
     const first = await force(await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED), 0);
     const { wal, hardState, entries } = await openWal(fs);
