@@ -5,6 +5,7 @@ export type { TransportLimits } from "./limits.js";
 export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export {
   type CallObserver,
+  type ConnectionRoom,
   type FrameSpace,
   type MessagePart,
   type MessageSource,
@@ -13,7 +14,6 @@ export {
   type MethodTable,
   type Peer,
   type ReplyPieces,
-  type ReplyRoom,
   type SplicedMessage,
   Status,
   type StatusCode,

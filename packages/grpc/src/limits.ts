@@ -43,7 +43,7 @@ export interface TransportLimits {
   /** Received bytes of unfinished or undelivered messages, a connection; more fails the call. */
   readonly heldReceiveBytesMax: number;
   /**
-   * Reply bytes queued for one connection above which its `ReplyRoom` is short, and new streams are
+   * Reply bytes queued for one connection above which its `ConnectionRoom` is short, and new streams are
    * REFUSED_STREAM. Those of a method that `isRefusedLast` are taken up to half the way to the hard
    * limit: behind a proxy the connection is that of many clients, and some must not fail the others.
    */
@@ -118,6 +118,9 @@ export interface TransportLimits {
 
 /** The longest reply. Source: etcd's maxSendBytes. */
 export const REPLY_BYTES_MAX = 2 ** 31 - 1;
+
+/** Times `queuedReplyHardBytesMax` at which a connection ends, even if its client reads. Own figure. */
+export const QUEUE_CEILING_FACTOR = 4;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

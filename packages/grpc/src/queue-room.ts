@@ -1,9 +1,7 @@
 import { type Timer, waitForSign } from "@kvorum/base";
+import { QUEUE_CEILING_FACTOR } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
-import type { ReplyRoom } from "./types.js";
-
-/** Times the hard limit at which a connection ends at once, whether its client reads or not. */
-const CEILING_FACTOR = 4;
+import type { ConnectionRoom } from "./types.js";
 
 interface QueueRoomHost {
   readonly sender: { readonly queuedBytes: number };
@@ -12,10 +10,10 @@ interface QueueRoomHost {
 }
 
 /**
- * The `ReplyRoom` of a connection, and the watch over queues beyond their hard limit. One burst takes
+ * The `ConnectionRoom` of a connection, and the watch over queues beyond their hard limit. One burst takes
  * them there, as when a large value goes to a thousand watches; that does no harm if the client reads.
  */
-export class QueueRoom implements ReplyRoom {
+export class QueueRoom implements ConnectionRoom {
   readonly #host: QueueRoomHost;
   readonly #waiting: (() => void)[] = [];
   #timer: Timer | undefined;
@@ -46,7 +44,7 @@ export class QueueRoom implements ReplyRoom {
   /** The queues have grown, beyond the hard limit. */
   onOverflow(): void {
     const { sender, context } = this.#host;
-    if (sender.queuedBytes > CEILING_FACTOR * context.limits.queuedReplyHardBytesMax) {
+    if (sender.queuedBytes > QUEUE_CEILING_FACTOR * context.limits.queuedReplyHardBytesMax) {
       this.#host.onStuck();
     } else if (this.#timer === undefined) {
       this.#hasSent = false;

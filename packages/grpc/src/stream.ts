@@ -153,13 +153,13 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   respond(message: Uint8Array): void {
-    if (this.ended || this.cancelled || this.#failsForRoom([message])) return;
+    if (this.ended || this.cancelled || this.#failsForRoom(message.length)) return;
     this.#host.sender.send(this, message);
     this.#finish();
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    if (this.ended || this.cancelled || this.#failsForRoom(parts)) return;
+    if (this.ended || this.cancelled || this.#failsForRoom(lengthOf(parts))) return;
     this.#host.sender.sendParts(this, parts);
     this.#finish();
   }
@@ -177,7 +177,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   refusesReply(length: number): boolean {
-    if (this.head.method?.kind === "unary" && this.#failsForRoom([{ length }])) return true;
+    if (this.head.method?.kind === "unary" && this.#failsForRoom(length)) return true;
     if (length <= REPLY_BYTES_MAX) return false;
     const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
     this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
@@ -290,10 +290,9 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   /** A reply to a write can't be put off, as a read can; without a bound one batch could take all memory. */
-  #failsForRoom(parts: readonly { readonly length: number }[]): boolean {
+  #failsForRoom(length: number): boolean {
     const { sender, context } = this.#host;
     if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
-    const length = parts.reduce((sum, part) => sum + part.length, 0);
     if (length <= context.limits.copyReplyBytesMax) return false;
     this.fail(Status.RESOURCE_EXHAUSTED, NO_ROOM_TEXT);
     return true;
@@ -319,4 +318,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     }
     return !this.wantsDrain;
   }
+}
+
+function lengthOf(parts: readonly MessagePart[]): number {
+  let length = 0;
+  for (const part of parts) length += part.length;
+  return length;
 }

@@ -45,12 +45,12 @@ export interface Peer {
   /** "address:port" for logs. */
   readonly address: string;
   /** Absent where replies share no queue. */
-  readonly room?: ReplyRoom;
+  readonly room?: ConnectionRoom;
   state: unknown;
 }
 
 /** Lets a handler put off a long reply while the client has much else to take. */
-export interface ReplyRoom {
+export interface ConnectionRoom {
   /** More than `queuedReplySoftBytesMax` is queued. */
   readonly isShort: boolean;
   /** While it is short: calls back once when it is no more, at the connection's end at the latest. */

@@ -1,5 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
-import type { ReplyRoom } from "@kvorum/grpc";
+import type { ConnectionRoom } from "@kvorum/grpc";
 import { expect, test } from "vitest";
 import { WorkTurns } from "./work-turns.js";
 
@@ -10,7 +10,7 @@ function serve(ms: number) {
   const clock = new SimulatedClock();
   const reads = new WorkTurns(clock);
   const begun: string[] = [];
-  const ask = (name: string, call = caller(), room?: ReplyRoom) => {
+  const ask = (name: string, call = caller(), room?: ConnectionRoom) => {
     const found = reads.run(
       call,
       () => {

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { ReplyRoom } from "@kvorum/grpc";
+import type { ConnectionRoom } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
 /** For whom something is done. */
@@ -27,7 +27,7 @@ const TURN_MS = 10;
  */
 export class WorkTurns {
   readonly #clock: Clock;
-  readonly #waiting = new FairQueue<Waiting, Partial<ReplyRoom>>(({ call }) => call.cancelled);
+  readonly #waiting = new FairQueue<Waiting, Partial<ConnectionRoom>>(({ call }) => call.cancelled);
   #underWay = 0;
   #spentMs = 0;
   #isScheduled = false;
@@ -41,7 +41,7 @@ export class WorkTurns {
    *   so that the next one sees what room is left
    * @param room where that reply goes
    */
-  run<T>(call: Waiter, work: () => T | Promise<T>, room?: ReplyRoom): T | Promise<T> {
+  run<T>(call: Waiter, work: () => T | Promise<T>, room?: ConnectionRoom): T | Promise<T> {
     if (room?.isShort) this.#schedule();
     else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
     return new Promise((resolve, reject) => {
@@ -80,7 +80,7 @@ export class WorkTurns {
     this.#clock.soon(this.#turn);
   }
 
-  readonly #lacksRoom = (client: Partial<ReplyRoom>): boolean => {
+  readonly #lacksRoom = (client: Partial<ConnectionRoom>): boolean => {
     if (!client.isShort) return false;
     client.whenFree!(() => {
       this.#waiting.rejoin(client);

@@ -39,7 +39,7 @@ export async function refuseOldLog(
 }
 
 /**
- * The same where the restore's log is elsewhere. Only a restore leaves revisions in an engine of the
+ * As `refuseOldLog`, where the restore had another --wal-dir. Only a restore leaves revisions in an engine of the
  * founding term, and its log has a snapshot record of that term.
  */
 export async function refuseOtherLog(

@@ -1,6 +1,6 @@
 // When a read may begin, and when its reply may join those that wait for the client.
 import type { RawResponse, UnreadList } from "@kvorum/api";
-import type { ReplyRoom, UnaryCall } from "@kvorum/grpc";
+import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
 import type { WorkTurns } from "../work-turns.js";
 import { isLocal } from "./local-client.js";
 import { failRead } from "./reply.js";
@@ -16,7 +16,7 @@ export function readInTurn(
 }
 
 /** None for the member's own reads: their replies join no queue, and others wait for a lock's. */
-export function roomOf(call: UnaryCall): ReplyRoom | undefined {
+export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
   return isLocal(call) ? undefined : call.peer.room;
 }
 
