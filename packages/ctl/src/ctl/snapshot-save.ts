@@ -1,11 +1,12 @@
-import { type File, goDuration, syncPath, writeGathered } from "@kvorum/base";
-import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { goDuration } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
+import type { Io } from "../cli/io.js";
 import { logLine } from "../cli/log-line.js";
 import { humanBytes } from "../output/go-text.js";
 import { ProgressBar } from "../output/progress-bar.js";
-import { systemText } from "../output/system-text.js";
+import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 
 /** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
@@ -28,7 +29,7 @@ export const snapshotSave = ctlVerb({
   },
 });
 
-/** Writes `<path>.part` and gives it its name once it is whole and on the disk. */
+/** @returns the version that the server names */
 async function save(context: CtlContext, path: string): Promise<string> {
   const [endpoint, ...others] = context.endpoints;
   if (endpoint === undefined || others.length > 0) {
@@ -36,85 +37,60 @@ async function save(context: CtlContext, path: string): Promise<string> {
     const text = `snapshot must be requested to one selected node, not multiple [${list}]`;
     throw new CtlError("interrupted", text);
   }
-  if ((await nodeFileSystem.stat(path))?.isSpecial === true) {
-    const text = `${path} is no file but a device, a pipe or a socket; name a file to create`;
-    throw new CtlError("interrupted", text);
-  }
+  await refuseSpecialFile(path);
   const client = await context.client();
-  const partial = `${path}.part`;
+  const transfer: Transfer = { endpoint, version: "" };
   try {
     // A transfer has no time limit unless one was asked for.
     const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
     const chunks = client.maintenance.snapshot({ timeoutMs, signal: context.io.interrupted });
-    const version = await writePartial(context, { chunks, partial, endpoint });
-    await nodeFileSystem.rename(partial, path).catch((cause: unknown) => {
-      const why = `rename ${partial} ${path}: ${systemText(cause)}`;
-      throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
+    await writeSnapshotFile(path, (partial) => {
+      logLine(context.io, "info", "created temporary db file", { path: partial });
+      return fetched(context.io, chunks, transfer);
     });
-    await syncPath(nodeFileSystem, path);
-    logLine(context.io, "info", "saved", { path });
-    return version;
   } catch (cause) {
     throw failure("interrupted", cause);
-  } finally {
-    await nodeFileSystem.remove(partial).catch(() => undefined);
   }
+  logLine(context.io, "info", "saved", { path });
+  return transfer.version;
 }
 
 interface Transfer {
-  readonly chunks: AsyncIterable<SnapshotChunk>;
-  readonly partial: string;
   readonly endpoint: string;
+  /** Set by the first chunk that names one. */
+  version: string;
 }
 
-/** Receives the snapshot into `partial`, synced; resolves to the version the server names. */
-async function writePartial(
-  context: CtlContext,
-  { chunks, partial, endpoint }: Transfer,
-): Promise<string> {
-  await nodeFileSystem.remove(partial).catch(() => undefined);
-  const file = await nodeFileSystem.open(partial, "create").catch((cause: unknown) => {
-    const why = `open ${partial}: ${systemText(cause)}`;
-    throw new CtlError("interrupted", `could not open ${partial} (${why})`, { cause });
-  });
-  logLine(context.io, "info", "created temporary db file", { path: partial });
+/** The bytes of the chunks, with etcdctl's log lines. @throws CtlError when they end without a hash */
+async function* fetched(
+  io: Io,
+  chunks: AsyncIterable<SnapshotChunk>,
+  transfer: Transfer,
+): AsyncGenerator<Uint8Array> {
+  const { endpoint } = transfer;
+  logLine(io, "info", "fetching snapshot", { endpoint });
   const startMs = nodeClock.nowMs();
-  const bar = new ProgressBar(context.io.stderr, "snapshot");
+  const bar = new ProgressBar(io.stderr, "snapshot");
   let sizeBytes = 0;
-  let version = "";
-  async function* blobs(): AsyncGenerator<Uint8Array> {
+  try {
     for await (const chunk of chunks) {
-      version ||= chunk.version;
+      transfer.version ||= chunk.version;
       yield chunk.blob;
       sizeBytes += chunk.blob.length;
       bar.update(sizeBytes, sizeBytes + Number(chunk.remainingBytes));
     }
-  }
-  try {
-    logLine(context.io, "info", "fetching snapshot", { endpoint });
-    const write: File["write"] = (bytes, position) =>
-      file.write(bytes, position).catch(refuse("write", `write ${partial}`));
-    await writeGathered({ write }, blobs());
-    if (sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
-      const text = `sha256 checksum not found [bytes: ${sizeBytes}]`;
-      throw new CtlError("interrupted", text);
-    }
-    await file.sync().catch(refuse("fsync", `sync ${partial}`));
   } finally {
     bar.stop();
-    await file.close();
+  }
+  if (sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
+    throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${sizeBytes}]`);
   }
   const took = goDuration(nodeClock.nowMs() - startMs);
   const size = humanBytes(sizeBytes);
-  const report = { endpoint, size, took, "etcd-version": version };
-  logLine(context.io, "info", "fetched snapshot", report);
-  return version;
-}
-
-/** Makes a failure of the file's system call etcdctl's error. */
-function refuse(action: string, call: string): (cause: unknown) => never {
-  return (cause) => {
-    const text = `could not ${action} snapshot: ${call}: ${systemText(cause)}`;
-    throw new CtlError("interrupted", text, { cause });
-  };
+  logLine(io, "info", "fetched snapshot", {
+    endpoint,
+    size,
+    took,
+    "etcd-version": transfer.version,
+  });
 }

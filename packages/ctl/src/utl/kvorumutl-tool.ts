@@ -4,6 +4,7 @@ import type { Tool } from "../cli/program.js";
 import { globals, type UtlContext } from "./context.js";
 import { defrag } from "./defrag.js";
 import { snapshotRestore } from "./snapshot-restore.js";
+import { snapshotSave } from "./snapshot-save.js";
 import { snapshotStatus } from "./snapshot-status.js";
 import { version } from "./version.js";
 
@@ -18,7 +19,7 @@ export const kvorumutl: Tool<UtlContext> = {
     {
       name: "snapshot",
       summary: "Manages etcd node snapshots",
-      verbs: [snapshotRestore, snapshotStatus],
+      verbs: [snapshotRestore, snapshotSave, snapshotStatus],
     },
     version,
     completionVerb("kvorumutl"),

@@ -1,5 +1,6 @@
 import { snapshotStatus as readStatus, type SnapshotStatus } from "@kvorum/backends/boltfile";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { refuseAsSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { goJson } from "../output/go-json.js";
 import { humanBytes } from "../output/go-text.js";
@@ -31,6 +32,7 @@ async function statusOf(path: string): Promise<SnapshotStatus> {
     throw new CtlError("error", `stat ${path}: ${systemText(cause)}`, { cause });
   });
   try {
+    await refuseAsSnapshot(nodeFileSystem, path);
     return await readStatus(file);
   } catch (cause) {
     throw failure("error", cause);

@@ -1,8 +1,8 @@
 // Starts whose engine and log don't belong together. All throw StorageError.
 import { type Backend, REPLACE_MEMBER } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import type { Position } from "../state/position.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
+import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
 import { hasWal } from "../storage/wal/read-wal.js";
 import { FOUNDING_TERM, type WalSnapshot } from "../storage/wal/records.js";

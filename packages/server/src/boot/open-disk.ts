@@ -20,9 +20,9 @@ import {
   receivedDatabasePath,
   removeReceived,
 } from "../state/install-snapshot.js";
-import { type Position, readPosition } from "../state/position.js";
 import { removeStore } from "../state/remove-store.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
+import { type Position, readPosition } from "../storage/position.js";
 import { readValidSnapshots, readWal } from "../storage/wal/read-wal.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { secureLog } from "../storage/wal/secure-log.js";

@@ -3,7 +3,7 @@ import { Cluster } from "../cluster/cluster.js";
 import { checkBeforeServing } from "../corruption/check-before-serving.js";
 import type { MemberOptions } from "../member-options.js";
 import { type OpenedStore, type OpenStoreOptions, openStore } from "../state/open-store.js";
-import { type Position, writePosition } from "../state/position.js";
+import { type Position, writePosition } from "../storage/position.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */

@@ -2,7 +2,7 @@ import type { View } from "@kvorum/backends";
 import { assert, type LogIndex, type Term } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { memberFromJson } from "../cluster/cluster-member.js";
-import { readPosition } from "../state/position.js";
+import { readPosition } from "../storage/position.js";
 import { encodeMembership } from "../storage/snap-files/membership-json.js";
 import { confStateOf } from "./open-raft-node.js";
 

@@ -5,7 +5,7 @@ import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { MemberOptions } from "../member-options.js";
 import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { readStorageVersion, writeStorageVersion } from "../state/position.js";
+import { readStorageVersion, writeStorageVersion } from "../storage/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
 import { giveWay } from "../storage/snapshot/give-way.js";
 import { RecordBound } from "../storage/snapshot/record-bound.js";

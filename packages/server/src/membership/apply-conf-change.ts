@@ -5,7 +5,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
 import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { writeConfState } from "../state/position.js";
+import { writeConfState } from "../storage/position.js";
 import { changeMembers } from "./change-members.js";
 import type { ConfChanges } from "./conf-changes.js";
 import { logConfChange } from "./log-conf-change.js";

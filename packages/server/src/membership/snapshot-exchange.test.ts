@@ -13,8 +13,8 @@ import type { SnapshotContent } from "../peer/send-snapshot.js";
 import { messageOf } from "../peer/testing/messages.js";
 import type { InstallPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { writePosition } from "../state/position.js";
 import type { ReceivedStores } from "../state/received-stores.js";
+import { writePosition } from "../storage/position.js";
 import { SnapshotExchange } from "./snapshot-exchange.js";
 
 const INDEX = 50;

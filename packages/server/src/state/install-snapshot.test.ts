@@ -20,6 +20,7 @@ import { FakeNode, readyWith } from "../consensus/testing/fake-node.js";
 import type { MemberOptions } from "../member-options.js";
 import { createMetrics } from "../observe/metrics.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { readPosition, writePosition } from "../storage/position.js";
 import { markReceived } from "../storage/received-marks.js";
 import { encodeMembership } from "../storage/snap-files/membership-json.js";
 import { SnapStore } from "../storage/snap-files/snap-store.js";
@@ -31,7 +32,6 @@ import {
   installPlace,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
-import { readPosition, writePosition } from "./position.js";
 import { ReceivedStores } from "./received-stores.js";
 import { removeStore } from "./remove-store.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";

@@ -4,11 +4,11 @@ import { type File, type FileSystem, hex16, type LogIndex, writeGathered } from 
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
+import { readPosition } from "../storage/position.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { type ImportBoltOptions, importBolt } from "../storage/snapshot/import-bolt.js";
 import { StorageError } from "../storage/storage-error.js";
-import { readPosition } from "./position.js";
 import { removeStore } from "./remove-store.js";
 
 /**

@@ -10,12 +10,12 @@ import { nodeFileSystem as fs, nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
+import { writePosition } from "../storage/position.js";
 import { type HeldStore, holdStore } from "../storage/snapshot/hold-store.js";
 import { saveFiles } from "../storage/snapshot/save-files.js";
 import { type ArrivingStore, sendStore } from "../storage/snapshot/send-store.js";
 import { openingOf } from "../testing/open-content.js";
 import { type OpenedStore, openStore } from "./open-store.js";
-import { writePosition } from "./position.js";
 import { ReceivedStores } from "./received-stores.js";
 import { arriving } from "./testing/records-of.js";
 

@@ -15,6 +15,7 @@ import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
+import { writePosition } from "../storage/position.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
 import {
   buildFromReceived,
@@ -22,7 +23,6 @@ import {
   type InstallPlace,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
-import { writePosition } from "./position.js";
 import { ReceivedStores } from "./received-stores.js";
 import { keyValueOf, recordsOf } from "./testing/records-of.js";
 

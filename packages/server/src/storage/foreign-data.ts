@@ -10,7 +10,8 @@ import { StorageError } from "./storage-error.js";
  */
 const KEEP_OUT = `This is the data directory of a Kvorum member: there is no etcd database in it.
 To move the data to etcd, save a snapshot from the running member
-(kvorumctl snapshot save FILE), restore it into a new directory
+(kvorumctl snapshot save FILE) or from the stopped one (kvorumutl snapshot
+save FILE --data-dir DIR), restore it into a new directory
 (etcdutl snapshot restore FILE --data-dir DIR), and start etcd there.
 One member of several is removed and added again instead.
 Leave this file here: it keeps etcd from starting on this directory.
@@ -28,11 +29,7 @@ export async function refuseForeignData(
 ): Promise<void> {
   const database = join(paths.snapDirectory, "db");
   const found = await fs.stat(database);
-  if (found === undefined || found.isDirectory) return;
-  if (found.sizeBytes <= TEXT_BYTES_MAX) {
-    const text = (await fs.readFile(database)).toString("utf8");
-    if (text.startsWith(FIRST_WORDS)) return;
-  }
+  if (found === undefined || found.isDirectory || (await isKeepOut(fs, database))) return;
   const message =
     `${paths.path} is the data directory of an etcd member (${database} is a bbolt file). ` +
     "To move its data here, save a snapshot from the running etcd (etcdctl snapshot save FILE), " +
@@ -40,6 +37,25 @@ export async function refuseForeignData(
     "--data-dir DIR), and start there. One member of several is removed and added again " +
     "instead (docs/migration.md). Nothing was changed.";
   throw new StorageError("FOREIGN_DATA", message, { path: database });
+}
+
+/**
+ * Users of etcd restore from the `member/snap/db` of a data directory.
+ * @throws StorageError "INVALID" when `file` is that of Kvorum, or a directory
+ */
+export async function refuseAsSnapshot(fs: FileSystem, file: string): Promise<void> {
+  const isDirectory = (await fs.stat(file))?.isDirectory === true;
+  if (!isDirectory && !(await isKeepOut(fs, file))) return;
+  const message =
+    `${file} is ${isDirectory ? "a directory" : "a note of Kvorum's"}, not a snapshot. To make ` +
+    "one of a stopped member of Kvorum, run kvorumutl snapshot save FILE --data-dir DIR";
+  throw new StorageError("INVALID", message, { path: file });
+}
+
+async function isKeepOut(fs: FileSystem, path: string): Promise<boolean> {
+  const found = await fs.stat(path);
+  if (found === undefined || found.isSpecial || found.sizeBytes > TEXT_BYTES_MAX) return false;
+  return (await fs.readFile(path)).toString("utf8").startsWith(FIRST_WORDS);
 }
 
 /** Makes etcd refuse the directory. In one step: half a text would be taken for etcd's. */

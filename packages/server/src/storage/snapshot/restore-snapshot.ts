@@ -6,6 +6,8 @@ import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@k
 import { memberToJson } from "../../cluster/cluster-member.js";
 import { openDataDir } from "../data-dir.js";
 import { type DataDirPaths, dataDirPaths, restoringPath } from "../data-dir-paths.js";
+import { refuseAsSnapshot } from "../foreign-data.js";
+import { writePosition } from "../position.js";
 import { SnapStore } from "../snap-files/snap-store.js";
 import { fromSystemError } from "../storage-error.js";
 import { FOUNDING_TERM } from "../wal/records.js";
@@ -53,6 +55,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreR
 
 async function openSource({ fs, file }: RestoreOptions): Promise<File> {
   try {
+    await refuseAsSnapshot(fs, file);
     return await fs.open(file, "read");
   } catch (cause) {
     throw fromSystemError(cause, "open the snapshot", file);
@@ -138,9 +141,8 @@ function foundingPuts(options: RestoreOptions, cluster: NewCluster, latestRevisi
     const key = utf8(hexId(member.id));
     ops.push({ bucket: "members", key, value: utf8(memberToJson(member)) });
   }
-  const position = bigintToBytes(BigInt(lastIndex(cluster)));
-  ops.push({ bucket: "meta", key: utf8("consistent_index"), value: position });
-  ops.push({ bucket: "meta", key: utf8("term"), value: bigintToBytes(BigInt(FOUNDING_TERM)) });
+  const position = { index: lastIndex(cluster), term: FOUNDING_TERM };
+  writePosition((bucket, key, value) => ops.push({ bucket, key, value }), position);
   return ops;
 }
 

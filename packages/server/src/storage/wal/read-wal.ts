@@ -97,6 +97,25 @@ async function validSnapshotsIn(
   return snapshots.filter((snapshot) => snapshot.index <= hardState.commit);
 }
 
+/**
+ * The index at which the log ends, committed or not; only its last segment is read.
+ * @throws StorageError "CORRUPT" | "NOT_FOUND" | "IO"
+ */
+export async function readLastIndex(fs: FileSystem, directory: string): Promise<LogIndex> {
+  const segments = (await listSegments(fs, directory)).slice(-1);
+  let last = Math.max(0, segments[0]!.index - 1);
+  await scanSegments({
+    fs,
+    directory,
+    segments,
+    onRecord: ({ type, data }) => {
+      if (type === RecordType.Entry) last = decodeEntry(new WireReader(data)).index;
+      else if (type === RecordType.Snapshot) last = Math.max(last, decodeWalSnapshot(data).index);
+    },
+  });
+  return last;
+}
+
 /** True when `directory` holds a log. */
 export async function hasWal(fs: FileSystem, directory: string): Promise<boolean> {
   return (await namesIn(fs, directory)).some((name) => name.endsWith(".wal"));

@@ -1,0 +1,69 @@
+import type { BoltStream } from "@kvorum/backends/boltfile";
+import { type ExportReport, exportStore } from "@kvorum/server/storage";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
+import { flag } from "../cli/flags.js";
+import type { Io } from "../cli/io.js";
+import { ProgressBar } from "../output/progress-bar.js";
+import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
+import { consoleWarning } from "./console-line.js";
+import { utlVerb } from "./context.js";
+import { backendFlag, stoppedMember } from "./stopped-member.js";
+
+/** etcdutl has no such verb: etcd's data directory holds a db file that can be copied. */
+export const snapshotSave = utlVerb({
+  name: "save",
+  usage: "save <filename> --data-dir {member's dir} [options]",
+  summary: "Stores the data of a member that does not run to a snapshot file",
+  flags: {
+    "data-dir": flag.string("Required. Path to the member's data directory"),
+    "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
+    backend: backendFlag,
+  },
+  async run(context, { args, flags }) {
+    const { io } = context;
+    const [path] = args;
+    if (path === undefined || args.length !== 1) {
+      throw badArguments("snapshot save expects one argument <filename>");
+    }
+    const place = stoppedMember(context, flags);
+    try {
+      await refuseSpecialFile(path);
+      const take = (snapshot: BoltStream) => write(io, snapshot, path);
+      warnOfLog(io, await exportStore({ ...place, walDir: flags["wal-dir"], take }));
+    } catch (cause) {
+      throw failure("error", cause);
+    }
+    io.stdout.write(`Snapshot saved at ${path}\n`);
+  },
+});
+
+function write(io: Io, { chunks, memory, totalBytes }: BoltStream, path: string): Promise<void> {
+  // Asked for only now: until there is a file to remove, a signal may end the process.
+  const { interrupted } = io;
+  return writeSnapshotFile(path, async function* () {
+    const bar = new ProgressBar(io.stderr, "snapshot");
+    let doneBytes = 0;
+    try {
+      for await (const chunk of chunks) {
+        if (interrupted.aborted) throw new CtlError("interrupted", "context canceled");
+        yield chunk;
+        doneBytes += chunk.length;
+        memory.give(chunk);
+        bar.update(doneBytes, totalBytes);
+      }
+    } finally {
+      bar.stop();
+    }
+  });
+}
+
+/** The engine follows the log, so after a crash it lacks the last writes. */
+function warnOfLog(io: Io, { index, logEnd }: ExportReport): void {
+  const ends = `the snapshot ends with entry ${index} of the log`;
+  if (typeof logEnd !== "number") {
+    consoleWarning(io, `${ends}, and lacks later writes, if there were any: ${logEnd.message}`);
+  } else if (logEnd > index) {
+    const advice = "If the member can start, save it with kvorumctl to get those, too";
+    consoleWarning(io, `${ends}, which goes on to ${logEnd}. ${advice}`);
+  }
+}

@@ -1,0 +1,63 @@
+import {
+  BackendError,
+  type DirectoryLock,
+  type Engine,
+  isEngineName,
+  loadEngine,
+  lockDirectory,
+} from "@kvorum/backends";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { StoppedStorePlace } from "@kvorum/server/storage";
+import { CtlError } from "../cli/ctl-error.js";
+import { flag } from "../cli/flags.js";
+import { consoleWarning } from "./console-line.js";
+import type { UtlContext } from "./context.js";
+
+/** Between two tries to take the lock. Source: bbolt's flockRetryTimeout. */
+const LOCK_RETRY_MS = 50;
+
+export const backendFlag = flag.string(
+  "Storage engine of the data when it is not built in: a module or path",
+);
+
+/** The place that a verb's flags name. @throws CtlError without --data-dir */
+export function stoppedMember(
+  { io, flags }: UtlContext,
+  given: { readonly "data-dir": string; readonly backend: string },
+): StoppedStorePlace {
+  const { "data-dir": dataDir, backend } = given;
+  if (dataDir === "") throw new CtlError("error", 'required flag(s) "data-dir" not set');
+  return {
+    fs: nodeFileSystem,
+    dataDir,
+    loadEngine: (name) => (backend === "" ? engineNamed(name) : loadEngine(backend)),
+    lock: (directory) => lockWithin(directory, flags.timeout),
+    warn: (message) => consoleWarning(io, message),
+  };
+}
+
+/** The name of somebody's own engine may be that of its package, too. */
+async function engineNamed(name: string): Promise<Engine> {
+  try {
+    return await loadEngine(name);
+  } catch (cause) {
+    if (isEngineName(name)) throw cause;
+    const text = `its engine "${name}" is not built in: give --backend its path or package`;
+    throw new CtlError("error", text, { cause });
+  }
+}
+
+/** Takes the lock, for which it waits as long as `timeoutMs`; 0: for ever. */
+async function lockWithin(directory: string, timeoutMs: number): Promise<DirectoryLock> {
+  const startMs = nodeClock.nowMs();
+  for (;;) {
+    try {
+      return await lockDirectory(directory);
+    } catch (error) {
+      const isTaken = error instanceof BackendError && error.code === "LOCKED";
+      const isLate = timeoutMs > 0 && nodeClock.nowMs() - startMs >= timeoutMs;
+      if (!isTaken || isLate) throw error;
+    }
+    await new Promise<void>((resolve) => nodeClock.after(LOCK_RETRY_MS, resolve));
+  }
+}

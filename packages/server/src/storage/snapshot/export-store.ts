@@ -1,0 +1,53 @@
+import type { BoltStream } from "@kvorum/backends/boltfile";
+import type { LogIndex } from "@kvorum/base";
+import { dataDirPaths } from "../data-dir-paths.js";
+import { readPosition } from "../position.js";
+import { type StoppedStorePlace, withStoppedStore } from "../stopped-store.js";
+import { StorageError } from "../storage-error.js";
+import { readLastIndex } from "../wal/read-wal.js";
+import { saveSnapshot } from "./save-snapshot.js";
+
+export interface ExportOptions extends StoppedStorePlace {
+  /** Replaces "<data-dir>/member/wal" (--wal-dir). */
+  readonly walDir?: string | undefined;
+  /** Takes the snapshot file; what it has not read when it settles is dropped. */
+  readonly take: (snapshot: BoltStream) => Promise<void>;
+}
+
+export interface ExportReport {
+  /** The last entry whose effect the snapshot has. */
+  readonly index: LogIndex;
+  /** The last entry of the log, or why that is unknown. */
+  readonly logEnd: LogIndex | StorageError;
+}
+
+/**
+ * Makes a snapshot file of the engine of a member that does not run, as users of etcd copy
+ * `member/snap/db`. It needs no log, and applies nothing of it.
+ * @throws StorageError "NOT_FOUND" when the engine is empty; as `withStoppedStore` and `take`
+ */
+export function exportStore(options: ExportOptions): Promise<ExportReport> {
+  return withStoppedStore(options, async (backend, path) => {
+    const { index } = readPosition((bucket, key) => backend.get(bucket, key));
+    if (index === 0) {
+      const advice = "If the log has them, start the member, and use kvorumctl snapshot save";
+      throw new StorageError("NOT_FOUND", `${path} holds no data. ${advice}`, { path });
+    }
+    const snapshot = await saveSnapshot(await backend.view());
+    try {
+      await options.take(snapshot);
+    } finally {
+      await snapshot.chunks.return();
+    }
+    return { index, logEnd: await logEndOf(options) };
+  });
+}
+
+async function logEndOf({ fs, dataDir, walDir }: ExportOptions): Promise<LogIndex | StorageError> {
+  try {
+    return await readLastIndex(fs, dataDirPaths(dataDir, walDir).walDirectory);
+  } catch (error) {
+    if (error instanceof StorageError) return error;
+    throw error;
+  }
+}

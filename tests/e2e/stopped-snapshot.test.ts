@@ -1,0 +1,101 @@
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { type RunOptions, run } from "../../packages/ctl/src/test-support.js";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
+import { scratchDirectory, startKvorum } from "../support/processes.js";
+import { kv, lease, put, Rpc, range } from "../support/rpc.js";
+
+/** `kvorumutl snapshot save`: the data of a member that does not run. */
+
+const directory = scratchDirectory("stopped-snapshot");
+const at = (...names: string[]) => join(directory, ...names);
+const ALL = range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
+const LEASE = 7n;
+
+async function served<Value>(engine: string, name: string, ask: (rpc: Rpc) => Promise<Value>) {
+  const node = await startKvorum(engine, { dataDir: at(name) });
+  const rpc = new Rpc(node.endpoint);
+  try {
+    return await ask(rpc);
+  } finally {
+    rpc.close();
+    await node.stop();
+  }
+}
+
+const save = (name: string, more: string[] = [], options: RunOptions = {}) =>
+  run(
+    kvorumutl,
+    ["snapshot", "save", at(`${name}.snap`), "--data-dir", at(name), ...more],
+    options,
+  );
+
+function copy(from: string, to: string): void {
+  rmSync(at(to), { recursive: true, force: true });
+  cpSync(at(from), at(to), { recursive: true });
+}
+
+let stored: unknown;
+
+beforeAll(async () => {
+  stored = await served("leveldb", "member", async (rpc) => {
+    await rpc.call(lease.leaseGrant, { ID: LEASE, TTL: 3_600 });
+    for (let i = 0; i < 20; i++) {
+      const value = Buffer.alloc(i * 20_000, i);
+      await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value, lease: LEASE }));
+    }
+    return (await rpc.call(kv.range, ALL)).kvs;
+  });
+});
+
+test("a member that has lost its log is restored with all that its engine had", async () => {
+  expect(await save("member")).toMatchObject({ code: 0, err: "" });
+  copy("member", "lost");
+  rmSync(at("lost/member/wal"), { recursive: true });
+  const saved = await save("lost");
+  expect(saved).toMatchObject({ code: 0, out: `Snapshot saved at ${at("lost.snap")}\n` });
+  expect(saved.err).toMatch(/\twarn\t.* lacks later writes, if there were any: .*no segment in/);
+  expect(readFileSync(at("lost.snap")).equals(readFileSync(at("member.snap")))).toBe(true);
+  expect((await save("lost", ["--wal-dir", at("member/member/wal")])).err).toBe("");
+
+  const words = ["snapshot", "restore", at("lost.snap"), "--data-dir", at("restored")];
+  expect((await run(kvorumutl, words)).code).toBe(0);
+  await served("lmdb", "restored", async (rpc) => {
+    expect((await rpc.call(kv.range, ALL)).kvs).toEqual(stored);
+    expect((await rpc.call(lease.leaseTimeToLive, { ID: LEASE, keys: true })).keys.length).toBe(20);
+  });
+});
+
+test("a log that goes on behind the engine is told", async () => {
+  copy("member", "behind");
+  await served("leveldb", "behind", (rpc) => rpc.call(kv.put, put({ key: Buffer.from("late") })));
+  copy("member/member/db", "behind/member/db");
+  const { code, err } = await save("behind");
+  const [, index, logEnd] = /ends with entry (\d+) of the log, which goes on to (\d+)\./.exec(err)!;
+  expect([code, Number(logEnd) > Number(index)]).toEqual([0, true]);
+});
+
+test("an engine without data gives no snapshot", async () => {
+  copy("member", "empty");
+  rmSync(at("empty/member/db"), { recursive: true });
+  expect(await save("empty")).toMatchObject({ code: 1, err: expect.stringContaining("no data") });
+  expect(existsSync(at("empty.snap"))).toBe(false);
+});
+
+test("an interrupted save leaves the older file, and no other", async () => {
+  writeFileSync(at("member.snap"), "older");
+  expect((await save("member", [], { interrupted: AbortSignal.abort() })).code).toBe(5);
+  expect(readFileSync(at("member.snap"), "utf8")).toBe("older");
+  expect(existsSync(at("member.snap.part"))).toBe(false);
+});
+
+test.each(["member", "member/member/snap/db"])(
+  "who takes %s for a snapshot is helped",
+  async (name) => {
+    for (const verb of [["status"], ["restore", "--skip-hash-check", "--data-dir", at("none")]]) {
+      const { code, err } = await run(kvorumutl, ["snapshot", ...verb, at(name)]);
+      expect([code, err]).toEqual([1, expect.stringContaining("kvorumutl snapshot save FILE")]);
+    }
+  },
+);
