@@ -28,6 +28,18 @@ test("a caller is told how far the hash has come, and may end it", async () => {
   expect([shares[0], shares.at(-1)! < 1]).toEqual([0, true]);
 });
 
+test("a store that closes does not wait for the rest of a hash", async () => {
+  for (let i = 0; i < 500; i++) opened.store.put(putOf(`k${i}`, "v".repeat(10_000)));
+  let closed: Promise<void> | undefined;
+  const onProgress = () => {
+    closed ??= opened.store.close();
+  };
+  await expect(opened.store.hashKv(0, { cancelled: false, onProgress })).rejects.toThrow(
+    "timed out",
+  );
+  await closed;
+});
+
 test("CRC-32C of etcd's check text", () => {
   const gather = new CrcGatherer();
   for (const digit of "123456789") gather.add(Buffer.from(digit));
@@ -60,6 +72,14 @@ describe("HashKV", () => {
     expect(await hashes(-3)).toEqual([crc32c(Buffer.from("key")), -1]);
     await store.compact(4).done;
     await expect(store.hashKv(3)).rejects.toThrow("has been compacted");
+  });
+
+  test("of revision 0 is that of the current one, also after a compaction at 0", async () => {
+    const { store } = opened;
+    store.put(putOf("foo", "bar"));
+    await store.compact(0).done;
+    store.put(putOf("foo2", "bar"));
+    expect(await store.hashKv(0)).toMatchObject({ hash: 3292633804, hashRevision: 3 });
   });
 
   test("does not depend on whether members have compacted", async () => {

@@ -62,6 +62,8 @@ export class Hasher {
   }
 
   store(hash: RevisionHash): void {
+    // A store can be compacted at 0, but who asks for the hash of 0 means the current revision.
+    if (hash.revision === 0) return;
     const hashes = [...this.#compactionHashes, hash];
     hashes.sort((left, right) => left.revision - right.revision);
     this.#compactionHashes = hashes.slice(-limits.compactionHashesMax);
@@ -82,7 +84,7 @@ export class Hasher {
       for (const bucket of BUCKETS_IN_ORDER) {
         gather.add(utf8(bucket));
         for await (const batch of view.scan(bucket)) {
-          checkWaiting(caller);
+          this.#checkWanted(caller);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
             cursor.moveTo(i);
@@ -123,7 +125,7 @@ export class Hasher {
         const totalBytes = records.sizes.heldBytes;
         let readBytes = 0;
         for await (const batch of view.scan("key")) {
-          checkWaiting(caller);
+          this.#checkWanted(caller);
           caller?.onProgress?.(readBytes, totalBytes);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
@@ -153,10 +155,12 @@ export class Hasher {
       await turn(this.#state.clock);
     }
   }
-}
 
-function checkWaiting(caller: HashCaller | undefined): void {
-  if (caller?.cancelled === true) throw apiError("contextCanceled");
+  /** A store that makes way for a leader's snapshot can't wait minutes for a hash. */
+  #checkWanted(caller: HashCaller | undefined): void {
+    if (caller?.cancelled === true) throw apiError("contextCanceled");
+    if (this.#state.pins.isClosing) throw apiError("timeout");
+  }
 }
 
 /** All buckets, in byte order of their names. */

@@ -18,10 +18,16 @@ export class Pins {
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
   readonly #lent = new Map<LentPin, number>();
   readonly #clock: Clock;
+  #isClosing = false;
   #isClosed = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** `close` waits, or is done. */
+  get isClosing(): boolean {
+    return this.#isClosing;
   }
 
   /** Nothing of the store may be read any more. */
@@ -62,6 +68,7 @@ export class Pins {
 
   /** Resolves once no pin is held. */
   async close(): Promise<void> {
+    this.#isClosing = true;
     await this.released(Number.POSITIVE_INFINITY);
     this.#isClosed = true;
   }
