@@ -170,6 +170,11 @@ export class MaintenanceService {
   /** Ends a call with what went wrong in the background: an engine's error is the client's to know. */
   #failLate(call: UnaryCall | StreamCall, error: unknown): void {
     rethrowInvariant(error);
+    if (error instanceof BackendError && error.code === "CLOSED") {
+      const text = "the member has taken over its leader's snapshot, or stops: try again";
+      fail(call, new ApiError(Status.UNAVAILABLE, text, { cause: error }));
+      return;
+    }
     if (error instanceof BackendError) {
       this.#options.logger.warn("the engine failed in a call of maintenance", {
         error: error.message,

@@ -122,8 +122,8 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
 
 /**
  * Puts another engine's content in the place of the present one: for a snapshot from the leader.
- * Reads under way finish on the old content, which is closed behind them; watchers catch up from
- * the new.
+ * Ranges under way finish on the old content, which is closed behind them; that ends its hashes,
+ * snapshots and defragmentation. Watchers catch up from the new.
  */
 export async function replaceContent(
   opened: OpenedStore,
