@@ -14,6 +14,7 @@ export class ThreadView implements FastView {
   readonly #health: Health;
   readonly #verification: Verification | undefined;
   readonly #onClose: ((view: ThreadView) => void) | undefined;
+  readonly #onReleased: (() => void) | undefined;
   #open = true;
 
   constructor(options: {
@@ -26,6 +27,8 @@ export class ThreadView implements FastView {
     /** The thread's view has `files`. */
     readonly hasFiles?: boolean;
     readonly onClose?: (view: ThreadView) => void;
+    /** Later than `onClose`: the thread holds nothing of the view any more. */
+    readonly onReleased?: () => void;
   }) {
     if (options.hasFiles) this.files = (memory) => this.#files(memory);
     this.#thread = options.thread;
@@ -33,6 +36,7 @@ export class ThreadView implements FastView {
     this.#health = options.health;
     this.#verification = options.verification;
     this.#onClose = options.onClose;
+    this.#onReleased = options.onReleased;
   }
 
   async *scan(bucket: Bucket, range: ScanRange = {}): AsyncGenerator<FastBatch> {
@@ -81,6 +85,7 @@ export class ThreadView implements FastView {
     this.#open = false;
     this.#onClose?.(this);
     await this.#thread.closeView(this.#number);
+    this.#onReleased?.();
   }
 
   #check(): void {

@@ -90,6 +90,8 @@ export class SqliteBackend implements FastBackend {
   #stat: BackendStat;
   #reading = false;
   #writesUnderWay = 0;
+  /** A defragmentation has ended beside a view. */
+  #owesCheckpoint = false;
   #lastCommit: Promise<void> = Promise.resolve();
   readonly #defragmentation: Defragmentation;
   readonly #idleCheck = new IdleCheck(() => this.#endScans());
@@ -176,6 +178,7 @@ export class SqliteBackend implements FastBackend {
           this.#views.delete(closed);
           this.#viewPlaces.giveBack();
         },
+        onReleased: () => this.#finishDefragmentation(),
       });
       this.#views.add(view);
       return view;
@@ -235,8 +238,17 @@ export class SqliteBackend implements FastBackend {
       await checkRoom(dirname(this.#file), STEP_ROOM_FACTOR * stepBytes);
       await this.#write(() => this.#committer.ask("vacuum"));
     }
+    this.#owesCheckpoint = this.#views.size > 0;
     await this.#write(() => this.#committer.ask("checkpoint"));
     onProgress({ doneBytes: totalBytes, totalBytes });
+  }
+
+  /** The file shrinks only by a checkpoint, and without writes none would follow the last view. */
+  #finishDefragmentation(): void {
+    if (!this.#owesCheckpoint || this.#views.size > 0 || this.#health.closed) return;
+    this.#owesCheckpoint = false;
+    // A failure ends the store, and is told to whoever asks next.
+    this.#lastCommit = this.#write(() => this.#committer.ask("checkpoint")).catch(() => {});
   }
 
   /** While a view is open all moved pages stay in the journal, and could fill the disk. */

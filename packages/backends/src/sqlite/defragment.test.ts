@@ -42,15 +42,15 @@ test("closing the store ends a defragmentation after the step under way", async 
 const RECORDS = 10_000;
 
 /** A store with an empty journal, of whose file the first half is free. */
-async function halfFree() {
+async function halfFree(records = RECORDS) {
   const own = mkdtempSync(join(directory, "holes-"));
   const puts = Array.from(
-    { length: RECORDS },
+    { length: records },
     (_, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value: Buffer.alloc(9_000, i) }),
   );
   const filling = await engine.open({ directory: own });
   await filling.commit(puts);
-  await filling.commit(puts.slice(0, RECORDS / 2).map((op) => ({ ...op, value: undefined })));
+  await filling.commit(puts.slice(0, records / 2).map((op) => ({ ...op, value: undefined })));
   await filling.close();
   const sizeOf = (suffix: string): number => statSync(join(own, `data.sqlite${suffix}`)).size;
   return { store: await engine.open({ directory: own }), sizeOf };
@@ -81,5 +81,19 @@ test("it waits for a view that keeps the journal from being emptied", async () =
   await view.close();
   await defragmentation;
   expect(sizeOf("")).toBeLessThanOrEqual(before.sizeInUseBytes);
+  await store.close();
+});
+
+test("what it frees beside a view is given back behind that, without a write", async () => {
+  const { store, sizeOf } = await halfFree(RECORDS / 10);
+  const before = store.stat();
+  const view = await store.view();
+  await store.defragment(() => {});
+  expect(sizeOf("")).toBeGreaterThan(before.sizeInUseBytes);
+  // Who reads in between holds the journal, too.
+  store.get("key", revisionKey(0, 0));
+  await view.close();
+  await expect.poll(() => store.stat().sizeBytes).toBeLessThanOrEqual(before.sizeInUseBytes);
+  expect(sizeOf("") + sizeOf("-wal")).toBeLessThanOrEqual(before.sizeInUseBytes);
   await store.close();
 });
