@@ -96,6 +96,29 @@ describe("messages that nobody should send", () => {
   });
 });
 
+describe("a vote", () => {
+  it("is synced, also in a term that is durable already", () => {
+    const host = hostOf(2n);
+    host.disk.hardState = { term: 5, vote: 0n, commit: 0 };
+    const node = host.restart();
+    node.step(createMessage(MessageType.Vote, { from: 1n, to: 2n, term: 5 }));
+    expect(node.ready()).toMatchObject({ hardState: { term: 5, vote: 1n }, mustSync: true });
+  });
+
+  it("for oneself counts only when that of the present term is saved", () => {
+    const { node } = hostOf(1n);
+    node.campaign();
+    const first = node.ready();
+    node.campaign();
+    const second = node.ready();
+    node.saved(first);
+    node.step(createMessage(MessageType.VoteResp, { from: 2n, to: 1n, term: 2 }));
+    expect(node.isLeader).toBe(false);
+    node.saved(second);
+    expect(node.isLeader).toBe(true);
+  });
+});
+
 describe("broken invariants", () => {
   it("ends the process when a second leader of the term appears", () => {
     const { node } = leader();

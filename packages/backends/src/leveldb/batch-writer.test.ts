@@ -33,3 +33,11 @@ test("commits share one batch, which forgets each of them and is given up after 
   expect(made).toHaveBeenCalledTimes(2);
   expect(await store.keys().all()).toEqual([stored("b"), stored("c")]);
 });
+
+test("LevelDB is told to sync each commit", async () => {
+  const batch = { _write: vi.fn(), _clear() {} };
+  const store = { batch: () => batch } as unknown as Awaited<ReturnType<typeof openStore>>;
+  const { memory, length } = packOps([], new SpareMemory());
+  await new BatchWriter(store).write(memory.subarray(0, length), undefined);
+  expect(batch._write).toHaveBeenCalledExactlyOnceWith({ sync: true });
+});

@@ -3,14 +3,16 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statfsSync,
   statSync,
   writeFileSync,
 } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, type TestContext, test } from "vitest";
+import { afterAll, expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { collectNow } from "../conformance/context.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { type Backend, BackendError, type DefragmentProgress, type Op } from "../port.js";
@@ -56,6 +58,31 @@ test("a store in use gives space back, and the old file goes", async () => {
     "data.000002.mdb",
   ]);
   expect(statSync(join(directory, "data.000002.mdb")).size).toBeLessThan(before / 2);
+});
+
+test("the whole copy is synced, and its name before the old file goes", async () => {
+  const directory = join(parent, "synced");
+  const store = await engine.open({ directory });
+  await store.commit([put(0)]);
+  const handle = await open(directory, "r");
+  await handle.close();
+  const files: FileHandle = Object.getPrototypeOf(handle);
+  onTestFinished(() => void vi.restoreAllMocks());
+  let synced: Buffer | undefined;
+  let committed: Promise<void> | undefined;
+  vi.spyOn(files, "datasync").mockImplementation(async () => {
+    synced = readFileSync(join(directory, "copy.mdb"));
+    // A commit that comes behind the last step is copied, too.
+    committed ??= store.commit([put(1)]);
+    await committed;
+  });
+  const names = vi.spyOn(files, "sync").mockImplementation(async () => {
+    expect(readdirSync(directory)).toContain("data.000001.mdb");
+    expect(synced?.equals(readFileSync(join(directory, "data.000002.mdb")))).toBe(true);
+  });
+  await store.defragment(() => {});
+  expect(names).toHaveBeenCalled();
+  await store.close();
 });
 
 test("closing the store ends a defragmentation after the step under way", async () => {

@@ -1,8 +1,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { openUnsyncedEnvironment, statOf } from "./environment.js";
+import { open } from "lmdb";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { openEnvironment, openUnsyncedEnvironment, statOf } from "./environment.js";
+
+vi.mock("lmdb", { spy: true });
 
 test("large values find free space behind thousands of single pages that were freed later", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
@@ -27,4 +30,12 @@ test("large values find free space behind thousands of single pages that were fr
   const before = statOf(environment).sizeBytes;
   commit(400, (i) => tables.lease.put(keyOf(i), large));
   expect(statOf(environment).sizeBytes - before).toBeLessThan(40 * large.length);
+});
+
+test("LMDB is told to sync a commit before it resolves", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  await openEnvironment(join(directory, "data.mdb")).root.close();
+  const flags = { noSync: false, overlappingSync: false };
+  expect(open).toHaveBeenLastCalledWith(expect.objectContaining(flags));
 });

@@ -18,3 +18,10 @@ test("as much of a store is mapped as SQLite can map", () => {
   connection.close();
   rmSync(directory, { recursive: true });
 });
+
+test("each commit is synced, not only the journal's checkpoints", () => {
+  const FULL = 2;
+  const connection = openConnection(":memory:");
+  expect(connection.pragma("synchronous", { simple: true })).toBe(FULL);
+  connection.close();
+});

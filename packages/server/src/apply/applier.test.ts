@@ -1,4 +1,4 @@
-import { type DecodedProposal, etcdserverpb, raftinternalpb } from "@kvorum/api";
+import { authpb, type DecodedProposal, etcdserverpb, raftinternalpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, describe, expect, test } from "vitest";
 import { Cluster } from "../cluster/cluster.js";
@@ -89,6 +89,31 @@ test("a lease takes its keys along", () => {
   expect(applier.apply(revoke(5n))).toEqual({ kind: "leaseRevoke" });
   expect(applier.apply(deleteRange("a"))).toMatchObject({ deleted: 0 });
   expect(() => applier.apply(revoke(5n))).toThrow("etcdserver: requested lease not found");
+});
+
+test("a user who may only read a key changes it in no way", () => {
+  const key = Buffer.from("a");
+  const perm = authpb.Permission.create({ permType: authpb.Permission_Type.READ, key });
+  const user = (name: string) => etcdserverpb.AuthUserAddRequest.create({ name });
+  for (const proposal of [
+    ...[grant(5n), put("a", { lease: 5n })],
+    other({ authUserAdd: user("root") }),
+    other({ authUserGrantRole: { user: "root", role: "root" } }),
+    other({ authUserAdd: user("ann") }),
+    other({ authRoleAdd: { name: "reader" } }),
+    other({ authRoleGrantPermission: { name: "reader", perm } }),
+    other({ authUserGrantRole: { user: "ann", role: "reader" } }),
+    other({ authEnable: {} }),
+  ]) {
+    applier.apply(proposal);
+  }
+  const failure = [{ request: putOf("a") }];
+  const otherwise = { ...EMPTY, txn: { compare: [], success: [], failure } };
+  const ann = { username: "ann", authRevision: opened.auth.revision };
+  for (const proposal of [put("a"), deleteRange("a"), txn(putOf("a")), otherwise, revoke(5n)]) {
+    expect(() => applier.apply({ ...proposal, ...ann })).toThrow("permission denied");
+  }
+  expect(opened.store.currentRevision).toBe(2);
 });
 
 describe("the quota", () => {

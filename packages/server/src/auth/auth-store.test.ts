@@ -187,6 +187,36 @@ describe("with authentication on", () => {
     expect(auth.accessRefusal(ann(), "read", range("a"))).toBe("permissionDenied");
   });
 
+  test.each<Request>([
+    { authUserRevokeRole: { name: "ann", role: "reader" } },
+    { authRoleRevokePermission: { role: "reader", ...range("a") } },
+    { authRoleDelete: { role: "reader" } },
+  ])("a right that was in use ends at once (%#)", (request) => {
+    expect(auth.accessRefusal(ann(), "read", range("a"))).toBeUndefined();
+    apply(request, root());
+    expect(auth.accessRefusal(ann(), "read", range("a"))).toBe("permissionDenied");
+  });
+
+  test("a right that was in use ends with a store that lacks it", async () => {
+    const before = auth;
+    expect(before.accessRefusal(ann(), "read", range("a"))).toBeUndefined();
+    disk = new MemoryDisk();
+    await open();
+    enable();
+    apply({ authUserRevokeRole: { name: "ann", role: "reader" } }, root());
+    (await before.prepare(buffered))();
+    expect(before.accessRefusal(ann(), "read", range("a"))).toBe("permissionDenied");
+  });
+
+  test("the token of a deleted user is not that of a new one with the name", () => {
+    const holder = () => auth.holderOf("abc.49", { cancelled: false });
+    apply({ authenticate: { name: "ann", password: "", simpleToken: "abc" } });
+    expect(holder()).toMatchObject({ username: "ann" });
+    apply({ authUserDelete: { name: "ann" } }, root());
+    apply(addUser("ann"), root());
+    expect(holder()).toBeUndefined();
+  });
+
   test("a login makes a token of the entry before it, until the password changes", () => {
     const waiter = { cancelled: false };
     const holder = (token: string) => auth.holderOf(token, waiter);

@@ -304,3 +304,28 @@ test("a snapshot that was given up in a crash does not hide a later one of lower
   const { position } = await world.waitFor(openDisk(world.options()));
   expect(position).toEqual({ index: NEW_INDEX, term: 3 });
 });
+
+test("a start makes durable what a failed write has left in the log", async () => {
+  const world = new World(createPrng(seed));
+  const { log } = await oldMember(world);
+  world.fs.inject({ operation: "write", code: "EIO", pathPart: ".wal" });
+  const entries = [{ ...entry(OLD_INDEX + 1, 1), data: Buffer.alloc(2_000, 1) }];
+  const failing = log.wal.append(undefined, entries, { sync: true });
+  await expect(world.waitFor(failing)).rejects.toThrow("EIO");
+  // What a start finds, it acknowledges.
+  for (const mode of ["keep", "drop"] as const) {
+    world.crash(mode);
+    const found = await world.waitFor(openDisk(world.options()));
+    expect(found.log.entries.at(-1)?.index, mode).toBe(OLD_INDEX + 1);
+  }
+});
+
+test("a start is refused when the database of a committed snapshot is gone", async () => {
+  const world = new World(createPrng(seed));
+  const { wal, memberId } = (await oldMember(world)).log;
+  const confState = confStateOf(memberId);
+  await world.waitFor(wal.saveSnapshot({ index: NEW_INDEX, term: 3, confState }));
+  await world.waitFor(wal.append({ term: 3, vote: 0n, commit: NEW_INDEX }, [], { sync: true }));
+  world.crash("keep");
+  await expect(world.waitFor(openDisk(world.options()))).rejects.toThrow("snapshot file");
+});

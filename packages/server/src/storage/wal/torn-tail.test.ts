@@ -12,6 +12,7 @@ import {
   texts,
   WAL_DIRECTORY,
 } from "./test-support.js";
+import { Wal } from "./wal.js";
 
 const SYNC = { sync: true };
 const SEGMENT_BYTES = 4096;
@@ -111,6 +112,15 @@ describe("a torn last batch", () => {
       const found = await expectRecovered(fs, `sector ${from} missing`);
       expect(found).toBeLessThan(kept.length + last.length);
     }
+  });
+
+  test("is damage if the engine has even one entry that it lacks", async () => {
+    const { bytes, lastEnd } = await twoBatches();
+    const fs = await withLog(bytes.subarray(0, lastEnd - 3));
+    const loading = { applied: last.at(-1)!.index, bytesMax: 1_000 };
+    const place = { fs, directory: WAL_DIRECTORY, snapshot: { index: 0, term: 0 } };
+    await expect(Wal.open({ ...place, loading })).rejects.toThrow("ends with entry 15, though");
+    expect(await exists(fs, `${PATH}.broken`)).toBe(false);
   });
 
   test("leaves the whole file beside it and says where it cut", async () => {
