@@ -1,8 +1,9 @@
-import { ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
-import { type Clock, decodePem, messageOf } from "@kvorum/base";
-import { asTrustAnchors, nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
+import { connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
+import type { Clock } from "@kvorum/base";
+import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { ClientError, closedError } from "./client-error.js";
-import type { ClientOptions, TlsOptions } from "./client-options.js";
+import type { ClientOptions } from "./client-options.js";
+import { credentials } from "./credentials.js";
 import { isDialing } from "./dialing.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
@@ -156,34 +157,5 @@ export class Connections {
         ? {}
         : { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": serverName }),
     });
-  }
-}
-
-function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): ChannelCredentials {
-  const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && tls !== undefined);
-  if (!isTls) return ChannelCredentials.createInsecure();
-  const [ca, key, cert] = [pemOf(tls, "ca"), pemOf(tls, "key"), pemOf(tls, "cert")];
-  try {
-    return ChannelCredentials.createSsl(ca, key, cert, {
-      rejectUnauthorized: !(tls?.insecureSkipVerify ?? false),
-    });
-  } catch (cause) {
-    const reason = messageOf(cause);
-    throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
-  }
-}
-
-/** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
-export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
-  const given = tls?.[name];
-  if (given === undefined) return null;
-  const decoded = decodePem(given, name === "key" ? "private key" : "certificate");
-  const refusal = (reason: string) =>
-    new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${reason}`);
-  if (decoded.kind !== "pem") throw refusal(decoded.message);
-  try {
-    return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
-  } catch (error) {
-    throw refusal(messageOf(error));
   }
 }

@@ -1,7 +1,7 @@
 import { exitWhenWritten, runProcess } from "./cli/run-process.js";
 import { kvorumctl } from "./ctl/kvorumctl-tool.js";
 
-// Node's deprecations are notices to developers; grpc-js causes one at every TLS endpoint that is an IP.
+// Node's deprecations are notices to developers, and no output of a command.
 process.noDeprecation = true;
 void runProcess(
   kvorumctl,

@@ -25,8 +25,7 @@ const BUFFERS_FREED_MS = 500;
 
 /** The `kvorum` executable: the only place that reads the process and ends it. */
 async function main(): Promise<void> {
-  // Node's deprecations are notices to developers, and no lines of the log; grpc-js, by which other
-  // members are asked, causes one at every TLS endpoint that is an IP.
+  // Node's deprecations are notices to developers, and no lines of the log.
   process.noDeprecation = true;
   const parsed = parseConfig({
     argv: process.argv.slice(2),

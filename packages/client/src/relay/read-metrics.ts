@@ -1,9 +1,11 @@
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
+import { isIP } from "node:net";
+import { type ConnectionOptions, checkServerIdentity } from "node:tls";
 import type { Clock } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
-import { pemOf } from "../connections.js";
+import { pemOf } from "../credentials.js";
 import { parseEndpoint } from "../endpoint.js";
 
 /** A page of metrics has a tenth of this. */
@@ -67,6 +69,12 @@ function open(text: string, tls: TlsOptions | undefined, signal: AbortSignal) {
     cert: pemOf(tls, "cert") ?? undefined,
     key: pemOf(tls, "key") ?? undefined,
     rejectUnauthorized: !(tls?.insecureSkipVerify ?? false),
-    ...(serverName === undefined ? {} : { servername: serverName }),
+    ...(serverName === undefined ? {} : expecting(serverName)),
   });
+}
+
+/** An IP address is verified, but may not be sent as the server's name. */
+function expecting(name: string): ConnectionOptions {
+  if (isIP(name) === 0) return { servername: name };
+  return { servername: "", checkServerIdentity: (_, peer) => checkServerIdentity(name, peer) };
 }

@@ -1,0 +1,57 @@
+import { isIP } from "node:net";
+import { ChannelCredentials } from "@grpc/grpc-js";
+import { decodePem, messageOf } from "@kvorum/base";
+import { asTrustAnchors } from "@kvorum/base/node";
+import { ClientError } from "./client-error.js";
+import type { TlsOptions } from "./client-options.js";
+import type { Endpoint } from "./endpoint.js";
+
+/** What secures the channel to an endpoint. @throws ClientError "OPTIONS" */
+export function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): ChannelCredentials {
+  const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && tls !== undefined);
+  if (!isTls) return ChannelCredentials.createInsecure();
+  const [ca, key, cert] = [pemOf(tls, "ca"), pemOf(tls, "key"), pemOf(tls, "cert")];
+  try {
+    const rejectUnauthorized = !(tls?.insecureSkipVerify ?? false);
+    return namingNoAddress(ChannelCredentials.createSsl(ca, key, cert, { rejectUnauthorized }));
+  } catch (cause) {
+    const reason = messageOf(cause);
+    throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
+  }
+}
+
+/**
+ * grpc-js sends the host as the server's name (SNI), also an IP address. RFC 6066 forbids that, and
+ * Node refuses it from 25 on. grpc-js has no option for it, so the name is taken out of its connector.
+ * The certificate is still checked against the address.
+ */
+function namingNoAddress(secure: ChannelCredentials): ChannelCredentials {
+  const create = secure._createSecureConnector.bind(secure);
+  secure._createSecureConnector = (...parameters) => {
+    const connector = create(...parameters);
+    const { connectionOptions } = connector as unknown as GrpcConnector;
+    if (isIP(connectionOptions.servername ?? "") !== 0) delete connectionOptions.servername;
+    return connector;
+  };
+  return secure;
+}
+
+/** Source: SecureConnectorImpl in grpc-js's channel-credentials.ts. */
+interface GrpcConnector {
+  readonly connectionOptions: { servername?: string };
+}
+
+/** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
+export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
+  const given = tls?.[name];
+  if (given === undefined) return null;
+  const decoded = decodePem(given, name === "key" ? "private key" : "certificate");
+  const refusal = (reason: string) =>
+    new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${reason}`);
+  if (decoded.kind !== "pem") throw refusal(decoded.message);
+  try {
+    return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
+  } catch (error) {
+    throw refusal(messageOf(error));
+  }
+}

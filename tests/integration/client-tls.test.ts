@@ -1,0 +1,47 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createSecureServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { nodeClock } from "@kvorum/base/node";
+import { Client } from "@kvorum/client";
+import { expect, onTestFinished, test } from "vitest";
+import { readMetrics } from "../../packages/client/src/relay/read-metrics.js";
+import { testAuthority, tlsFile } from "../../packages/server/src/tls/testing/test-tls.js";
+
+/** The name that the client sends (SNI), and the one it verifies. The certificate has localhost and 127.0.0.1. */
+
+async function visit(host: string, serverName: string | undefined) {
+  const [cert, key] = ["server.pem", "server.key"].map((name) => readFileSync(tlsFile(name)));
+  const server = createSecureServer({ cert, key, allowHTTP1: true }, (request, response) => {
+    if (request.url === "/metrics") return void response.end("metrics");
+    const status = { "grpc-status": "12", "grpc-message": "reached" };
+    request.stream.respond(status, { endStream: true });
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const sent = new Set<unknown>();
+  server.on("secureConnection", (socket) => sent.add(socket.servername));
+  const endpoint = `https://${host}:${(server.address() as AddressInfo).port}`;
+  const tls = { ca: testAuthority(), ...(serverName === undefined ? {} : { serverName }) };
+  const client = new Client({ endpoints: [endpoint], tls, dialTimeoutMs: 1_000 });
+  onTestFinished(() => client.close());
+  const call = await client.kv.get("a").then(String, String);
+  const page = await readMetrics(endpoint, { tls, timeoutMs: 10_000, clock: nodeClock }).catch(
+    String,
+  );
+  return { call, page, sent: [...sent] };
+}
+
+test.each([
+  ["127.0.0.1", undefined, false],
+  ["localhost", "127.0.0.1", false],
+  ["127.0.0.1", "localhost", "localhost"],
+])("no address is sent as a name: %s, verified as %s", async (host, serverName, sent) => {
+  const call = expect.stringContaining("reached");
+  expect(await visit(host, serverName)).toEqual({ call, page: "metrics", sent: [sent] });
+});
+
+test("an address that the certificate lacks is refused", async () => {
+  const refusal = expect.stringContaining("127.0.0.9 is not in the cert's list");
+  expect(await visit("127.0.0.1", "127.0.0.9")).toMatchObject({ call: refusal, page: refusal });
+});
