@@ -59,3 +59,10 @@ test("a delay without end sets no timer that ends", () => {
   expect(fired).not.toHaveBeenCalled();
   timer.clear();
 });
+
+test("a time that has passed is no negative delay, of which Node would warn", () => {
+  const set = vi.spyOn(globalThis, "setTimeout");
+  nodeClock.after(-1.5, () => {});
+  expect(set).toHaveBeenCalledWith(expect.any(Function), 0);
+  set.mockRestore();
+});

@@ -15,7 +15,8 @@ export const nodeClock: Clock = {
   nowMs: () => performance.now(),
   after(delayMs, callback) {
     if (delayMs > TIMER_MS_MAX) return afterLong(delayMs, callback);
-    const timer = setTimeout(callback, delayMs);
+    // Node 24 warns of a negative delay, as of a deadline that has just passed.
+    const timer = setTimeout(callback, Math.max(0, delayMs));
     return { clear: () => clearTimeout(timer) };
   },
   every(periodMs, callback) {
