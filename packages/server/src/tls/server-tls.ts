@@ -94,7 +94,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
       server.prependListener("connection", (plain: Socket) => {
         refresh(server, { config, files, logger });
         // A socket remembers its far end once it was asked for it, see `addressOf`.
-        if (demandsCertificate(config)) void plain.remoteAddress;
+        void plain.remoteAddress;
       });
       server.on("tlsClientError", (error, socket) => {
         const fail = () => {
