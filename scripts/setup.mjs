@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { refuseOldNode } from "./refuse-old-node.mjs";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -44,7 +45,7 @@ function isInstalled() {
 
 /** Libraries that only some need, by the engine; each is for the case that those before it fail. */
 const LIBRARIES = {
-  /** In Node 20 it is compiled, once; later versions of Node have it from their own `npm ci`. */
+  /** Before Node 22.14 it is compiled, once; later versions of Node have it from their own `npm ci`. */
   async sqlite() {
     const library = built("backends/dist/sqlite/library.js");
     const { sqliteLibraries } = await import(library);
@@ -55,7 +56,7 @@ const LIBRARIES = {
       load: `(await import(${JSON.stringify(library)})).loadSqlite()`,
       text: isCompiled
         ? `Installing SQLite for Node ${process.versions.node}. Where it has to be compiled, this takes ` +
-          "a C++ compiler, make, python3 and a minute or two, once; Node 22 and later need none of it"
+          "a C++ compiler, make, python3 and a minute or two, once; Node 22.14 and later need none of it"
         : "Installing SQLite's library, once",
     }));
   },
@@ -85,6 +86,7 @@ function built(path) {
  * @param options.wanted those that can be done without
  */
 export async function setup({ engines, wanted = [] }) {
+  refuseOldNode();
   if (!isInstalled()) {
     console.log("Installing dependencies");
     npm(["ci"]);

@@ -8,26 +8,31 @@ vi.mock("node:module", () => ({
   },
 }));
 
-const { node } = process.versions;
-const claimNode = (value: string) => Object.defineProperty(process.versions, "node", { value });
-afterEach(() => claimNode(node));
+const { node, napi } = process.versions;
+function claimNode(version: string, nodeApi: string | undefined): void {
+  Object.defineProperties(process.versions, { node: { value: version }, napi: { value: nodeApi } });
+}
+afterEach(() => claimNode(node, napi));
 
-test("Node 22 and later are first told of the library that needs no compiler", () => {
-  claimNode("22.0.0");
+test("Node 22.14 and later are first told of the library that needs no compiler", () => {
+  claimNode("22.14.0", "10");
   expect(loadSqlite).toThrow(
     /Install it with "npm install better-sqlite3@13[.\d]+"; where .* "npm install better-sqlite3-12@/,
   );
 });
 
-test("Node 20 neither loads nor is told of the library that would end its process", () => {
-  claimNode("20.20.2");
-  expect(loadSqlite).toThrow(
-    `(Cannot find module 'better-sqlite3-12'). Install it with "npm install better-sqlite3-12@`,
-  );
-});
+test.each(["20.20.2", "22.13.1"])(
+  "Node %s never loads the library that would end it",
+  (version) => {
+    claimNode(version, "9");
+    expect(loadSqlite).toThrow(
+      `(Cannot find module 'better-sqlite3-12'). Install it with "npm install better-sqlite3-12@`,
+    );
+  },
+);
 
 test("the version to install is the one that the package pins", () => {
   const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
-  const { name, specifier } = sqliteLibraries("24.0.0")[0]!;
+  const { name, specifier } = sqliteLibraries(10)[0]!;
   expect(specifier).toBe(`${name}@${manifest.optionalDependencies[name]}`);
 });

@@ -14,14 +14,17 @@ export interface SqliteLibrary {
 }
 
 /**
- * Brings its binaries along, for Node 22 and later; they end a process of Node 20. An installation by
- * Node 20 leaves it out.
+ * Brings its binaries along. They end a process whose Node-API is older than theirs, though npm
+ * installs them for every Node 22. An installation by Node 20 leaves it out.
  */
 const WITH_BINARIES: SqliteLibrary = {
   name: "better-sqlite3",
   specifier: "better-sqlite3@13.2.0",
   isCompiled: false,
 };
+
+/** Node has it from 22.14 and 23.6 on. Source: NAPI_VERSION in better-sqlite3's binding.gyp. */
+const NODE_API_OF_BINARIES = 10;
 
 /**
  * better-sqlite3 12 works in Node 20 too, but may need a compiler. So it is no dependency, and has a
@@ -36,8 +39,8 @@ const FOR_ANY_NODE: SqliteLibrary = {
 const require = createRequire(import.meta.url);
 
 /** Those that may work in this version of Node, the best first. */
-export function sqliteLibraries(node = process.versions.node): SqliteLibrary[] {
-  return Number.parseInt(node, 10) < 22 ? [FOR_ANY_NODE] : [WITH_BINARIES, FOR_ANY_NODE];
+export function sqliteLibraries(nodeApi = Number(process.versions.napi)): SqliteLibrary[] {
+  return nodeApi < NODE_API_OF_BINARIES ? [FOR_ANY_NODE] : [WITH_BINARIES, FOR_ANY_NODE];
 }
 
 /**
@@ -46,7 +49,7 @@ export function sqliteLibraries(node = process.versions.node): SqliteLibrary[] {
  */
 export function loadSqlite(): typeof Database {
   const { node } = process.versions;
-  const libraries = sqliteLibraries(node);
+  const libraries = sqliteLibraries();
   const reasons: string[] = [];
   for (const { name } of libraries) {
     try {
@@ -61,7 +64,7 @@ export function loadSqlite(): typeof Database {
   const compiled = `"npm install ${FOR_ANY_NODE.specifier}", which may take a C++ compiler, make and python3`;
   const remedy = libraries.includes(WITH_BINARIES)
     ? `"npm install ${WITH_BINARIES.specifier}"; where that has no binary for the system, with ${compiled}`
-    : `${compiled}; or use Node 22 or later, which needs none of this`;
+    : `${compiled}; or use Node 22.14 or later, which needs none of this`;
   throw new BackendError(
     "ENGINE",
     `Node ${node} needs another library for SQLite (${reasons.join("; ")}). Install it with ${remedy}`,
