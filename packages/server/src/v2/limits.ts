@@ -11,6 +11,8 @@ export const v2Limits = {
   pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */
   formBytesMax: 10 * 1024 * 1024,
+  /** Fields of a form. Source: a choice; the API knows 14. */
+  formFieldsMax: 10_000,
   /** How often keys that have expired are looked for. Source: etcd's SYNC entries. */
   expiryCheckMs: 500,
   /** How long a member that does not lead leaves expired keys to the one that does. */
