@@ -49,16 +49,17 @@ export interface NodeFacts {
 export function viewOf(facts: NodeFacts, nowMs: number): NodeView {
   const { path, value, isDirectory, expirationMs, nodes, modifiedIndex, createdIndex } = facts;
   const ttl = expirationMs === undefined ? 0 : Math.ceil((expirationMs - nowMs) / 1_000);
-  return {
-    ...(path === "" ? {} : { key: path }),
-    ...(value === undefined ? {} : { value }),
-    ...(isDirectory ? { dir: true } : {}),
-    ...(expirationMs === undefined ? {} : { expiration: timeText(expirationMs) }),
-    ...(ttl === 0 ? {} : { ttl }),
-    ...(nodes === undefined || nodes.length === 0 ? {} : { nodes }),
-    ...(modifiedIndex === 0 ? {} : { modifiedIndex }),
-    ...(createdIndex === 0 ? {} : { createdIndex }),
-  };
+  // No spreads: a listing makes thousands, and would take several times as long.
+  const view: { -readonly [Name in keyof NodeView]: NodeView[Name] } = {};
+  if (path !== "") view.key = path;
+  if (value !== undefined) view.value = value;
+  if (isDirectory) view.dir = true;
+  if (expirationMs !== undefined) view.expiration = timeText(expirationMs);
+  if (ttl !== 0) view.ttl = ttl;
+  if (nodes !== undefined && nodes.length > 0) view.nodes = nodes;
+  if (modifiedIndex !== 0) view.modifiedIndex = modifiedIndex;
+  if (createdIndex !== 0) view.createdIndex = createdIndex;
+  return view;
 }
 
 /** As Go writes a time: without zeros at the end of the fraction. */

@@ -24,8 +24,10 @@ interface ViewOptions extends KeyRead {
 function view(node: V2Node, options: ViewOptions): NodeView {
   const isDirectory = node.children !== undefined;
   const showsNodes = options.levels > 0 || options.recursive;
-  const nodes = showsNodes ? nodesOf(node, { ...options, levels: 0 }) : undefined;
-  return viewOf({ ...node, isDirectory, nodes }, options.nowMs);
+  const nodes = isDirectory && showsNodes ? nodesOf(node, { ...options, levels: 0 }) : undefined;
+  const { path, value, expirationMs, modifiedIndex, createdIndex } = node;
+  const facts = { path, value, isDirectory, expirationMs, nodes, modifiedIndex, createdIndex };
+  return viewOf(facts, options.nowMs);
 }
 
 /** Those that begin with "_" are not listed. */

@@ -26,6 +26,7 @@ export class KeysPage {
   readonly #options: KeysPageOptions;
   /** Ends each watch that is open. */
   readonly #watching = new Set<() => void>();
+  #told: { readonly event: V2Event; readonly line: Buffer } | undefined;
 
   constructor(options: KeysPageOptions) {
     this.#options = options;
@@ -106,10 +107,16 @@ export class KeysPage {
     response.write("");
     take = (event) => {
       if (!this.#watching.has(end)) return;
-      response.write(lineOf(event));
+      response.write(this.#sharedLineOf(event));
       if (!stream || response.writableLength > v2Limits.unsentBytesMax) end();
     };
     for (const event of early) take(event);
+  }
+
+  /** The watches of an event are told one after the other. */
+  #sharedLineOf(event: V2Event): Buffer {
+    if (this.#told?.event !== event) this.#told = { event, line: Buffer.from(lineOf(event)) };
+    return this.#told.line;
   }
 
   #setPosition({ response }: Exchange, index: number): void {
