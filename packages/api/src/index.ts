@@ -39,7 +39,7 @@ export { JsonError } from "./json/json-error.js";
 export { type JsonMethod, JsonMethods } from "./json/json-methods.js";
 export { jsonToMessage } from "./json/json-to-message.js";
 export { JsonValues } from "./json/json-values.js";
-export { messageToJson } from "./json/message-to-json.js";
+export { messageToJson, messageToJsonPieces } from "./json/message-to-json.js";
 export { limits } from "./limits.js";
 export type {
   RawDeleteRangeResponse,

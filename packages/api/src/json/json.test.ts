@@ -1,7 +1,14 @@
 import { fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { etcdserverpb, JsonMethods, JsonValues, jsonToMessage, messageToJson } from "../index.js";
+import {
+  etcdserverpb,
+  JsonMethods,
+  JsonValues,
+  jsonToMessage,
+  messageToJson,
+  messageToJsonPieces,
+} from "../index.js";
 
 const methods = new JsonMethods();
 const RANGE = methods.message("etcdserverpb.RangeRequest");
@@ -206,6 +213,7 @@ describe("messageToJson", () => {
       const desc = methods.message("etcdserverpb.TxnResponse");
       const theirs = toJsonString(desc, fromBinary(desc, bytes), { useProtoFieldName: true });
       expect(messageToJson(desc, bytes)).toBe(theirs);
+      expect([...messageToJsonPieces(desc, bytes, pick([1, 20, 200]))].join("")).toBe(theirs);
     }
   });
 
@@ -238,7 +246,9 @@ describe("messageToJson", () => {
       ["Put", Buffer.from([0x7a, 1, 0x61, 0x0a, 0]), '{"header":{}}'],
     ];
     for (const [name, bytes, json] of cases) {
-      expect(messageToJson(methods.message(`etcdserverpb.${name}Response`), bytes)).toBe(json);
+      const desc = methods.message(`etcdserverpb.${name}Response`);
+      expect(messageToJson(desc, bytes)).toBe(json);
+      expect([...messageToJsonPieces(desc, bytes, 1)].join("")).toBe(json);
     }
   });
 });

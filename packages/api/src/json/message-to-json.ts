@@ -15,6 +15,57 @@ export function messageToJson(desc: DescMessage, bytes: Uint8Array): string {
   return writeMessage(desc, new WireReader(bytes), bytes.length);
 }
 
+/** The same text in pieces, each made of about `pieceBytes` of the message when it is asked for. */
+export function* messageToJsonPieces(
+  desc: DescMessage,
+  bytes: Uint8Array,
+  pieceBytes: number,
+): Generator<string, void, void> {
+  const { fields, byNumber } = shapeOf(desc);
+  const reader = new WireReader(bytes);
+  // Where the values of each field stand: the message may have them in another order.
+  const places = fields.map((): number[] => []);
+  while (reader.position < bytes.length) {
+    const tag = reader.varint32();
+    const field = byNumber.get(tag >>> 3);
+    if (field !== undefined) places[field.index]!.push(reader.position);
+    reader.skipField(tag);
+    if (field !== undefined && places[field.index]!.length % PLACES_OF_PIECE === 0) yield "";
+  }
+  let json = "{";
+  let comma = "";
+  let takenBytes = 0;
+  for (const { index, key, isList, leftOut, write } of fields) {
+    const { message } = desc.fields[index]!;
+    let lead = `${comma}${key}${isList ? "[" : ""}`;
+    for (const place of places[index]!) {
+      reader.position = place;
+      const inner = message === undefined ? undefined : reader.bytes();
+      if (inner !== undefined && inner.length > pieceBytes) {
+        yield json + lead;
+        json = "";
+        yield* messageToJsonPieces(message!, inner, pieceBytes);
+      } else {
+        reader.position = place;
+        const text = write(reader);
+        if (text === leftOut) continue;
+        json += lead + text;
+      }
+      lead = comma = ",";
+      takenBytes += reader.position - place;
+      if (takenBytes < pieceBytes) continue;
+      yield json;
+      json = "";
+      takenBytes = 0;
+    }
+    if (isList && lead === ",") json += "]";
+  }
+  yield `${json}}`;
+}
+
+/** Elements of a list that are stepped over in about a millisecond. */
+const PLACES_OF_PIECE = 16_384;
+
 function writeMessage(desc: DescMessage, reader: WireReader, end: number): string {
   const { fields, byNumber } = shapeOf(desc);
   const texts: (string | undefined)[] = new Array(fields.length);

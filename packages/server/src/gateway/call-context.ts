@@ -2,6 +2,7 @@ import type { Clock } from "@kvorum/base";
 import type { Metadata, Peer } from "@kvorum/grpc";
 import type { PageResponse } from "../http/page.js";
 import type { GatewayLimits } from "./limits.js";
+import type { LongJson } from "./long-json.js";
 import type { Route } from "./routes.js";
 
 /** Bytes of the calls' messages as gRPC would carry them. */
@@ -21,6 +22,7 @@ export interface CallContext {
   readonly deadlineMs: number;
   readonly limits: GatewayLimits;
   readonly traffic: Traffic;
+  readonly longJson: LongJson;
   /** The call is over, however it ended. */
   readonly onOver: () => void;
 }

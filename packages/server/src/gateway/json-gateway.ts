@@ -6,6 +6,7 @@ import { WorkTurns } from "../work-turns.js";
 import type { CallContext, Traffic } from "./call-context.js";
 import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
 import { type GatewayLimits, gatewayLimits } from "./limits.js";
+import { LongJson } from "./long-json.js";
 import { refusalOf } from "./refusal.js";
 import { respondRefusal } from "./reply.js";
 import { type HeldBodies, readMessages } from "./request-messages.js";
@@ -29,7 +30,7 @@ export interface JsonGatewayOptions {
  *
  * ```
  *  body -> JSON values -> message -> Method (guard, service) -> message -> JSON -> response
- *  request-messages.ts               unary-json-call.ts, stream-json-call.ts
+ *  request-messages.ts               unary-json-call.ts, stream-json-call.ts, long-json.ts
  * ```
  */
 export class JsonGateway {
@@ -40,9 +41,10 @@ export class JsonGateway {
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
+  readonly #longJson: LongJson;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
-  /** How many of them give streams. */
-  #streams = 0;
+  /** How many of them last. */
+  #lasting = 0;
   #onDrained: (() => void) | undefined;
   #isDraining = false;
 
@@ -50,6 +52,7 @@ export class JsonGateway {
     this.#options = options;
     this.#turns = new WorkTurns(options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
+    this.#longJson = new LongJson(options.clock, this.#limits);
   }
 
   /** Serves a request whose path begins with /v3/. */
@@ -94,7 +97,7 @@ export class JsonGateway {
       respondRefusal(response, refusalOf(apiError("stopped")));
       return;
     }
-    if (!this.#hasRoom(route.json.givesStream)) {
+    if (!this.#hasRoom(route)) {
       respondRefusal(response, { code: Status.RESOURCE_EXHAUSTED, message: "too many open calls" });
       return;
     }
@@ -103,7 +106,8 @@ export class JsonGateway {
       ...{ route, response, clock, limits: this.#limits, traffic: this.#traffic },
       deadlineMs: clock.nowMs() + timeoutMs,
       metadata: new CallMetadata(request.headers),
-      peer: peerOf(request),
+      peer: { ...peerOf(request), room: this.#longJson },
+      longJson: this.#longJson,
     };
     if (route.json.takesStream) this.#openStream(context, request);
     else this.#callOnce(context, request);
@@ -116,12 +120,12 @@ export class JsonGateway {
     const onOver = () => {
       bodyTimer.clear();
       stopReading();
-      this.#over(call);
+      this.#over(call, route);
     };
     const call = route.json.givesStream
       ? new StreamJsonCall({ ...context, onOver })
       : new UnaryJsonCall({ ...context, onOver });
-    this.#add(call);
+    this.#add(call, route);
     const end = call.callEnd;
     const bodyTimer = waitForSign(clock, this.#limits.bodyTimeoutMs, () => {
       if (end.cancel(Status.CANCELLED)) response.destroy();
@@ -160,10 +164,10 @@ export class JsonGateway {
     const { route, response } = context;
     const onOver = () => {
       stopReading();
-      this.#over(call);
+      this.#over(call, route);
     };
     const call = new StreamJsonCall({ ...context, onOver });
-    this.#add(call);
+    this.#add(call, route);
     const stopReading = readMessages(request, route.json, {
       ...this.#reading(),
       onMessage: (message) => call.receive(message),
@@ -179,22 +183,29 @@ export class JsonGateway {
     return { held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
-  #hasRoom(isStream: boolean): boolean {
+  #hasRoom(route: Route): boolean {
     const { openCallsMax, openStreamsMax } = this.#limits;
-    return isStream
-      ? this.#streams < openStreamsMax
-      : this.#calls.size - this.#streams < openCallsMax;
+    return isLasting(route)
+      ? this.#lasting < openStreamsMax
+      : this.#calls.size - this.#lasting < openCallsMax;
   }
 
-  #add(call: UnaryJsonCall | StreamJsonCall): void {
+  #add(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
     this.#calls.add(call);
-    if (call instanceof StreamJsonCall) this.#streams++;
+    if (isLasting(route)) this.#lasting++;
   }
 
-  #over(call: UnaryJsonCall | StreamJsonCall): void {
-    if (this.#calls.delete(call) && call instanceof StreamJsonCall) this.#streams--;
+  #over(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
+    if (this.#calls.delete(call) && isLasting(route)) this.#lasting--;
     if (this.#calls.size === 0) this.#onDrained?.();
   }
+}
+
+/** They wait for other calls, such as an unlock, whose room they must not take. */
+const WAITING_PATHS = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"];
+
+function isLasting({ json }: Route): boolean {
+  return json.givesStream || WAITING_PATHS.includes(json.path);
 }
 
 const NO_MESSAGE = Buffer.alloc(0);

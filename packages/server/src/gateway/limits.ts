@@ -5,7 +5,7 @@ const MIB = 1024 * KIB;
 export interface GatewayLimits {
   /** Calls with one answer under way on this member; more are refused. */
   readonly openCallsMax: number;
-  /** The same for streams of answers: a client of JSON has one for each watch. */
+  /** The same for calls that last: a client of JSON has one for each watch, and each wait for a lock. */
   readonly openStreamsMax: number;
   /** Bytes of requests that are not whole yet, of all calls; more are refused. */
   readonly heldBodyBytesMax: number;
@@ -16,10 +16,13 @@ export interface GatewayLimits {
   readonly valueExtraBytes: number;
   /** From the head of a unary call to the end of its body. Source: Node's requestTimeout. */
   readonly bodyTimeoutMs: number;
-  /**
-   * Encoded reply of one message: it becomes up to eight times as many bytes of JSON in one go,
-   * which takes half a second.
-   */
+  /** So much of a message becomes JSON in one go, in a few milliseconds. */
+  readonly jsonPieceBytes: number;
+  /** Such pieces are made for this long in one turn of the event loop. */
+  readonly jsonTurnMs: number;
+  /** Of messages that wait to become JSON; beyond it long reads wait, too. */
+  readonly jsonWaitingBytesMax: number;
+  /** Encoded reply of one message: it becomes up to eight times as many bytes of JSON. */
   readonly replyBytesMax: number;
   /** JSON that a stream's client has not read, above which its call fails. */
   readonly streamQueueBytesMax: number;
@@ -33,6 +36,9 @@ export const gatewayLimits: GatewayLimits = {
   heldBodyBytesMax: 256 * MIB,
   valueExtraBytes: 64 * KIB,
   bodyTimeoutMs: 300_000,
+  jsonPieceBytes: 64 * KIB,
+  jsonTurnMs: 10,
+  jsonWaitingBytesMax: 16 * MIB,
   replyBytesMax: 16 * MIB,
   streamQueueBytesMax: 64 * MIB,
   streamWaitingBytesMax: 8 * MIB,

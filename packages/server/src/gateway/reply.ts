@@ -10,13 +10,14 @@ export const JSON_TYPE = { "Content-Type": "application/json" } as const;
 /** A header can't carry it, and a message that came from another server may have it. */
 const NO_HEADER_TEXT = /[^\x20-\x7e]/g;
 
-export function respondJson(response: PageResponse, json: string): void {
+export function respondJson(response: PageResponse, pieces: readonly (string | Buffer)[]): void {
   response.writeHead(200, {
     ...JSON_TYPE,
     ...CALL_HEADERS,
-    "Content-Length": Buffer.byteLength(json),
+    "Content-Length": pieces.reduce((sum, piece) => sum + Buffer.byteLength(piece), 0),
   });
-  response.end(json);
+  for (const piece of pieces.slice(0, -1)) response.write(piece);
+  response.end(pieces.at(-1));
 }
 
 export function respondRefusal(response: PageResponse, refusal: Refusal): void {

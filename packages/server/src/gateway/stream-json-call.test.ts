@@ -137,6 +137,7 @@ describe("a call of streams", () => {
               call.onCancel = () => {
                 isTold = true;
               };
+              call.write(message);
               mayGoOn = call.write(message);
             },
           },

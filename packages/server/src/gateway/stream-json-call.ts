@@ -36,6 +36,9 @@ export class StreamJsonCall implements StreamCall {
   /** Of a message that comes in pieces, which becomes JSON as a whole. */
   #pieces: MessagePart[] = [];
   #pieceBytesLeft = 0;
+  /** Of a long message that is becoming JSON, and of those behind it, each with its overhead. */
+  #unsentBytes = 0;
+  #isEnding = false;
   #isPaused = false;
   #isHalfClosed = false;
 
@@ -51,7 +54,7 @@ export class StreamJsonCall implements StreamCall {
     };
     this.callEnd = new CallEnd(context, { call: this, onDeadline });
     context.response.on("drain", () => {
-      if (!this.callEnd.isOver) this.onDrain?.();
+      if (!this.callEnd.isOver && this.#unsentBytes === 0) this.onDrain?.();
     });
   }
 
@@ -60,7 +63,7 @@ export class StreamJsonCall implements StreamCall {
   }
 
   get queuedBytes(): number {
-    return this.#context.response.writableLength;
+    return this.#context.response.writableLength + this.#unsentBytes;
   }
 
   /** A message of the client's; it waits while the handler has paused. */
@@ -91,16 +94,21 @@ export class StreamJsonCall implements StreamCall {
 
   write(message: Uint8Array): boolean {
     if (this.callEnd.isOver) return false;
-    const { route, response, traffic } = this.#context;
-    traffic.sentBytes += message.length;
-    const json = messageToJson(route.json.output, message);
-    this.#beginResponse();
-    const mayGoOn = response.write(`{"result":${json}}\n`);
-    route.method.observer?.sent(1);
-    if (response.writableLength > this.#context.limits.streamQueueBytesMax) {
+    const { route, traffic, limits, longJson } = this.#context;
+    // Before it is written: the JSON of one message may be above the bound, however quick the client is.
+    if (this.queuedBytes > limits.streamQueueBytesMax) {
       this.#overflow("too many messages wait for the client");
+      return false;
     }
-    return mayGoOn;
+    traffic.sentBytes += message.length;
+    const { output } = route.json;
+    if (message.length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
+      return this.#send([`{"result":${messageToJson(output, message)}}\n`]);
+    }
+    const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
+    this.#unsentBytes += bytes;
+    longJson.add({ output, message, call: this, onMade: (json) => this.#sendLate(json, bytes) });
+    return false;
   }
 
   writeParts(parts: readonly MessagePart[]): boolean {
@@ -140,7 +148,8 @@ export class StreamJsonCall implements StreamCall {
   }
 
   end(): void {
-    if (!this.callEnd.finish(Status.OK)) return;
+    this.#isEnding = true;
+    if (this.#unsentBytes > 0 || !this.callEnd.finish(Status.OK)) return;
     const { response } = this.#context;
     // A gRPC server's metadata come with its first message.
     if (!response.headersSent) response.writeHead(200, {});
@@ -149,6 +158,23 @@ export class StreamJsonCall implements StreamCall {
 
   fail(code: StatusCode, message: string): void {
     if (this.callEnd.finish(code)) this.#endWith({ code, message });
+  }
+
+  #sendLate(json: readonly Buffer[], bytes: number): void {
+    this.#unsentBytes -= bytes;
+    const mayGoOn = this.#send(['{"result":', ...json, "}\n"]);
+    if (this.#unsentBytes > 0) return;
+    if (this.#isEnding) this.end();
+    else if (mayGoOn) this.onDrain?.();
+  }
+
+  #send(line: readonly (string | Buffer)[]): boolean {
+    const { route, response } = this.#context;
+    this.#beginResponse();
+    let mayGoOn = true;
+    for (const piece of line) mayGoOn = response.write(piece);
+    route.method.observer?.sent(1);
+    return mayGoOn;
   }
 
   #overflow(message: string): void {

@@ -179,6 +179,19 @@ describe("a unary call", () => {
     expect(ended).toEqual([[RANGE, Status.CANCELLED]]);
   });
 
+  it.each([
+    ["/v3lockpb.Lock/Lock", "/v3/lock/lock"],
+    ["/v3electionpb.Election/Campaign", "/v3/election/campaign"],
+  ])("finds room while others wait in %s", async (method, path) => {
+    let waiters = 0;
+    const waits: Handle = () => void waiters++;
+    const methods = { [RANGE]: { unary: echoes }, [method]: { unary: waits } };
+    await serve(methods, { limits: { openCallsMax: 1 } });
+    ask(path, "{}").catch(() => {});
+    await expect.poll(() => waiters).toBe(1);
+    expect((await ask("/v3/kv/range", "{}")).status).toBe(200);
+  });
+
   it("is refused beside too many others, and while the member stops", async () => {
     let first: Parameters<Handle>[0] | undefined;
     const holdsFirst: Handle = (call, message) => {

@@ -41,10 +41,14 @@ export class UnaryJsonCall implements UnaryCall {
   }
 
   respond(message: Uint8Array): void {
-    if (this.refusesReply(message.length) || !this.callEnd.finish(Status.OK)) return;
-    const { route, response, traffic } = this.#context;
+    if (this.refusesReply(message.length) || this.callEnd.isOver) return;
+    const { route, traffic, limits, longJson } = this.#context;
+    const { output } = route.json;
     traffic.sentBytes += message.length;
-    respondJson(response, messageToJson(route.json.output, message));
+    // The handler is done, whatever becomes of the call.
+    this.onCancel = undefined;
+    if (message.length <= limits.jsonPieceBytes) this.#send([messageToJson(output, message)]);
+    else longJson.add({ output, message, call: this, onMade: (pieces) => this.#send(pieces) });
   }
 
   respondParts(parts: readonly MessagePart[]): void {
@@ -70,5 +74,10 @@ export class UnaryJsonCall implements UnaryCall {
     if (length <= replyBytesMax) return false;
     this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
     return true;
+  }
+
+  #send(json: readonly (string | Buffer)[]): void {
+    this.callEnd.finish(Status.OK);
+    respondJson(this.#context.response, json);
   }
 }

@@ -1,0 +1,86 @@
+import { etcdserverpb } from "@kvorum/api";
+import { Status, type UnaryCall } from "@kvorum/grpc";
+import { afterEach, expect, test } from "vitest";
+import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
+
+afterEach(stopServing);
+
+const { RangeResponse, WatchResponse } = etcdserverpb;
+/** A piece for each turn. */
+const limits = { jsonPieceBytes: 100, jsonTurnMs: 0 };
+const kvs = Array.from({ length: 4_000 }, (_, i) => ({ key: Buffer.from(`key ${i}`) }));
+const keys = kvs.map(({ key }) => ({ key: key.toString("base64") }));
+const longRange = () => RangeResponse.encode(RangeResponse.fromPartial({ kvs })).finish();
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+/** Resolves to a call that the test answers. */
+async function held(more = {}) {
+  let call: UnaryCall | undefined;
+  const unary = (given: UnaryCall) => {
+    call = given;
+  };
+  await serve({ [RANGE]: { unary } }, { limits: { ...limits, ...more } });
+  const { sent, answer } = begin("/v3/kv/range");
+  sent.end("{}");
+  await expect.poll(() => call).toBeDefined();
+  return { call: call!, sent, answer };
+}
+
+test("a long answer becomes JSON over many turns, from a copy", async () => {
+  const { call, answer } = await held();
+  const message = longRange();
+  call.respond(message);
+  message.fill(0xff);
+  for (let i = 0; i < 10; i++) await turn();
+  expect(ended).toEqual([]);
+  const { body, headers } = await answer;
+  expect([JSON.parse(body), headers["content-length"]]).toEqual([{ kvs: keys }, `${body.length}`]);
+  expect(ended).toEqual([[RANGE, Status.OK]]);
+});
+
+test.each([false, true])("reads lack room until it is done or given up (%s)", async (givesUp) => {
+  const { call, sent, answer } = await held({ jsonWaitingBytesMax: 1_000 });
+  const room = call.peer.room!;
+  expect(room.isShort).toBe(false);
+  call.respond(longRange());
+  expect(room.isShort).toBe(true);
+  answer.catch(() => {});
+  if (givesUp) sent.destroy();
+  await new Promise<void>((resolve) => room.whenFree(resolve));
+  expect([room.isShort, ended]).toEqual([false, [[RANGE, givesUp ? Status.CANCELLED : Status.OK]]]);
+});
+
+test("a long answer that is no message fails its call", async () => {
+  const { call, answer } = await held();
+  call.respond(longRange().subarray(0, -3));
+  expect(await answer).toMatchObject({ status: 500, body: expect.stringContaining("no valid") });
+});
+
+test("a stream keeps its order, goes on behind a line above its bound, and ends behind the last", async () => {
+  const response = (watchId: number, count: number) => {
+    const events = kvs.slice(0, count).map((kv) => ({ kv }));
+    return WatchResponse.encode(WatchResponse.fromPartial({ watchId, events })).finish();
+  };
+  await serve(
+    {
+      [WATCH]: {
+        stream: (call) => {
+          call.write(response(1, kvs.length));
+          call.onDrain = () => {
+            call.write(response(2, 50));
+            call.write(response(3, 0));
+            call.end();
+          };
+        },
+      },
+    },
+    { limits: { ...limits, streamQueueBytesMax: 100_000 } },
+  );
+  const lines = (await ask("/v3/watch", "{}")).body.trimEnd().split("\n");
+  const events = keys.map((kv) => ({ kv }));
+  expect(lines.map((line) => JSON.parse(line))).toEqual([
+    { result: { watch_id: "1", events } },
+    { result: { watch_id: "2", events: events.slice(0, 50) } },
+    { result: { watch_id: "3" } },
+  ]);
+});

@@ -1,0 +1,91 @@
+import { type JsonMethod, messageToJsonPieces, WireError } from "@kvorum/api";
+import { type Clock, Fifo } from "@kvorum/base";
+import { type ConnectionRoom, Status, type StatusCode } from "@kvorum/grpc";
+import type { GatewayLimits } from "./limits.js";
+
+/** A message that is to become JSON. */
+export interface LongMessage {
+  readonly output: JsonMethod["output"];
+  /** Is copied. */
+  readonly message: Uint8Array;
+  readonly call: {
+    readonly callEnd: { readonly isOver: boolean };
+    fail(code: StatusCode, message: string): void;
+  };
+  /** Not called when the call has ended meanwhile. */
+  readonly onMade: (pieces: readonly Buffer[]) => void;
+}
+
+interface Job extends Pick<LongMessage, "call" | "onMade"> {
+  readonly texts: Iterator<string, void>;
+  readonly pieces: Buffer[];
+  readonly messageBytes: number;
+}
+
+/**
+ * Makes the JSON of long messages over several turns of the event loop, in the order in which they came.
+ * Reading takes less time than that, so this is also the room that the gateway's long reads wait for.
+ */
+export class LongJson implements ConnectionRoom {
+  readonly #clock: Clock;
+  readonly #limits: GatewayLimits;
+  readonly #jobs = new Fifo<Job>();
+  readonly #onFree: (() => void)[] = [];
+  #waitingBytes = 0;
+  #isScheduled = false;
+
+  constructor(clock: Clock, limits: GatewayLimits) {
+    this.#clock = clock;
+    this.#limits = limits;
+  }
+
+  get isShort(): boolean {
+    return this.#waitingBytes > this.#limits.jsonWaitingBytesMax;
+  }
+
+  whenFree(callback: () => void): void {
+    this.#onFree.push(callback);
+  }
+
+  add({ output, message, call, onMade }: LongMessage): void {
+    const texts = messageToJsonPieces(output, Buffer.from(message), this.#limits.jsonPieceBytes);
+    this.#jobs.push({ call, onMade, texts, pieces: [], messageBytes: message.length });
+    this.#waitingBytes += message.length;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#jobs.length === 0) return;
+    this.#isScheduled = true;
+    this.#clock.soon(() => this.#turn());
+  }
+
+  #turn(): void {
+    const endMs = this.#clock.nowMs() + this.#limits.jsonTurnMs;
+    do {
+      const job = this.#jobs.first!;
+      if (addPiece(job)) continue;
+      this.#jobs.shift();
+      this.#waitingBytes -= job.messageBytes;
+      if (!job.call.callEnd.isOver) job.onMade(job.pieces);
+    } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
+    this.#isScheduled = false;
+    this.#schedule();
+    if (!this.isShort) for (const callback of this.#onFree.splice(0)) callback();
+  }
+}
+
+/** @returns false once the JSON is whole, or its call is over */
+function addPiece({ call, texts, pieces }: Job): boolean {
+  if (call.callEnd.isOver) return false;
+  try {
+    const { done, value } = texts.next();
+    if (!done && value !== "") pieces.push(Buffer.from(value));
+    return !done;
+  } catch (error) {
+    // The page for browsers passes on the messages of other servers.
+    if (!(error instanceof WireError)) throw error;
+    call.fail(Status.INTERNAL, `the answer is no valid message: ${error.message}`);
+    return false;
+  }
+}
