@@ -5,7 +5,14 @@ import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, test } from "vitest";
 import { Client } from "./client.js";
-import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
+import {
+  breakStream,
+  deadEndpoint,
+  type FakeHandlers,
+  headerAt,
+  startFakeServer,
+} from "./test-support.js";
+import { op } from "./txn.js";
 
 const { RangeResponse, PutResponse } = etcdserverpb;
 const { NGHTTP2_REFUSED_STREAM } = constants;
@@ -99,6 +106,35 @@ test("a read is sent again after an unavailable answer, a write is not", async (
     isUnsent: false,
   });
   expect(puts).toBe(1);
+});
+
+test("a deletion is not sent again, nor a transaction that may write", async () => {
+  let writes = 0;
+  const timeOut = (_call: unknown, done: (error: object) => void) => {
+    writes++;
+    done({ code: status.UNAVAILABLE, details: "etcdserver: request timed out" });
+  };
+  const { kv } = client({ endpoints: [await server({ deleteRange: timeOut, txn: timeOut })] });
+  await expect(kv.delete("a")).rejects.toThrow("timed out");
+  const txn = { success: [op.get("a")], failure: [op.put("a", "b")] };
+  await expect(kv.txn(txn)).rejects.toThrow("timed out");
+  expect(writes).toBe(2);
+});
+
+test("a stream of a range that breaks after its first part does not begin anew", async () => {
+  let calls = 0;
+  const rangeStream: FakeHandlers["rangeStream"] = (call) => {
+    const rangeResponse = { kvs: [{ key: Buffer.from("a") }] };
+    call.write(etcdserverpb.RangeStreamResponse.fromPartial({ rangeResponse }));
+    if (calls++ === 0) setImmediate(() => breakStream(call));
+    else call.end();
+  };
+  const { kv } = client({
+    endpoints: [await server({ rangeStream }), await server({ rangeStream })],
+  });
+  const parts = kv.getStream("a")[Symbol.asyncIterator]();
+  await parts.next();
+  await expect(parts.next()).rejects.toMatchObject({ code: "UNAVAILABLE" });
 });
 
 test("a deadline ends the attempts and keeps the reason", async () => {

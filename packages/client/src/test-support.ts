@@ -31,6 +31,7 @@ export interface FakeHandlers {
     etcdserverpb.RangeStreamResponse
   >;
   readonly put?: Unary<etcdserverpb.PutRequest, etcdserverpb.PutResponse>;
+  readonly deleteRange?: Unary<etcdserverpb.DeleteRangeRequest, etcdserverpb.DeleteRangeResponse>;
   readonly watch?: Bidi<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
   readonly leaseKeepAlive?: Bidi<
     etcdserverpb.LeaseKeepAliveRequest,

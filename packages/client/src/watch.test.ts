@@ -232,3 +232,20 @@ test("a watch that was given up before it was answered is not asked for anew", a
   made.watch("kept");
   await expect.poll(() => asked).toEqual(["given up", "kept", "kept"]);
 });
+
+test.each([
+  { what: "an event of the past", from: 3, events: [put(4)], revision: 10, next: 5 },
+  { what: "no event of the past", from: 3, events: undefined, revision: 10, next: 3 },
+  { what: "the progress of a member that lags", from: 20, events: [], revision: 10, next: 20 },
+])("a watch from $from that got $what is resumed at $next", async (given) => {
+  const { from, events, revision, next } = given;
+  const starts: number[] = [];
+  const endpoint = await watchServer(({ stream, request: { watchId, startRevision } }, nth) => {
+    starts.push(startRevision);
+    if (nth > 0) return;
+    if (events) stream.write(WatchResponse.create({ header: headerAt(revision), watchId, events }));
+    setImmediate(() => breakStream(stream));
+  });
+  client(endpoint).watch("k", { startRevision: from });
+  await expect.poll(() => starts).toEqual([from, next]);
+});

@@ -301,3 +301,16 @@ it("counts streams and watchers, and forgets them when closed", () => {
   store.put("a", "1");
   expect(output.take()).toEqual([]);
 });
+
+it("takes nothing from a history that was being read when the store was replaced", async () => {
+  store.put("a", "1");
+  create("a", { startRevision: 2 });
+  clock.runSoon();
+  // The store that goes has no more to give.
+  const revisions = store.all.splice(0);
+  store.reads.shift()!.run();
+  store.all.push(...revisions);
+  hub.reset();
+  await new Promise(setImmediate);
+  expect(await sent()).toEqual(["0@2: a=1"]);
+});

@@ -43,3 +43,20 @@ test.each([
   look();
   expect(node.proposed).toHaveLength(1);
 });
+
+test("a revocation is made in the name of root, and is not carried into the next term", () => {
+  const clock = new SimulatedClock();
+  const root = { username: "root", revision: 3 };
+  const opened = {
+    leaseTime: clock,
+    lessor: { expired: () => [5n] },
+    auth: { rootInfo: () => root },
+  } as unknown as OpenedStore;
+  const proposed: unknown[] = [];
+  const propose: Proposer["propose"] = (_field, _request, { endsWithTerm }, user) => {
+    proposed.push({ endsWithTerm, user });
+  };
+  new LeaseExpirer({ opened, proposer: { propose } as Proposer, clock, isLeader: () => true });
+  clock.advance(serverLimits.leaseExpiryCheckMs);
+  expect(proposed).toEqual([{ endsWithTerm: true, user: root }]);
+});

@@ -122,3 +122,14 @@ test("nothing is renewed at once that has expired, has a checkpoint, or follows 
   clock.stall(PAUSE_MS);
   expect(leases.renewAtOnce(3n)).toBe(0);
 });
+
+test("a leader that hears from no quorum after a pause renews nothing", async () => {
+  opened.lessor.grant(1n, 10);
+  clock.stall(PAUSE_MS);
+  await renew();
+  reads.flush();
+  clock.advance(7_000);
+  reads.expire();
+  await new Promise(setImmediate);
+  expect(outcomes).toEqual(["notPrimaryLessor"]);
+});

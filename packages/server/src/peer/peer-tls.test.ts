@@ -1,6 +1,8 @@
+import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -10,7 +12,7 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { createDialTls } from "../tls/dial-tls.js";
 import type { HostResolver } from "../tls/san-check.js";
 import { createServerTls } from "../tls/server-tls.js";
-import { MUTUAL_TLS, tlsFile } from "../tls/testing/test-tls.js";
+import { MUTUAL_TLS, SERVER_TLS, tlsFile } from "../tls/testing/test-tls.js";
 import { messageOf } from "./testing/messages.js";
 import {
   areConnected,
@@ -187,21 +189,18 @@ describe("a dialing member", () => {
     expect(await isWelcome(BASE, dial, reverse)).toMatchObject({ isUp: true });
   });
 
-  it("leaves a listener whose certificate is not to be trusted", async () => {
-    for (const change of [
-      { trustedCaFile: tlsFile("stranger.pem") },
-      { allowedCommonNames: ["someone-else"] },
-      { trustedCaFile: undefined },
-    ]) {
-      const one = await start(1n, {});
-      const two = await start(2n, { dial: { ...BASE, ...change } });
-      one.transport.addPeer(2n, []);
-      two.transport.addPeer(1n, [one.url]);
-      const dialed = () =>
-        one.tlsLog.length > 0 || two.transport.connectedSinceMs(1n) !== undefined;
-      await expect.poll(dialed, { timeout: 500 }).toBe(false);
-      expect(two.transport.connectedSinceMs(1n)).toBeUndefined();
-      await cluster.stop();
-    }
+  it.each([
+    ["of another authority", { trustedCaFile: tlsFile("stranger.pem") }, /certificate/],
+    ["of no known authority", { trustedCaFile: undefined }, /certificate/],
+    ["with another common name", { allowedCommonNames: ["someone-else"] }, /authentication failed/],
+  ])("leaves a listener with a certificate %s", async (_, change, reason) => {
+    const { port } = new URL((await start(1n, { server: SERVER_TLS })).url);
+    const dial = async (config: TlsConfig) => {
+      const options = createDialTls(config, recordingLogger()).options();
+      const socket = connect({ ...options, host: "127.0.0.1", port: Number(port) });
+      await once(socket, "secureConnect").finally(() => socket.destroy());
+    };
+    await dial(BASE);
+    await expect(dial({ ...BASE, ...change })).rejects.toThrow(reason);
   });
 });

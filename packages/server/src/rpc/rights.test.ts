@@ -1,0 +1,119 @@
+import { etcdserverpb, type RawResponse } from "@kvorum/api";
+import { createPrng, SimulatedClock } from "@kvorum/base";
+import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
+import { beforeEach, describe, expect, test } from "vitest";
+import { authLimits } from "../auth/limits.js";
+import { RequestRefusals } from "../auth/request-refusals.js";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
+import type { OpenedStore } from "../state/open-store.js";
+import { enableUsers } from "../testing/enable-users.js";
+import { openContent } from "../testing/open-content.js";
+import { Identities } from "./identities.js";
+import { LeaseService, type LeaseServiceOptions } from "./lease.js";
+import { answerPermitted } from "./permitted-read.js";
+import type { Replier } from "./reply.js";
+import { WatchService } from "./watch.js";
+
+/** What a user who may read some keys, and write none, gets from the services. */
+
+const { LeaseKeepAliveRequest, LeaseTimeToLiveRequest, WatchRequest, WatchResponse } = etcdserverpb;
+const DENIED = "etcdserver: permission denied";
+
+let clock: SimulatedClock;
+let opened: OpenedStore;
+let identities: Identities;
+let heard: string[];
+
+beforeEach(async () => {
+  clock = new SimulatedClock();
+  opened = await openContent(clock);
+  const { auth } = opened;
+  enableUsers(auth);
+  identities = new Identities({ auth, takesCommonNames: false, logger: recordingLogger() });
+  heard = [];
+});
+
+function callWith(token: string): UnaryCall & StreamCall {
+  const writeParts = (parts: readonly Uint8Array[]) => {
+    heard.push(WatchResponse.decode(Buffer.concat(parts)).cancelReason || "created");
+    return true;
+  };
+  return {
+    ...{ metadata: new Map([["token", token]]), peer: {}, writeParts },
+    ...{ pause: () => heard.push("paused"), resume: () => heard.push("resumed") },
+    fail: (_code: number, text: string) => heard.push(text),
+  } as unknown as UnaryCall & StreamCall;
+}
+
+function ask(method: Method, request: Uint8Array, token = "ann.1"): void {
+  const call = callWith(token);
+  if (method.kind === "unary") method.handle(call, Buffer.from(request));
+  else method.open(call);
+  call.onMessage?.(Buffer.from(request));
+}
+
+test("a read during which the rights have changed is not answered", () => {
+  const { auth } = opened;
+  const replier = { respond() {} } as unknown as Replier;
+  const read = (answer: (response: RawResponse) => void) => {
+    auth.changed();
+    answer({} as RawResponse);
+  };
+  const context = { auth, identities, replier, read, refusal: () => undefined };
+  expect(() => answerPermitted(callWith("ann.1"), context)).toThrow("auth store is old");
+});
+
+describe("a watch", () => {
+  function watch(rangeEnd: string, token?: string): void {
+    const service = new WatchService({
+      ...{ hub: opened.watchHub, auth: opened.auth, identities, clock, prng: createPrng(1) },
+      ...{ fragmentBytes: 1_000, progressIntervalMs: 1_000 },
+    });
+    const value = { key: Buffer.from("a"), rangeEnd: Buffer.from(rangeEnd) };
+    const request = WatchRequest.fromPartial({ requestUnion: { $case: "createRequest", value } });
+    ask(service.methods()[0]![1], WatchRequest.encode(request).finish(), token);
+  }
+
+  test("needs the right to its whole range", () => {
+    for (const rangeEnd of ["c", "d", "\0"]) watch(rangeEnd);
+    const denied = expect.stringContaining(DENIED);
+    expect(heard).toEqual(["created", denied, denied]);
+  });
+
+  test("is not overtaken by later requests while its login is waited for", async () => {
+    watch("c", "late.2");
+    opened.auth.tokens.issue({ username: "ann", prefix: "late", index: 2, revision: 0 });
+    await clock.run(authLimits.tokenWaitMs + authLimits.appliedIndexPollMs);
+    expect(heard).toEqual(["paused", "created", "resumed"]);
+  });
+});
+
+describe("a lease", () => {
+  /** A method of the service, over a lease that has this key alone. */
+  function methodOver(key: string, name: string): Method {
+    const lessor = { spanOf: () => ({ first: key, last: key }), keysOf: () => [key] };
+    const refusals = new RequestRefusals(opened.auth, () => lessor as never);
+    const authority = {
+      renew: () => heard.push("renewed"),
+      timeToLive: () => new Promise(() => heard.push("listed")),
+    };
+    const replier = { currentRevision: () => 1 };
+    const options = { opened, identities, refusals, authority, replier };
+    const service = new LeaseService(options as unknown as LeaseServiceOptions);
+    return new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;
+  }
+
+  test("names its keys only to one who may read them", () => {
+    const request = LeaseTimeToLiveRequest.encode({ ID: 1n, keys: true }).finish();
+    ask(methodOver("a", "LeaseTimeToLive"), request);
+    expect(() => ask(methodOver("z", "LeaseTimeToLive"), request)).toThrow(DENIED);
+    expect(heard).toEqual(["listed"]);
+  });
+
+  test("is renewed only by one who may write its keys", () => {
+    const request = LeaseKeepAliveRequest.encode({ ID: 1n }).finish();
+    ask(methodOver("a", "LeaseKeepAlive"), request, "root.1");
+    ask(methodOver("a", "LeaseKeepAlive"), request);
+    expect(heard).toEqual(["renewed", DENIED, "paused"]);
+  });
+});
