@@ -102,35 +102,31 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   const first = segmentName(0, 0);
   const path = join(temporary, first.name);
   const zeroBytes = ZERO_AT_START_BYTES;
-  const tail = await createSegmentFile({ fs, path, segmentBytes, zeroBytes, isDurable });
-  try {
-    const metadataBytes = encodeMetadata(options.metadata);
-    const encoder = new RecordEncoder(0, Buffer.alloc(256));
-    encoder.crcRecord();
-    encoder.record(RecordType.Metadata, metadataBytes);
-    encoder.record(RecordType.Snapshot, encodeWalSnapshot({ index: 0, term: 0 }));
-    const { entries, hardState } = options.initial ?? { entries: [], hardState: EMPTY_HARD_STATE };
-    encoder.reserve(entries);
-    for (const entry of entries) encoder.entry(entry);
-    if (!isEmptyHardState(hardState)) encoder.state(hardState);
-    await tail.write(encoder.buffer.subarray(0, encoder.length), 0);
-    await fs.syncDirectory(temporary);
-    if ((await fs.stat(directory)) !== undefined) await fs.remove(directory, { recursive: true });
-    await fs.rename(temporary, directory);
-    await syncNames(fs, dirname(directory));
-    return {
-      metadataBytes,
-      segments: [first],
-      tail,
-      hardState,
-      lastIndex: entries.at(-1)?.index ?? 0,
-      position: encoder.length,
-      crc: encoder.crc,
-    };
-  } catch (error) {
-    await tail.close();
-    throw error;
-  }
+  const metadataBytes = encodeMetadata(options.metadata);
+  const encoder = new RecordEncoder(0, Buffer.alloc(256));
+  encoder.crcRecord();
+  encoder.record(RecordType.Metadata, metadataBytes);
+  encoder.record(RecordType.Snapshot, encodeWalSnapshot({ index: 0, term: 0 }));
+  const { entries, hardState } = options.initial ?? { entries: [], hardState: EMPTY_HARD_STATE };
+  encoder.reserve(entries);
+  for (const entry of entries) encoder.entry(entry);
+  if (!isEmptyHardState(hardState)) encoder.state(hardState);
+  const file = await createSegmentFile({ fs, path, segmentBytes, zeroBytes, isDurable });
+  // CIFS renames no directory with an open file. Source: etcd's renameWALUnlock.
+  await file.write(encoder.buffer.subarray(0, encoder.length), 0).finally(() => file.close());
+  await fs.syncDirectory(temporary);
+  if ((await fs.stat(directory)) !== undefined) await fs.remove(directory, { recursive: true });
+  await fs.rename(temporary, directory);
+  await syncNames(fs, dirname(directory));
+  return {
+    metadataBytes,
+    segments: [first],
+    tail: await openToAppend(options, first),
+    hardState,
+    lastIndex: entries.at(-1)?.index ?? 0,
+    position: encoder.length,
+    crc: encoder.crc,
+  };
 }
 
 export interface OpenedLog {
@@ -206,9 +202,8 @@ async function openTail(
   segment: SegmentName,
   endOffset: number,
 ): Promise<File> {
-  const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
-  const path = join(directory, segment.name);
-  const file = await fs.open(path, isDurable ? "read-write-durable" : "read-write");
+  const { segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
+  const file = await openToAppend(options, segment);
   try {
     await file.truncate(endOffset);
     if (endOffset < segmentBytes) {
@@ -222,4 +217,9 @@ async function openTail(
     await file.close();
     throw error;
   }
+}
+
+function openToAppend(options: WalOptions, segment: SegmentName): Promise<File> {
+  const { fs, directory, isDurable = true } = options;
+  return fs.open(join(directory, segment.name), isDurable ? "read-write-durable" : "read-write");
 }
