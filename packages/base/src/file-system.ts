@@ -44,8 +44,8 @@ export interface FileSystem {
   remove(path: string, options?: { readonly recursive: boolean }): Promise<void>;
   /** Undefined when nothing stands at `path`. */
   stat(path: string): Promise<FileStat | undefined>;
-  /** What this process may still write to the medium of a directory. Absent: unknown. */
-  freeBytes?(path: string): Promise<number>;
+  /** What this process may still write to the medium of a directory. Absent or undefined: unknown. */
+  freeBytes?(path: string): Promise<number | undefined>;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
 }

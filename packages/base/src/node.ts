@@ -1,6 +1,7 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
+export { freeBytesAt } from "./node/free-bytes.js";
 export { findReplacedText } from "./node/replaced-text.js";
 export { BEFORE_THREAD, threadOptions } from "./node/thread-options.js";
 export { asTrustAnchors } from "./node/trust-anchors.js";

@@ -1,5 +1,6 @@
-import { mkdir, open, readdir, rm, statfs, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { freeBytesAt } from "@kvorum/base/node";
 
 /** Creates the directory (0700) and makes its name durable; an existing one is left as it is. */
 export async function prepareDirectory(directory: string): Promise<void> {
@@ -41,8 +42,7 @@ export async function filesOf(directory: string, suffixes: readonly string[]): P
  * a plain IO error.
  */
 export async function isFull(directory: string, bytes: number): Promise<boolean> {
-  const stat = await statfs(directory);
-  if (stat.bavail * stat.bsize < bytes) return true;
+  if (((await freeBytesAt(directory)) ?? bytes) < bytes) return true;
   // Free blocks say nothing about a quota of the user; only a write does.
   const probe = join(directory, "space-probe.tmp");
   try {

@@ -8,10 +8,10 @@ import {
   rename,
   rm,
   stat,
-  statfs,
 } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../file-system.js";
+import { freeBytesAt } from "./free-bytes.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -133,10 +133,7 @@ export const nodeFileSystem: FileSystem = {
       throw error;
     }
   },
-  async freeBytes(path) {
-    const { bavail, bsize } = await statfs(path);
-    return bavail * bsize;
-  },
+  freeBytes: (path) => freeBytesAt(path),
   async syncDirectory(path) {
     const handle = await open(path, constants.O_RDONLY);
     try {
