@@ -1,7 +1,7 @@
 import { linkSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { File, FileSystem } from "./file-system.js";
 import { nodeFileSystem } from "./node/file-system.js";
 import { FREE_STEP_BYTES, removeInSteps } from "./remove-in-steps.js";
@@ -63,6 +63,17 @@ test("the name goes first, then the space in steps", async () => {
   const steps = [1.5 * FREE_STEP_BYTES, 0.5 * FREE_STEP_BYTES, 0];
   expect(events).toEqual(["remove", "sync", ...steps, "close"]);
   expect(await fs.list("/")).toEqual([]);
+});
+
+test("a file that can't be used without its name is removed all the same", async () => {
+  const fs = new MemoryFileSystem();
+  await fileOf(fs, "/", SIZE_BYTES);
+  const file = await fs.open("/large", "read-write");
+  vi.spyOn(fs, "open").mockResolvedValue(file);
+  vi.spyOn(file, "truncate").mockRejectedValue(Object.assign(new Error(), { code: "ESTALE" }));
+  const close = vi.spyOn(file, "close");
+  await removeInSteps({ fs, directory: "/", name: "large" });
+  expect([await fs.list("/"), close.mock.calls.length]).toEqual([[], 1]);
 });
 
 test("a small file is just removed, and a missing one is an error", async () => {

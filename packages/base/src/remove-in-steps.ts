@@ -1,5 +1,5 @@
 import type { Clock } from "./clock.js";
-import type { FileSystem } from "./file-system.js";
+import type { File, FileSystem } from "./file-system.js";
 
 /**
  * What is freed in one step, in bytes. Source: measured on ext4. The longest synced write of another
@@ -10,6 +10,9 @@ export const FREE_STEP_BYTES = 2 << 20;
 
 /** The rest after each step, as a multiple of the time that it took. */
 const REST_RATIO = 2;
+
+/** How some file systems of FUSE refuse a file whose name is gone. Node 20 has no name for ESTALE. */
+const NAMELESS_CODES = ["ENOENT", "ESTALE", "Unknown system error -116"];
 
 export interface RemoveInStepsOptions {
   readonly fs: FileSystem;
@@ -35,7 +38,7 @@ export interface RemoveInStepsOptions {
  * @throws the file system's errors, ENOENT among them; after the name is gone only the space is late
  */
 export async function removeInSteps(options: RemoveInStepsOptions): Promise<void> {
-  const { fs, directory, name, clock, isHurried } = options;
+  const { fs, directory, name } = options;
   const path = `${directory}/${name}`;
   const sizeBytes = (await fs.stat(path))?.sizeBytes ?? 0;
   if (sizeBytes <= FREE_STEP_BYTES) return fs.remove(path);
@@ -43,15 +46,26 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   try {
     await fs.remove(path);
     await fs.syncDirectory(directory);
-    if (((await file.nameCount?.()) ?? 0) > 0) return;
-    for (let left = sizeBytes; left > 0 && !isHurried?.(); ) {
-      const startMs = clock?.nowMs() ?? 0;
-      left = Math.max(0, left - FREE_STEP_BYTES);
-      await file.truncate(left);
-      if (clock !== undefined) await rest(clock, (clock.nowMs() - startMs) * REST_RATIO);
-    }
+    await freeInSteps(file, sizeBytes, options).catch((error: unknown) => {
+      // Closing it frees all that is left.
+      if (!NAMELESS_CODES.includes((error as { readonly code?: string }).code ?? "")) throw error;
+    });
   } finally {
     await file.close();
+  }
+}
+
+async function freeInSteps(
+  file: File,
+  sizeBytes: number,
+  { clock, isHurried }: RemoveInStepsOptions,
+): Promise<void> {
+  if (((await file.nameCount?.()) ?? 0) > 0) return;
+  for (let left = sizeBytes; left > 0 && !isHurried?.(); ) {
+    const startMs = clock?.nowMs() ?? 0;
+    left = Math.max(0, left - FREE_STEP_BYTES);
+    await file.truncate(left);
+    if (clock !== undefined) await rest(clock, (clock.nowMs() - startMs) * REST_RATIO);
   }
 }
 

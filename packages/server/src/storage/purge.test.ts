@@ -17,7 +17,7 @@ async function filled(fs: MemoryFileSystem): Promise<void> {
 
 test("a crash leaves whole files, and none older than one that is gone", async () => {
   const counts = new Set<number>();
-  for (let turns = 0; turns < 60; turns += 3) {
+  for (let turns = 0; turns < 120; turns += 3) {
     const fs = new MemoryFileSystem({ seed: turns });
     await filled(fs);
     const purged = purgeOldest({ fs, directory: "/", suffix: ".wal", keep: 1 }).catch(() => []);
