@@ -1,5 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { messageOf } from "@kvorum/base";
 import { toBackendError } from "./common/backend-errors.js";
 import { prepareDirectory } from "./common/directory.js";
 import { loadNative } from "./common/native-library.js";
@@ -46,8 +47,11 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
     const { start, bytes } = process.platform === "darwin" ? WHOLE : RANGE;
     isTaken = !tryLock(descriptor, start, bytes);
   } catch (error) {
-    if (descriptor !== undefined) closeSync(descriptor);
-    throw toBackendError(error, file);
+    if (descriptor === undefined) throw toBackendError(error, file);
+    closeSync(descriptor);
+    const advice = "this file system or kernel may have no locks; give a directory on another one";
+    const message = `${file} can't be locked (${messageOf(error)}): ${advice}`;
+    throw new BackendError("IO", message, { cause: error });
   }
   if (isTaken) {
     closeSync(descriptor);
