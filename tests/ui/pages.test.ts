@@ -67,6 +67,16 @@ describe.each([
     await first.context().close();
   });
 
+  inBrowser("opens in a browser that lets it store nothing", async () => {
+    const strict = await (await browser.newContext()).newPage();
+    const refuse = 'get() { throw new DOMException("insecure", "SecurityError"); }';
+    await strict.addInitScript(`Object.defineProperty(window, "sessionStorage", { ${refuse} })`);
+    await cluster.open(strict, "/keys");
+    await strict.getByRole("treeitem").first().waitFor();
+    expect(await strict.getByRole("treeitem").count()).toBeGreaterThan(1);
+    await strict.context().close();
+  });
+
   inBrowser("shows keys as a tree, and their values as what they are", async () => {
     await cluster.open(page, "/keys");
     await row("/config/ 2 keys").click();

@@ -1,5 +1,6 @@
 import { render } from "preact";
 import { browserClock } from "./browser/browser-clock.js";
+import { tabStorage } from "./browser/tab-storage.js";
 import { Page } from "./page.js";
 import { followPlace } from "./place.js";
 import { Shell, ShellContext } from "./shell.js";
@@ -7,7 +8,7 @@ import { Shell, ShellContext } from "./shell.js";
 const shell = new Shell({
   clock: browserClock,
   place: followPlace(window),
-  storage: window.sessionStorage,
+  storage: tabStorage(),
 });
 
 render(
