@@ -45,6 +45,9 @@ export class PowerDisk {
       check(ioctl(fd, EXT4_IOC_SHUTDOWN, [EXT4_GOING_FLAGS_NOLOGFLUSH]), "ioctl");
     });
     run("umount", directory);
+    // A mount namespace of another test may hold the stopped file system: it would be mounted as it is.
+    const whileHeld = 'while [ -n "$(losetup -j "$0")" ]; do sleep 0.1; done';
+    run("timeout", "60", "sh", "-c", whileHeld, this.#image);
     this.#mount();
   }
 
