@@ -1,6 +1,6 @@
 // Installs what is missing and builds: what `npm start` and `npm test` do first.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { refuseOldNode } from "./refuse-old-node.mjs";
@@ -116,6 +116,8 @@ function install({ folder, name, specifier, load, text }, options) {
   console.log(text);
   rmSync(place, { force: true, recursive: true });
   mkdirSync(place, { recursive: true });
+  // From 12 on npm runs no install script that is not named.
+  writeFileSync(join(place, "package.json"), '{ "allowScripts": { "better-sqlite3": true } }\n');
   npm(["install", "--prefix", place, "--no-save", "--no-package-lock", specifier], options);
 }
 

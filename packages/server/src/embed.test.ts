@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
+import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "./embed.js";
 
@@ -141,6 +142,17 @@ async function freeUrl(): Promise<string> {
 
 test("an engine that keeps files asks for a directory", async () => {
   await expect(startEmbedded({})).rejects.toThrow("dataDir is missing: the engine lmdb is kept");
+});
+
+test("Yarn's Plug'n'Play is named where it fails a start", async () => {
+  Object.defineProperty(process.versions, "pnp", { value: "3", configurable: true });
+  const sync = vi.spyOn(nodeFileSystem, "syncDirectory");
+  sync.mockRejectedValue(new Error("Method not implemented."));
+  onTestFinished(() => {
+    delete process.versions.pnp;
+    sync.mockRestore();
+  });
+  await expect(startEmbedded({ dataDir: scratch() })).rejects.toThrow("nodeLinker: node-modules");
 });
 
 test("a wrong flag is named", async () => {

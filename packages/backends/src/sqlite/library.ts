@@ -61,7 +61,7 @@ export function loadSqlite(): typeof Database {
       reasons.push(messageOf(error).split("\n", 1)[0]!);
     }
   }
-  const compiled = `"npm install ${FOR_ANY_NODE.specifier}", which may take a C++ compiler, make and python3`;
+  const compiled = `"npm install ${FOR_ANY_NODE.specifier}", whose install script must run and may take a C++ compiler, make and python3`;
   const remedy = libraries.includes(WITH_BINARIES)
     ? `"npm install ${WITH_BINARIES.specifier}"; where that has no binary for the system, with ${compiled}`
     : `${compiled}; or use Node 22.14 or later, which needs none of this`;

@@ -98,7 +98,7 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     member = await startMember(memberOptionsOf(config, parts), onOpened, signal);
   } catch (error) {
     close();
-    throw new StartError("discovery failed", messageOf(error), { cause: error });
+    throw new StartError("discovery failed", explained(error), { cause: error });
   }
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
   // The page asks by the API in JSON.
@@ -108,6 +108,13 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   serveClients(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
   return running({ member, v2, ui }, listening, close);
+}
+
+/** Plug'n'Play replaces Node's file handles by its own, which can't sync. */
+function explained(error: unknown): string {
+  const message = messageOf(error);
+  if (process.versions.pnp === undefined || !message.includes("not implemented")) return message;
+  return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;
 }
 
 /** @returns takes the handler of the member once that is there */
