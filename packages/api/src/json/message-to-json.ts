@@ -38,7 +38,7 @@ export function* messageToJsonPieces(
   for (const { index, key, isList, leftOut, write } of fields) {
     const { message } = desc.fields[index]!;
     let lead = `${comma}${key}${isList ? "[" : ""}`;
-    for (const place of places[index]!) {
+    for (const place of places[index]!.slice(isList ? 0 : -1)) {
       reader.position = place;
       const inner = message === undefined ? undefined : reader.bytes();
       if (inner !== undefined && inner.length > pieceBytes) {

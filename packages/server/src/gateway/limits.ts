@@ -20,7 +20,7 @@ export interface GatewayLimits {
   readonly jsonPieceBytes: number;
   /** Such pieces are made for this long in one turn of the event loop. */
   readonly jsonTurnMs: number;
-  /** Of messages that wait to become JSON; beyond it long reads wait, too. */
+  /** Of single answers that wait to become JSON; beyond it long reads wait, too. */
   readonly jsonWaitingBytesMax: number;
   /** Encoded reply of one message: it becomes up to eight times as many bytes of JSON. */
   readonly replyBytesMax: number;

@@ -61,11 +61,13 @@ test("a stream keeps its order, goes on behind a line above its bound, and ends 
     const events = kvs.slice(0, count).map((kv) => ({ kv }));
     return WatchResponse.encode(WatchResponse.fromPartial({ watchId, events })).finish();
   };
+  let isShort: boolean | undefined;
   await serve(
     {
       [WATCH]: {
         stream: (call) => {
           call.write(response(1, kvs.length));
+          isShort = call.peer.room?.isShort;
           call.onDrain = () => {
             call.write(response(2, 50));
             call.write(response(3, 0));
@@ -74,7 +76,7 @@ test("a stream keeps its order, goes on behind a line above its bound, and ends 
         },
       },
     },
-    { limits: { ...limits, streamQueueBytesMax: 100_000 } },
+    { limits: { ...limits, streamQueueBytesMax: 100_000, jsonWaitingBytesMax: 1_000 } },
   );
   const lines = (await ask("/v3/watch", "{}")).body.trimEnd().split("\n");
   const events = keys.map((kv) => ({ kv }));
@@ -83,4 +85,5 @@ test("a stream keeps its order, goes on behind a line above its bound, and ends 
     { result: { watch_id: "2", events: events.slice(0, 50) } },
     { result: { watch_id: "3" } },
   ]);
+  expect(isShort, "a stream takes no room from reads").toBe(false);
 });

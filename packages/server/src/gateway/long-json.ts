@@ -12,6 +12,8 @@ export interface LongMessage {
     readonly callEnd: { readonly isOver: boolean };
     fail(code: StatusCode, message: string): void;
   };
+  /** Whether it takes room. A stream never waits for room, and would leave none to the reads. */
+  readonly isCounted: boolean;
   /** Not called when the call has ended meanwhile. */
   readonly onMade: (pieces: readonly Buffer[]) => void;
 }
@@ -19,7 +21,7 @@ export interface LongMessage {
 interface Job extends Pick<LongMessage, "call" | "onMade"> {
   readonly texts: Iterator<string, void>;
   readonly pieces: Buffer[];
-  readonly messageBytes: number;
+  readonly countedBytes: number;
 }
 
 /**
@@ -47,10 +49,11 @@ export class LongJson implements ConnectionRoom {
     this.#onFree.push(callback);
   }
 
-  add({ output, message, call, onMade }: LongMessage): void {
+  add({ output, message, call, isCounted, onMade }: LongMessage): void {
     const texts = messageToJsonPieces(output, Buffer.from(message), this.#limits.jsonPieceBytes);
-    this.#jobs.push({ call, onMade, texts, pieces: [], messageBytes: message.length });
-    this.#waitingBytes += message.length;
+    const countedBytes = isCounted ? message.length : 0;
+    this.#jobs.push({ call, onMade, texts, pieces: [], countedBytes });
+    this.#waitingBytes += countedBytes;
     this.#schedule();
   }
 
@@ -66,7 +69,7 @@ export class LongJson implements ConnectionRoom {
       const job = this.#jobs.first!;
       if (addPiece(job)) continue;
       this.#jobs.shift();
-      this.#waitingBytes -= job.messageBytes;
+      this.#waitingBytes -= job.countedBytes;
       if (!job.call.callEnd.isOver) job.onMade(job.pieces);
     } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
     this.#isScheduled = false;

@@ -107,7 +107,8 @@ export class StreamJsonCall implements StreamCall {
     }
     const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
-    longJson.add({ output, message, call: this, onMade: (json) => this.#sendLate(json, bytes) });
+    const onMade = (json: readonly Buffer[]) => this.#sendLate(json, bytes);
+    longJson.add({ output, message, call: this, isCounted: false, onMade });
     return false;
   }
 
@@ -156,6 +157,7 @@ export class StreamJsonCall implements StreamCall {
     response.end();
   }
 
+  /** Messages that are not JSON yet are dropped: the client gets a beginning without a gap. */
   fail(code: StatusCode, message: string): void {
     if (this.callEnd.finish(code)) this.#endWith({ code, message });
   }

@@ -47,8 +47,9 @@ export class UnaryJsonCall implements UnaryCall {
     traffic.sentBytes += message.length;
     // The handler is done, whatever becomes of the call.
     this.onCancel = undefined;
-    if (message.length <= limits.jsonPieceBytes) this.#send([messageToJson(output, message)]);
-    else longJson.add({ output, message, call: this, onMade: (pieces) => this.#send(pieces) });
+    const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
+    if (message.length <= limits.jsonPieceBytes) onMade([messageToJson(output, message)]);
+    else longJson.add({ output, message, call: this, isCounted: true, onMade });
   }
 
   respondParts(parts: readonly MessagePart[]): void {
