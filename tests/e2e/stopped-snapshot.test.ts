@@ -1,4 +1,12 @@
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { type RunOptions, run } from "../../packages/ctl/src/test-support.js";
@@ -53,6 +61,7 @@ test("a member that has lost its log is restored with all that its engine had", 
   expect(await save("member")).toMatchObject({ code: 0, err: "" });
   copy("member", "lost");
   rmSync(at("lost/member/wal"), { recursive: true });
+  await expect(startKvorum("leveldb", { dataDir: at("lost") })).rejects.toThrow("snapshot save");
   const saved = await save("lost");
   expect(saved).toMatchObject({ code: 0, out: `Snapshot saved at ${at("lost.snap")}\n` });
   expect(saved.err).toMatch(/\twarn\t.* lacks later writes, if there were any: .*no segment in/);
@@ -76,11 +85,13 @@ test("a log that goes on behind the engine is told", async () => {
   expect([code, Number(logEnd) > Number(index)]).toEqual([0, true]);
 });
 
-test("an engine without data gives no snapshot", async () => {
+test("an engine without data gives no snapshot, and a store beside it stays", async () => {
   copy("member", "empty");
-  rmSync(at("empty/member/db"), { recursive: true });
+  const beside = at("empty/member/db-0000000000000100");
+  renameSync(at("empty/member/db"), beside);
+  mkdirSync(at("empty/member/db"));
   expect(await save("empty")).toMatchObject({ code: 1, err: expect.stringContaining("no data") });
-  expect(existsSync(at("empty.snap"))).toBe(false);
+  expect([existsSync(at("empty.snap")), existsSync(beside)]).toEqual([false, true]);
 });
 
 test("an interrupted save leaves the older file, and no other", async () => {

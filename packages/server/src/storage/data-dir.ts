@@ -47,6 +47,8 @@ export interface OpenDataDirOptions {
   readonly engine: string;
   /** That of the engine. A directory with a lower one gets it, before the engine migrates anything. */
   readonly formatVersion?: Engine["formatVersion"];
+  /** Stores that engine.json does not name stay: in a damaged directory one may be all there is. */
+  readonly keepsLeftovers?: boolean;
   /** Keeps other processes out; `lockDirectory` when absent. A simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
@@ -154,7 +156,7 @@ export async function engineOf(fs: FileSystem, dataDir: string): Promise<string 
 /** @returns whether a member ran here before, and what engine.json says now */
 async function prepare(
   paths: DataDirPaths,
-  { fs, engine, formatVersion = 1 }: OpenDataDirOptions,
+  { fs, engine, formatVersion = 1, keepsLeftovers = false }: OpenDataDirOptions,
 ): Promise<EngineFile & { readonly isRestart: boolean }> {
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
@@ -167,7 +169,7 @@ async function prepare(
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.
   await fs.syncDirectory(paths.memberDirectory);
-  await removeUnusedEngineDirectories(fs, paths, directory);
+  if (!keepsLeftovers) await removeUnusedEngineDirectories(fs, paths, directory);
   await fs.makeDirectory(join(paths.memberDirectory, directory));
   await fs.makeDirectory(dirname(paths.walDirectory));
   const version = Math.max(formatVersion, content?.version ?? 1);

@@ -16,7 +16,8 @@ export interface StoppedStorePlace {
 }
 
 /**
- * Opens the store for the time of `work`, and keeps members out meanwhile. The log is not opened.
+ * Opens the store for the time of `work`, and keeps members out meanwhile. The engine may migrate it, as
+ * at a start. The log is not opened.
  * @param work also gets the engine's directory
  * @throws StorageError "NOT_FOUND" when no member's data are there, those of `openDataDir`;
  *   BackendError
@@ -30,7 +31,8 @@ export async function withStoppedStore<Result>(
     throw new StorageError("NOT_FOUND", `${dataDir} holds no data of a member`, { path: dataDir });
   }
   const engine = await loadEngine(owner);
-  const place = { fs, dataDir, engine: engine.name, formatVersion: engine.formatVersion };
+  const { name, formatVersion } = engine;
+  const place = { fs, dataDir, engine: name, formatVersion, keepsLeftovers: true };
   const held = await openDataDir(lock === undefined ? place : { ...place, lock });
   try {
     const backend = await engine.open({ directory: held.engineDirectory, warn });
