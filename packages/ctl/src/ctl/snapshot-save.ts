@@ -39,7 +39,8 @@ async function save(context: CtlContext, path: string): Promise<string> {
   }
   await refuseSpecialFile(path);
   const client = await context.client();
-  const transfer: Transfer = { endpoint, version: "" };
+  const transfer: Transfer = { endpoint, version: "", sizeBytes: 0 };
+  const startMs = nodeClock.nowMs();
   try {
     // A transfer has no time limit unless one was asked for.
     const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
@@ -51,46 +52,40 @@ async function save(context: CtlContext, path: string): Promise<string> {
   } catch (cause) {
     throw failure("interrupted", cause);
   }
+  const { version, sizeBytes } = transfer;
+  const [size, took] = [humanBytes(sizeBytes), goDuration(nodeClock.nowMs() - startMs)];
+  const report = { endpoint, size, took, "etcd-version": version };
+  logLine(context.io, "info", "fetched snapshot", report);
   logLine(context.io, "info", "saved", { path });
-  return transfer.version;
+  return version;
 }
 
 interface Transfer {
   readonly endpoint: string;
   /** Set by the first chunk that names one. */
   version: string;
+  sizeBytes: number;
 }
 
-/** The bytes of the chunks, with etcdctl's log lines. @throws CtlError when they end without a hash */
+/** The bytes of the chunks. @throws CtlError when they end without a hash */
 async function* fetched(
   io: Io,
   chunks: AsyncIterable<SnapshotChunk>,
   transfer: Transfer,
 ): AsyncGenerator<Uint8Array> {
-  const { endpoint } = transfer;
-  logLine(io, "info", "fetching snapshot", { endpoint });
-  const startMs = nodeClock.nowMs();
+  logLine(io, "info", "fetching snapshot", { endpoint: transfer.endpoint });
   const bar = new ProgressBar(io.stderr, "snapshot");
-  let sizeBytes = 0;
   try {
     for await (const chunk of chunks) {
       transfer.version ||= chunk.version;
       yield chunk.blob;
-      sizeBytes += chunk.blob.length;
-      bar.update(sizeBytes, sizeBytes + Number(chunk.remainingBytes));
+      transfer.sizeBytes += chunk.blob.length;
+      bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
     }
   } finally {
     bar.stop();
   }
-  if (sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
-    throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${sizeBytes}]`);
+  if (transfer.sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
+    throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${transfer.sizeBytes}]`);
   }
-  const took = goDuration(nodeClock.nowMs() - startMs);
-  const size = humanBytes(sizeBytes);
-  logLine(io, "info", "fetched snapshot", {
-    endpoint,
-    size,
-    took,
-    "etcd-version": transfer.version,
-  });
 }
