@@ -16,7 +16,7 @@ async function visit(host: string, serverName: string | undefined) {
     if (request.url === "/metrics") return void response.end("metrics");
     const status = { "grpc-status": "12", "grpc-message": "reached" };
     request.stream.respond(status, { endStream: true });
-  }).listen(0, "127.0.0.1");
+  }).listen(0, host === "localhost" ? "127.0.0.1" : host);
   onTestFinished(() => void server.close());
   await once(server, "listening");
   const sent = new Set<unknown>();
@@ -41,7 +41,14 @@ test.each([
   expect(await visit(host, serverName)).toEqual({ call, page: "metrics", sent: [sent] });
 });
 
-test("an address that the certificate lacks is refused", async () => {
-  const refusal = expect.stringContaining("127.0.0.9 is not in the cert's list");
-  expect(await visit("127.0.0.1", "127.0.0.9")).toMatchObject({ call: refusal, page: refusal });
-});
+test.for([
+  ["127.0.0.1", "127.0.0.9"],
+  ["127.0.0.9", undefined],
+] as const)(
+  "an address that the certificate lacks is refused: %s, %s",
+  async ([host, name], { skip }) => {
+    skip(process.platform !== "linux" && host !== "127.0.0.1", "only Linux has all of 127/8");
+    const refusal = expect.stringContaining("127.0.0.9 is not in the cert's list");
+    expect(await visit(host, name)).toMatchObject({ call: refusal, page: refusal });
+  },
+);
