@@ -1,5 +1,5 @@
 import { Worker } from "node:worker_threads";
-import { threadOptions } from "@kvorum/base/node";
+import { onThreadMessage, threadOptions } from "@kvorum/base/node";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
@@ -44,7 +44,7 @@ export class CommitThread<Work, Result> {
       workerData,
       resourceLimits: THREAD_RESOURCE_LIMITS,
     });
-    this.#worker.on("message", (message: CommitAnswer<Result> | CommitWarning) => {
+    onThreadMessage(this.#worker, (message: CommitAnswer<Result> | CommitWarning) => {
       if ("warning" in message) warn?.(message.warning);
       else this.#settle(message);
     });

@@ -1,5 +1,5 @@
 import { Worker } from "node:worker_threads";
-import { threadOptions } from "@kvorum/base/node";
+import { onThreadMessage, threadOptions } from "@kvorum/base/node";
 import type { FastBatch } from "../fast-paths.js";
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
@@ -45,7 +45,7 @@ export class ScanThread {
       workerData,
       resourceLimits: THREAD_RESOURCE_LIMITS,
     });
-    this.#worker.on("message", (answer: ScanAnswer) => this.#receive(answer));
+    onThreadMessage(this.#worker, (answer: ScanAnswer) => this.#receive(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.

@@ -44,7 +44,8 @@ export class StoreThread {
       onOther: (other) => {
         const message = other as ThreadAnswer | VerifyMessage;
         if (message.kind === "done") this.#settle(message);
-        else options.onVerify(message);
+        else if (message.kind === "verified" || message.kind === "damaged")
+          options.onVerify(message);
       },
       onGone: (error) => {
         this.#fail(error);

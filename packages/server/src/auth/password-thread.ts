@@ -1,11 +1,14 @@
 import { Worker } from "node:worker_threads";
-import { threadOptions } from "@kvorum/base/node";
+import { onThreadMessage, threadOptions } from "@kvorum/base/node";
 
 export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
   | { readonly kind: "matches"; readonly password: string; readonly hashed: string };
 
 export type PasswordAnswer = { readonly result: string | boolean } | { readonly error: string };
+
+/** A job or its answer on its way. An answer that went to another job would let a wrong password in. */
+export type Numbered<Message> = Message & { readonly id: number };
 
 interface Waiter {
   resolve(result: string | boolean): void;
@@ -16,6 +19,7 @@ interface Waiter {
 export class PasswordThread {
   readonly #worker: Worker;
   #waiter: Waiter | undefined;
+  #lastId = 0;
   /** Why it takes no more. */
   #gone: Error | undefined;
 
@@ -23,7 +27,7 @@ export class PasswordThread {
     // The built file from both the sources and the build: a worker can't run TypeScript.
     const script = new URL("../../dist/auth/password-worker.js", import.meta.url);
     this.#worker = new Worker(script, threadOptions());
-    this.#worker.on("message", (answer: PasswordAnswer) => this.#settle(answer));
+    onThreadMessage(this.#worker, (answer: Numbered<PasswordAnswer>) => this.#settle(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));
     // Only work under way keeps the process alive.
@@ -40,7 +44,7 @@ export class PasswordThread {
       if (this.#gone !== undefined) return reject(this.#gone);
       this.#waiter = { resolve, reject };
       this.#worker.ref();
-      this.#worker.postMessage(job);
+      this.#worker.postMessage({ ...job, id: ++this.#lastId });
     });
   }
 
@@ -50,7 +54,8 @@ export class PasswordThread {
     this.#worker.terminate().catch(() => {});
   }
 
-  #settle(answer: PasswordAnswer): void {
+  #settle(answer: Numbered<PasswordAnswer>): void {
+    if (answer.id !== this.#lastId) return;
     const waiter = this.#waiter;
     this.#waiter = undefined;
     this.#worker.unref();

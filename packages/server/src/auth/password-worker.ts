@@ -1,12 +1,14 @@
 import { parentPort } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
 import { bcrypt } from "./bcrypt.js";
-import type { PasswordAnswer, PasswordJob } from "./password-thread.js";
+import type { Numbered, PasswordAnswer, PasswordJob } from "./password-thread.js";
 
 /** The thread that works on passwords, one after the other. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-port.on("message", (job: PasswordJob) => port.postMessage(answer(job)));
+port.on("message", (job: Numbered<PasswordJob>) =>
+  port.postMessage({ ...answer(job), id: job.id }),
+);
 
 function answer({ password, ...job }: PasswordJob): PasswordAnswer {
   if (job.kind === "matches") return { result: matches(password, job.hashed) };
