@@ -2,7 +2,7 @@
 #   npm run release && docker build -t kvorum .
 #   docker run -p 2379:2379 -v kvorum:/var/lib/kvorum kvorum
 
-# The binaries need glibc 2.28 or later and libstdc++, which this has.
+# The binaries need glibc 2.34 or later and libstdc++, which this has.
 FROM debian:bookworm-slim
 
 # Unpacked by ADD.

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { lockDirectory } from "./directory-lock.js";
 
-vi.mock("fs-native-extensions", () => ({
-  tryLock() {
+vi.mock("./common/file-locks.js", () => ({
+  loadTryLock: () => () => {
     throw Object.assign(new Error("invalid argument"), { code: "EINVAL" });
   },
 }));

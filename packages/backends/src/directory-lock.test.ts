@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -59,4 +59,16 @@ test("a directory that Kvorum 0.1.0 holds by SQLite's lock is taken, and the oth
 
 test("what can't be a directory is an IO error", async () => {
   await expect(lockDirectory("/dev/null/data")).rejects.toMatchObject({ code: "IO" });
+});
+
+test("a directory is locked on Alpine, for which the library has no binary", () => {
+  const script = `
+    import fs from "node:fs";
+    const { existsSync } = fs;
+    fs.existsSync = (path) => path === "/etc/alpine-release" || existsSync(path);
+    const { lockDirectory } = await import(${JSON.stringify(build)});
+    await lockDirectory(${JSON.stringify(directory)});
+    await lockDirectory(${JSON.stringify(directory)}).catch(({ code }) => console.log(code));`;
+  const args = ["--input-type=module", "--eval", script];
+  expect(execFileSync(process.execPath, args, { encoding: "utf8" })).toBe("LOCKED\n");
 });

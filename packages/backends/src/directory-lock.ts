@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { toBackendError } from "./common/backend-errors.js";
 import { prepareDirectory } from "./common/directory.js";
-import { loadNative } from "./common/native-library.js";
+import { loadTryLock } from "./common/file-locks.js";
 import { BackendError } from "./port.js";
 
 export interface DirectoryLock {
@@ -31,11 +31,7 @@ const WHOLE = { start: 0, bytes: 0 };
  *   can't be loaded
  */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
-  // Loaded here, so that importing the package loads no native code.
-  const { tryLock } = await loadNative(
-    "fs-native-extensions",
-    () => import("fs-native-extensions"),
-  );
+  const tryLock = loadTryLock();
   await prepareDirectory(path).catch((error: unknown) => {
     throw toBackendError(error, path);
   });

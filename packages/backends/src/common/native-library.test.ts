@@ -14,3 +14,11 @@ test("a library without its native part is named in one line, with the remedy", 
     ),
   });
 });
+
+test.each([
+  "/lib64/libc.so.6: version `GLIBC_2.33' not found",
+  "Code generation from strings disallowed for this context",
+])("another installation is no remedy for: %s", async (reason) => {
+  const loaded = loadNative("lmdb", () => Promise.reject(new Error(reason)));
+  await expect(loaded).rejects.toThrow(/--backend leveldb( 2.28)?$/);
+});

@@ -1,6 +1,9 @@
 import { openSync } from "node:fs";
-import { tryLock } from "fs-native-extensions";
+import { loadTryLock } from "../common/file-locks.js";
 import { READERS_LOCK } from "./readers-lock.js";
+
+/** Loaded with the thread: once a disk has failed it may be too late. */
+const tryLock = loadTryLock();
 
 /**
  * Keeps SQLite from removing the journal when the last connection of this process is closed. To be

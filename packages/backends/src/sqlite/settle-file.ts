@@ -1,7 +1,7 @@
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../common/directory.js";
-import { loadNative } from "../common/native-library.js";
+import { loadTryLock } from "../common/file-locks.js";
 import { BackendError } from "../port.js";
 import { READERS_LOCK } from "./readers-lock.js";
 import { verifyWal } from "./verify-wal.js";
@@ -33,7 +33,7 @@ export async function settleFile(file: string): Promise<void> {
   if (journalBytes === 0 || (await sizeOf(file)) === 0) return;
   const handle = await open(file, "r+");
   try {
-    await lockOut(file, handle);
+    lockOut(file, handle);
     const pages = await verifyWal(`${file}-wal`);
     const lastPage = pages?.lastPageOfFile();
     if (pages === undefined || lastPage === undefined) return;
@@ -50,11 +50,8 @@ export async function settleFile(file: string): Promise<void> {
  * Keeps other programs away until the file is closed. One that has the store open goes on with the old
  * journal, and would at its end write that into the file, over everything newer.
  */
-async function lockOut(file: string, { fd }: FileHandle): Promise<void> {
-  const { tryLock } = await loadNative(
-    "fs-native-extensions",
-    () => import("fs-native-extensions"),
-  );
+function lockOut(file: string, { fd }: FileHandle): void {
+  const tryLock = loadTryLock();
   if (tryLock(fd, READERS_LOCK.start, READERS_LOCK.bytes)) return;
   throw new BackendError(
     "LOCKED",

@@ -1,0 +1,56 @@
+import { createRequire } from "node:module";
+import { nativeError } from "./native-library.js";
+
+/**
+ * Locks bytes of an open file, up to the end of the file and beyond when `length` is 0; for it alone,
+ * unless `shared`. Returns whether it could; throws when locks don't work there.
+ */
+export type TryLock = (
+  descriptor: number,
+  offset: number,
+  length: number,
+  options?: { readonly shared: boolean },
+) => boolean;
+
+const require = createRequire(import.meta.url);
+
+/**
+ * From the library fs-native-extensions. Call it where a lock is needed, so that importing the package
+ * loads no native code.
+ * @throws BackendError "ENGINE"
+ */
+export function loadTryLock(): TryLock {
+  try {
+    return fromLibrary();
+  } catch (cause) {
+    throw nativeError("fs-native-extensions", cause);
+  }
+}
+
+function fromLibrary(): TryLock {
+  try {
+    return (require("fs-native-extensions") as { readonly tryLock: TryLock }).tryLock;
+  } catch (error) {
+    const isMissing = (error as NodeJS.ErrnoException).code === "ADDON_NOT_FOUND";
+    if (!isMissing || process.platform !== "linux") throw error;
+    return fromBinary();
+  }
+}
+
+/** On Alpine the library looks for a binary for musl, and has none. That for glibc works there, too. */
+function fromBinary(): TryLock {
+  const name = "fs-native-extensions";
+  const path = [name, "prebuilds", `linux-${process.arch}`, `${name}.node`].join("/");
+  const binary = require(path) as {
+    tryLock(descriptor: number, offset: number, length: number, isExclusive: boolean): void;
+  };
+  return (descriptor, offset, length, options) => {
+    try {
+      binary.tryLock(descriptor, offset, length, options?.shared !== true);
+      return true;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EAGAIN") return false;
+      throw error;
+    }
+  };
+}
