@@ -9,3 +9,9 @@ test("an error of another realm is told by its message", () => {
     "3",
   ]);
 });
+
+test("an error of several without a message is told by theirs", () => {
+  const parts = [new Error("connect ECONNREFUSED ::1"), new Error("connect ETIMEDOUT")];
+  expect(messageOf(new AggregateError(parts))).toBe("connect ECONNREFUSED ::1; connect ETIMEDOUT");
+  expect(messageOf(new AggregateError(parts, "all"))).toBe("all");
+});

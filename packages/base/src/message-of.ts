@@ -1,6 +1,11 @@
-/** What was thrown, in words: the message of an Error, and anything else as text. */
+/**
+ * What was thrown, in words: the message of an Error, and anything else as text. Where all addresses of a
+ * name refuse, Node throws an error without a message: then those of its parts.
+ */
 export function messageOf(error: unknown): string {
-  return isError(error) ? error.message : String(error);
+  if (!isError(error)) return String(error);
+  const { message, errors } = error as AggregateError;
+  return message === "" && Array.isArray(errors) ? errors.map(messageOf).join("; ") : message;
 }
 
 /** Like `instanceof Error`, but also true for errors of another realm, such as Node's under Jest. */

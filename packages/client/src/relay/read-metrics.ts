@@ -2,7 +2,7 @@ import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { isIP } from "node:net";
 import { type ConnectionOptions, checkServerIdentity } from "node:tls";
-import type { Clock } from "@kvorum/base";
+import { type Clock, messageOf } from "@kvorum/base";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
 import { pemOf } from "../credentials.js";
@@ -29,7 +29,7 @@ export function readMetrics(endpoint: string, options: ReadOptions): Promise<str
     };
     const request = open(endpoint, options.tls, cancelled.signal);
     request.once("error", (error) => {
-      fail(cancelled.signal.aborted ? `no answer within ${timeoutMs} ms` : error.message, error);
+      fail(cancelled.signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error), error);
     });
     request.once("response", (response: IncomingMessage) => {
       const chunks: Buffer[] = [];

@@ -1,5 +1,6 @@
 import dns from "node:dns";
 import { once } from "node:events";
+import { Socket } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Dialer } from "./dialer.js";
@@ -33,4 +34,14 @@ test("the zone of an IPv6 address is dialed with it", () => {
   };
   const request = dialer.open({ ...target, method: "GET" }).on("error", () => {});
   expect(request.host).toBe("::1%lo");
+});
+
+test("each address of a name gets a part of the time, however far the peer is", () => {
+  const connect = vi.spyOn(Socket.prototype, "connect").mockReturnThis();
+  onTestFinished(() => connect.mockRestore());
+  const dialer = new Dialer({ tls: undefined, clock: nodeClock, dialTimeoutMs: 6_000 });
+  const target = { url: "http://far.test:1", path: "/", headers: {}, signal: undefined };
+  const request = dialer.open({ ...target, method: "GET" }).on("error", () => {});
+  request.destroy();
+  expect(connect.mock.calls.flat(2)[0]).toMatchObject({ autoSelectFamilyAttemptTimeout: 2_000 });
 });

@@ -5,7 +5,9 @@ import {
   request as requestHttp,
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import type { TcpSocketConnectOpts } from "node:net";
 import { type Clock, waitForSign } from "@kvorum/base";
+import { TIMER_MS_MAX } from "@kvorum/base/node";
 import type { DialTls } from "../tls/dial-tls.js";
 import { PeerError } from "./peer-error.js";
 import { sharedLookup } from "./shared-lookup.js";
@@ -65,12 +67,16 @@ export class Dialer {
   /** The caller listens for "response" and "error". @throws Error for a URL that is none */
   open({ url, path, method, headers, signal, kept }: DialRequest): ClientRequest {
     const target = targetOf(url);
-    const options: RequestOptions = {
+    const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
       ...target.address,
       path,
       method,
       headers,
       lookup: sharedLookup,
+      // Node gives up each address of a name but the last after 250 ms, less than a far peer may take.
+      autoSelectFamilyAttemptTimeout: Math.ceil(
+        Math.min(this.#options.dialTimeoutMs / 3, TIMER_MS_MAX),
+      ),
       agent: kept?.agentFor(target.isSecure) ?? false,
       ...(signal === undefined ? {} : { signal }),
     };
