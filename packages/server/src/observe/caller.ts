@@ -6,9 +6,10 @@ const LOCATION = /([^/\\(]+[/\\][^/\\]+:\d+):\d+\)?$/;
  */
 export function callerOf(entry: (...args: never[]) => unknown): string {
   const limit = Error.stackTraceLimit;
-  Error.stackTraceLimit = 1;
+  // An assignment would throw under --frozen-intrinsics.
+  Reflect.set(Error, "stackTraceLimit", 1);
   const holder: { stack?: string } = {};
   Error.captureStackTrace(holder, entry);
-  Error.stackTraceLimit = limit;
-  return LOCATION.exec(holder.stack ?? "")?.[1] ?? "";
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return LOCATION.exec(holder.stack?.split("\n", 2)[1] ?? "")?.[1] ?? "";
 }

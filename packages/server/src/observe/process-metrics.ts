@@ -2,8 +2,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
 import type { MetricFamily, MetricType } from "./metric-family.js";
 
-const PAGE_BYTES = 4096;
-
 /**
  * The process_* and os_* families, read from Node and, on Linux, from /proc; where there is none
  * its lines are missing. The library's own collector is not used, because it starts timers and
@@ -59,8 +57,8 @@ function openFiles(): number | undefined {
 }
 
 function virtualBytes(): number | undefined {
-  const pages = readProc("/proc/self/statm")?.split(" ", 1)[0];
-  return pages === undefined ? undefined : Number(pages) * PAGE_BYTES;
+  const kib = /^VmSize:\s+(\d+) kB/m.exec(readProc("/proc/self/status") ?? "")?.[1];
+  return kib === undefined ? undefined : Number(kib) * 1024;
 }
 
 function readProc(path: string): string | undefined {
