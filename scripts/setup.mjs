@@ -39,7 +39,7 @@ function headersOfNode() {
 
 function isInstalled() {
   const marker = join(root, "node_modules", ".package-lock.json");
-  if (!existsSync(marker)) return false;
+  if (!existsSync(marker) || !existsSync(join(root, "node_modules", "typescript"))) return false;
   return statSync(marker).mtimeMs >= statSync(join(root, "package-lock.json")).mtimeMs;
 }
 
@@ -89,7 +89,8 @@ export async function setup({ engines, wanted = [] }) {
   refuseOldNode();
   if (!isInstalled()) {
     console.log("Installing dependencies");
-    npm(["ci"]);
+    // NODE_ENV=production would leave out what builds.
+    npm(["ci", "--include=dev"]);
   }
   run(process.execPath, [join(root, "node_modules", "typescript", "bin", "tsc"), "-b"]);
   run(process.execPath, [join(root, "scripts", "package", "build.mjs")]);
