@@ -55,6 +55,8 @@ export class Rpc {
   constructor(endpoint: string, channel: ChannelCredentials = credentials.createInsecure()) {
     this.#client = new Client(endpoint, channel, {
       "grpc.enable_channelz": 0,
+      // grpc-js would send the address as the server's name, which Node refuses from 25 on.
+      "grpc.ssl_target_name_override": "localhost",
       "grpc.max_receive_message_length": -1,
       "grpc.max_send_message_length": -1,
       "grpc.initial_reconnect_backoff_ms": 50,
