@@ -12,6 +12,14 @@ test("the message of a server stands as it is", () => {
   expect([error.code, error.message]).toEqual(["OUT_OF_RANGE", "etcdserver: mvcc: x: y\n z"]);
 });
 
+test.each([
+  ["NGHTTP2_REFUSED_STREAM", true],
+  ["NGHTTP2_CANCEL", false],
+])("a write that Node 26 ends with %s was surely not read: %s", (code, isUnsent) => {
+  const text = `Write error: Stream closed with error code ${code}`;
+  expect(asClientError(failure(status.UNAVAILABLE, text)).isUnsent).toBe(isUnsent);
+});
+
 test("of a failed handshake OpenSSL's reason is left", () => {
   const openssl =
     "804CE703CC7F0000:error:0A00045C:SSL routines:ssl3_read_bytes:" +

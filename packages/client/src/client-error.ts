@@ -51,7 +51,7 @@ export class ClientError extends Error {
 
 /** Texts of grpc-js for a call that failed before it was on any connection, or was turned away unread. */
 const UNSENT =
-  /^(No connection established|Name resolution failed|Channel has been shut down|Stream refused by server)/;
+  /^(No connection established|Name resolution failed|Channel has been shut down|Stream refused by server|Write error: .* NGHTTP2_REFUSED_STREAM$)/;
 
 /** Node's message of a failed handshake: OpenSSL's, with addresses, source lines and a line break. */
 const OPENSSL = /[0-9A-F]+:error:[0-9A-F]+:SSL routines:[^:]*:([^:]*):[^\n]*\n?/g;
