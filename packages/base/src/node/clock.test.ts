@@ -61,8 +61,9 @@ test("a delay without end sets no timer that ends", () => {
 });
 
 test("a time that has passed is no negative delay, of which Node would warn", () => {
-  const set = vi.spyOn(globalThis, "setTimeout");
+  const set = vi.fn();
+  vi.stubGlobal("setTimeout", set);
   nodeClock.after(-1.5, () => {});
+  vi.unstubAllGlobals();
   expect(set).toHaveBeenCalledWith(expect.any(Function), 0);
-  set.mockRestore();
 });

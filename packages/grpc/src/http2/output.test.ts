@@ -14,7 +14,7 @@ function write(output: Output, text: string): void {
 function flushed(output: Output): string {
   const socket: Duplex = new PassThrough();
   output.flushTo(socket as Socket);
-  return String(socket.read() ?? "");
+  return String(socket.read(socket.readableLength) ?? "");
 }
 
 describe("outputs of many connections", () => {
