@@ -1,5 +1,6 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { messageOf } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 
 /** What proves the server and, where asked for, the client; PEM. */
@@ -42,7 +43,7 @@ export function openTransport(options: TransportOptions): Promise<Socket> {
       resolve(socket);
     });
     socket.on("error", (error) => {
-      reason = error.message;
+      reason = messageOf(error);
     });
     socket.once("close", () => {
       if (isOpen) options.onClosed(reason);

@@ -36,12 +36,16 @@ test("the zone of an IPv6 address is dialed with it", () => {
   expect(request.host).toBe("::1%lo");
 });
 
-test("each address of a name gets a part of the time, however far the peer is", () => {
+test.each([
+  [2_000, 5_000, 250],
+  [6_000, 5_000, 750],
+  [6_000, 900, 300],
+])("of a dial of %i ms in a call of %i, an address gets %i", (dialTimeoutMs, timeoutMs, ms) => {
   const connect = vi.spyOn(Socket.prototype, "connect").mockReturnThis();
   onTestFinished(() => connect.mockRestore());
-  const dialer = new Dialer({ tls: undefined, clock: nodeClock, dialTimeoutMs: 6_000 });
+  const dialer = new Dialer({ tls: undefined, clock: nodeClock, dialTimeoutMs });
   const target = { url: "http://far.test:1", path: "/", headers: {}, signal: undefined };
-  const request = dialer.open({ ...target, method: "GET" }).on("error", () => {});
+  const request = dialer.open({ ...target, method: "GET", timeoutMs }).on("error", () => {});
   request.destroy();
-  expect(connect.mock.calls.flat(2)[0]).toMatchObject({ autoSelectFamilyAttemptTimeout: 2_000 });
+  expect(connect.mock.calls.flat(2)[0]).toMatchObject({ autoSelectFamilyAttemptTimeout: ms });
 });

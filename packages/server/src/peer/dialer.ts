@@ -7,8 +7,8 @@ import {
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
 import { type Clock, waitForSign } from "@kvorum/base";
-import { TIMER_MS_MAX } from "@kvorum/base/node";
 import type { DialTls } from "../tls/dial-tls.js";
+import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import { sharedLookup } from "./shared-lookup.js";
 
@@ -28,6 +28,8 @@ export interface DialRequest {
   readonly method: "GET" | "POST";
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
+  /** How long the caller waits for an answer, if that is bounded. */
+  readonly timeoutMs?: number;
   /** Takes the connection from here and gives it back; undefined: one of its own. */
   readonly kept?: KeptConnections | undefined;
 }
@@ -65,7 +67,7 @@ export class Dialer {
   }
 
   /** The caller listens for "response" and "error". @throws Error for a URL that is none */
-  open({ url, path, method, headers, signal, kept }: DialRequest): ClientRequest {
+  open({ url, path, method, headers, signal, kept, timeoutMs }: DialRequest): ClientRequest {
     const target = targetOf(url);
     const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
       ...target.address,
@@ -73,10 +75,7 @@ export class Dialer {
       method,
       headers,
       lookup: sharedLookup,
-      // Node gives up each address of a name but the last after 250 ms, less than a far peer may take.
-      autoSelectFamilyAttemptTimeout: Math.ceil(
-        Math.min(this.#options.dialTimeoutMs / 3, TIMER_MS_MAX),
-      ),
+      autoSelectFamilyAttemptTimeout: this.#addressTimeoutMs(timeoutMs),
       agent: kept?.agentFor(target.isSecure) ?? false,
       ...(signal === undefined ? {} : { signal }),
     };
@@ -85,6 +84,13 @@ export class Dialer {
       : requestHttp(options);
     this.#limitDial(request, url);
     return request;
+  }
+
+  /** Node gives up each address of a name but the last after this. A far peer needs more than its own. */
+  #addressTimeoutMs(timeoutMs = Number.POSITIVE_INFINITY): number {
+    const { msMin, shareOfDial, shareOfCall } = peerLimits.addressTimeout;
+    const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);
+    return Math.round(Math.max(msMin, shareMs));
   }
 
   #limitDial(request: ClientRequest, url: string): void {

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { type Dialer, KeptConnections } from "./dialer.js";
-import { callPeer } from "./http-call.js";
+import { callPeer, toPeerError } from "./http-call.js";
 
 /** Whether a request is destroyed whose answer comes before it has finished, as may happen over TLS. */
 async function isDestroyed(kept: KeptConnections | undefined): Promise<boolean> {
@@ -25,4 +25,16 @@ async function isDestroyed(kept: KeptConnections | undefined): Promise<boolean> 
 test("a whole answer ends a call's own connection, and never a kept one", async () => {
   expect(await isDestroyed(undefined)).toBe(true);
   expect(await isDestroyed(new KeptConnections())).toBe(false);
+});
+
+test("a peer that refuses at all its addresses is told with the reasons", () => {
+  const refused = new AggregateError([new Error("at ::1"), new Error("at 127.0.0.1")]);
+  const call = {
+    url: "http://p",
+    path: "/",
+    method: "GET",
+    headers: {},
+    signal: undefined,
+  } as const;
+  expect(toPeerError(refused, call).message).toBe("GET http://p/: at ::1; at 127.0.0.1");
 });

@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { type Clock, GatheredBytes, waitForSign } from "@kvorum/base";
+import { type Clock, GatheredBytes, messageOf, waitForSign } from "@kvorum/base";
 import type { Dialer, DialRequest } from "./dialer.js";
 import { PeerError } from "./peer-error.js";
 
@@ -81,8 +81,8 @@ export async function readBody(message: IncomingMessage, bytesMax: number): Prom
 /** A peer's failure as this package's error. */
 export function toPeerError(error: unknown, { method, url, path }: DialRequest): PeerError {
   if (error instanceof PeerError) return error;
-  const { message, name } = error as Error;
-  const text = `${method} ${url}${path}: ${message}`;
+  const { name } = error as Error;
+  const text = `${method} ${url}${path}: ${messageOf(error)}`;
   return new PeerError(name === "AbortError" ? "STOPPED" : "UNREACHABLE", text, { cause: error });
 }
 

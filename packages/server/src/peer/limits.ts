@@ -14,6 +14,11 @@ export const peerLimits = {
   redialMs: 100,
   /** Added to the election time-out for the time a connection may take. Source: etcd peerDialTimeout. */
   dialTimeoutBaseMs: 1_000,
+  /**
+   * For one of several addresses of a name: the smaller share, so that the next one is reached in time.
+   * Source: the least is Node's default, and the share of a dial with the default election time-out.
+   */
+  addressTimeout: { msMin: 250, shareOfDial: 1 / 8, shareOfCall: 1 / 3 },
   /** Messages written to one stream that the socket has not taken. Source: etcd streamBufSize. */
   streamQueueMessagesMax: 4_096,
   /** Bytes of them; above it messages are dropped, as by etcd when its channel is full. */

@@ -86,7 +86,8 @@ export class StreamReader {
     const headers = requestHeaders(local, peerId);
     let request: ClientRequest;
     try {
-      request = dialer.open({ url, path, method: "GET", headers, signal });
+      const timeoutMs = this.#options.timeouts.readMs;
+      request = dialer.open({ url, path, method: "GET", headers, signal, timeoutMs });
     } catch (error) {
       this.#failDial(url, messageOf(error));
       this.#scheduleRedial();
