@@ -41,7 +41,9 @@ export class JsonGateway {
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
-  readonly #longJson: LongJson;
+  readonly #longAnswers: LongJson;
+  /** Apart, since streams never wait for room, and would leave none to the reads. */
+  readonly #longLines: LongJson;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
   /** How many of them last. */
   #lasting = 0;
@@ -52,7 +54,8 @@ export class JsonGateway {
     this.#options = options;
     this.#turns = new WorkTurns(options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
-    this.#longJson = new LongJson(options.clock, this.#limits);
+    this.#longAnswers = new LongJson(options.clock, this.#limits);
+    this.#longLines = new LongJson(options.clock, this.#limits);
   }
 
   /** Serves a request whose path begins with /v3/. */
@@ -106,8 +109,8 @@ export class JsonGateway {
       ...{ route, response, clock, limits: this.#limits, traffic: this.#traffic },
       deadlineMs: clock.nowMs() + timeoutMs,
       metadata: new CallMetadata(request.headers),
-      peer: { ...peerOf(request), room: this.#longJson },
-      longJson: this.#longJson,
+      peer: { ...peerOf(request), room: this.#longAnswers },
+      longJson: route.json.givesStream ? this.#longLines : this.#longAnswers,
     };
     if (route.json.takesStream) this.#openStream(context, request);
     else this.#callOnce(context, request);
@@ -184,9 +187,9 @@ export class JsonGateway {
   }
 
   #hasRoom(route: Route): boolean {
-    const { openCallsMax, openStreamsMax } = this.#limits;
+    const { openCallsMax, lastingCallsMax } = this.#limits;
     return isLasting(route)
-      ? this.#lasting < openStreamsMax
+      ? this.#lasting < lastingCallsMax
       : this.#calls.size - this.#lasting < openCallsMax;
   }
 

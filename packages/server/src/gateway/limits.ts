@@ -6,7 +6,7 @@ export interface GatewayLimits {
   /** Calls with one answer under way on this member; more are refused. */
   readonly openCallsMax: number;
   /** The same for calls that last: a client of JSON has one for each watch, and each wait for a lock. */
-  readonly openStreamsMax: number;
+  readonly lastingCallsMax: number;
   /** Bytes of requests that are not whole yet, of all calls; more are refused. */
   readonly heldBodyBytesMax: number;
   /**
@@ -32,7 +32,7 @@ export interface GatewayLimits {
 
 export const gatewayLimits: GatewayLimits = {
   openCallsMax: 4_096,
-  openStreamsMax: 65_536,
+  lastingCallsMax: 65_536,
   heldBodyBytesMax: 256 * MIB,
   valueExtraBytes: 64 * KIB,
   bodyTimeoutMs: 300_000,

@@ -12,8 +12,6 @@ export interface LongMessage {
     readonly callEnd: { readonly isOver: boolean };
     fail(code: StatusCode, message: string): void;
   };
-  /** Whether it takes room. A stream never waits for room, and would leave none to the reads. */
-  readonly isCounted: boolean;
   /** Not called when the call has ended meanwhile. */
   readonly onMade: (pieces: readonly Buffer[]) => void;
 }
@@ -21,12 +19,12 @@ export interface LongMessage {
 interface Job extends Pick<LongMessage, "call" | "onMade"> {
   readonly texts: Iterator<string, void>;
   readonly pieces: Buffer[];
-  readonly countedBytes: number;
+  readonly messageBytes: number;
 }
 
 /**
  * Makes the JSON of long messages over several turns of the event loop, in the order in which they came.
- * Reading takes less time than that, so this is also the room that the gateway's long reads wait for.
+ * Reading takes less time than that, so that of single answers is also the room that long reads wait for.
  */
 export class LongJson implements ConnectionRoom {
   readonly #clock: Clock;
@@ -49,11 +47,10 @@ export class LongJson implements ConnectionRoom {
     this.#onFree.push(callback);
   }
 
-  add({ output, message, call, isCounted, onMade }: LongMessage): void {
+  add({ output, message, call, onMade }: LongMessage): void {
     const texts = messageToJsonPieces(output, Buffer.from(message), this.#limits.jsonPieceBytes);
-    const countedBytes = isCounted ? message.length : 0;
-    this.#jobs.push({ call, onMade, texts, pieces: [], countedBytes });
-    this.#waitingBytes += countedBytes;
+    this.#jobs.push({ call, onMade, texts, pieces: [], messageBytes: message.length });
+    this.#waitingBytes += message.length;
     this.#schedule();
   }
 
@@ -69,7 +66,7 @@ export class LongJson implements ConnectionRoom {
       const job = this.#jobs.first!;
       if (addPiece(job)) continue;
       this.#jobs.shift();
-      this.#waitingBytes -= job.countedBytes;
+      this.#waitingBytes -= job.messageBytes;
       if (!job.call.callEnd.isOver) job.onMade(job.pieces);
     } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
     this.#isScheduled = false;

@@ -108,7 +108,7 @@ export class StreamJsonCall implements StreamCall {
     const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
     const onMade = (json: readonly Buffer[]) => this.#sendLate(json, bytes);
-    longJson.add({ output, message, call: this, isCounted: false, onMade });
+    longJson.add({ output, message, call: this, onMade });
     return false;
   }
 

@@ -49,7 +49,7 @@ export class UnaryJsonCall implements UnaryCall {
     this.onCancel = undefined;
     const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
     if (message.length <= limits.jsonPieceBytes) onMade([messageToJson(output, message)]);
-    else longJson.add({ output, message, call: this, isCounted: true, onMade });
+    else longJson.add({ output, message, call: this, onMade });
   }
 
   respondParts(parts: readonly MessagePart[]): void {
