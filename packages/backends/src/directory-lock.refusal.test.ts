@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { lockDirectory } from "./directory-lock.js";
 
-vi.mock("./common/file-locks.js", () => ({
+vi.mock("./common/load-try-lock.js", () => ({
   loadTryLock: () => () => {
     throw Object.assign(new Error("invalid argument"), { code: "EINVAL" });
   },

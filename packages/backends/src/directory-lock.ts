@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { toBackendError } from "./common/backend-errors.js";
 import { prepareDirectory } from "./common/directory.js";
-import { loadTryLock } from "./common/file-locks.js";
+import { loadTryLock } from "./common/load-try-lock.js";
 import { BackendError } from "./port.js";
 
 export interface DirectoryLock {

@@ -243,6 +243,7 @@ describe("messageToJson", () => {
         '{"TTL":"-1","keys":["YQ==",""]}',
       ],
       // Field 15 is none of it.
+      ["DeleteRange", Buffer.from([0x10, 1, 0x10, 2]), '{"deleted":"2"}'],
       ["Put", Buffer.from([0x7a, 1, 0x61, 0x0a, 0]), '{"header":{}}'],
     ];
     for (const [name, bytes, json] of cases) {

@@ -1,5 +1,5 @@
 import { openSync } from "node:fs";
-import { loadTryLock } from "../common/file-locks.js";
+import { loadTryLock } from "../common/load-try-lock.js";
 import { READERS_LOCK } from "./readers-lock.js";
 
 /** Loaded with the thread: once a disk has failed it may be too late. */

@@ -1,7 +1,7 @@
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../common/directory.js";
-import { loadTryLock } from "../common/file-locks.js";
+import { loadTryLock } from "../common/load-try-lock.js";
 import { BackendError } from "../port.js";
 import { READERS_LOCK } from "./readers-lock.js";
 import { verifyWal } from "./verify-wal.js";

@@ -16,10 +16,6 @@ import type { UtlContext } from "./context.js";
 /** Between two tries to take the lock. Source: bbolt's flockRetryTimeout. */
 const LOCK_RETRY_MS = 50;
 
-export const backendFlag = flag.string(
-  "Storage engine of the data when it is not built in: a module or path",
-);
-
 /** The place that a verb's flags name. @throws CtlError without --data-dir */
 export function stoppedMember(
   { io, flags }: UtlContext,
@@ -35,6 +31,10 @@ export function stoppedMember(
     warn: (message) => consoleWarning(io, message),
   };
 }
+
+export const backendFlag = flag.string(
+  "Storage engine of the data when it is not built in: a module or path",
+);
 
 /** The name of somebody's own engine may be that of its package, too. */
 async function engineNamed(name: string): Promise<Engine> {

@@ -14,7 +14,7 @@ export function refuseLostLog({ path, walDirectory }: DataDirPaths, position: Po
     "NOT_FOUND",
     `${path} holds data up to index ${position.index}, but there is no log in ${walDirectory}. If ` +
       "the log is kept elsewhere, name that place with --wal-dir; if it was lost, " +
-      `${REPLACE_MEMBER}. kvorumutl snapshot save makes one of these data. Nothing was changed.`,
+      `${REPLACE_MEMBER}. kvorumutl snapshot save makes a snapshot of these data. Nothing was changed.`,
     { path: walDirectory },
   );
 }
