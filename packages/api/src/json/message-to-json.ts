@@ -15,7 +15,12 @@ export function messageToJson(desc: DescMessage, bytes: Uint8Array): string {
   return writeMessage(desc, new WireReader(bytes), bytes.length);
 }
 
-/** The same text in pieces, each made of about `pieceBytes` of the message when it is asked for. */
+/**
+ * The same text in pieces, each made of about `pieceBytes` of the message when it is asked for.
+ * A piece may be empty.
+ * @param bytes must not change until the last piece is taken
+ * @throws WireError, while iterating
+ */
 export function* messageToJsonPieces(
   desc: DescMessage,
   bytes: Uint8Array,

@@ -6,7 +6,8 @@ const FUSE_TYPE = 0x6573_5546;
 const USUAL_BLOCK_BYTES = 4096;
 
 /**
- * What this process may still write to the medium of a path.
+ * How many bytes this process may still write to the medium of a path.
+ * @param ask replaces statfs in tests
  * @returns undefined where the file system does not tell, as some of FUSE
  * @throws other errors of statfs
  */

@@ -24,7 +24,7 @@ interface Job extends Pick<LongMessage, "call" | "onMade"> {
 
 /**
  * Makes the JSON of long messages over several turns of the event loop, in the order in which they came.
- * Reading takes less time than that, so that of single answers is also the room that long reads wait for.
+ * Reads are quicker than this, so their answers would pile up: they wait while `isShort`.
  */
 export class LongJson implements ConnectionRoom {
   readonly #clock: Clock;
