@@ -10,6 +10,7 @@ import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
+import { refuseUnlisted } from "./refuse-unlisted.js";
 import { repairManifest } from "./repair-manifest.js";
 import { settingsOf } from "./settings.js";
 import { TableFiles } from "./table-files.js";
@@ -58,7 +59,8 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
   try {
     await prepareDirectory(directory);
     const live = await readLiveFiles(directory);
-    if (live !== undefined) {
+    if (live === undefined) await refuseUnlisted(directory);
+    else {
       await verifyReplaced(directory, live);
       unverified = await verifyBeforeOpen(directory, live);
       await verifyLogs(directory, live);

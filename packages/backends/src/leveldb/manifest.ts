@@ -21,16 +21,16 @@ export class Manifest {
     this.#descriptor = openSync(file, "r");
   }
 
-  /** Undefined for a directory without a readable CURRENT, of which LevelDB says what is wrong. */
+  /** Undefined where CURRENT names none, or one that is not there. */
   static open(directory: string): Manifest | undefined {
-    try {
-      const current = readFileSync(join(directory, "CURRENT"), "latin1");
-      if (!/^MANIFEST-\d+\n$/.test(current)) return undefined;
-      return new Manifest(join(directory, current.trim()));
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
+    const name = Manifest.nameIn(directory);
+    return name === undefined ? undefined : ifThere(() => new Manifest(join(directory, name)));
+  }
+
+  /** What the file CURRENT says; undefined when it is absent or damaged. */
+  static nameIn(directory: string): string | undefined {
+    const current = ifThere(() => readFileSync(join(directory, "CURRENT"), "latin1"));
+    return /^(MANIFEST-\d+)\n$/.exec(current ?? "")?.[1];
   }
 
   get recordsEnd(): number {
@@ -100,6 +100,15 @@ export class Manifest {
 }
 
 const FIRST_MANIFEST = "MANIFEST-000001";
+
+function ifThere<Found>(read: () => Found): Found | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
 
 /** The number in the name of a table or log. */
 export function fileNumber(path: string): number {

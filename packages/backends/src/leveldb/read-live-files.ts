@@ -4,8 +4,8 @@ import { Manifest } from "./manifest.js";
 import type { LiveFiles } from "./version-edit.js";
 
 /**
- * Which files LevelDB will use when it opens the directory; undefined for a new one, and for one of
- * which LevelDB itself says what is wrong. A last change that came in part doesn't count.
+ * Which files LevelDB will use when it opens the directory; undefined for a new one, and for one that
+ * has lost that list. A last change that came in part doesn't count.
  * @throws BackendError "CORRUPT" or "ENGINE"
  */
 export async function readLiveFiles(directory: string): Promise<LiveFiles | undefined> {

@@ -6,7 +6,7 @@ import { yieldToEvents } from "../common/scan-batch.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
-import { copyFile, currentDataFile, removeData } from "./data-file.js";
+import { copyFile, currentDataFile, removeData, removeOlderData } from "./data-file.js";
 import { openCopy } from "./defragment.js";
 import {
   type Environment,
@@ -26,6 +26,7 @@ export const engine = defineEngine({
   async open({ directory }) {
     const file = await currentDataFile(directory);
     if (existsSync(file)) await checkVersion(directory, file);
+    await removeOlderData(directory);
     let current = openEnvironment(file, { isScanned: true });
     const commits = startCommits({ file, isKnownForm: false });
     return {

@@ -1,8 +1,9 @@
-import { rm } from "node:fs/promises";
+import { rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { removeInSteps } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { filesOf } from "../common/directory.js";
+import { missingFile } from "../common/missing-file.js";
 
 /**
  * The data stand in `data.<n>.mdb`, LMDB's lock beside it in `data.<n>.mdb-lock`. A defragmentation
@@ -25,13 +26,25 @@ export function numberOf(file: string): number {
   return Number(NAME.exec(basename(file))?.[1] ?? 0);
 }
 
-/** The file to open, after removing leftovers; number 1 for a new store. */
+/**
+ * The file to open, after removing a copy; number 1 for a new store.
+ * @throws BackendError "CORRUPT" when it is empty beside an older one
+ */
 export async function currentDataFile(directory: string): Promise<string> {
   await removeData(copyFile(directory));
-  const files = (await filesOf(directory, [".mdb"])).filter((file) => NAME.test(basename(file)));
+  const files = await dataFiles(directory);
   const current = files.pop() ?? dataFile(directory, 1);
-  for (const old of files) await removeData(old);
+  if (files.length > 0 && (await stat(current)).size === 0) throw missingFile(current);
   return current;
+}
+
+/** Removes all data files but the current one. Until that was found whole, they may be all there is. */
+export async function removeOlderData(directory: string): Promise<void> {
+  for (const older of (await dataFiles(directory)).slice(0, -1)) await removeData(older);
+}
+
+async function dataFiles(directory: string): Promise<string[]> {
+  return (await filesOf(directory, [".mdb"])).filter((file) => NAME.test(basename(file)));
 }
 
 /** Removes a data file and its lock. */

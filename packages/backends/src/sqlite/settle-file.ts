@@ -1,7 +1,9 @@
+import { existsSync } from "node:fs";
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../common/directory.js";
 import { loadTryLock } from "../common/load-try-lock.js";
+import { missingFile } from "../common/missing-file.js";
 import { BackendError } from "../port.js";
 import { READERS_LOCK } from "./readers-lock.js";
 import { verifyWal } from "./verify-wal.js";
@@ -30,7 +32,10 @@ import { verifyWal } from "./verify-wal.js";
 export async function settleFile(file: string): Promise<void> {
   const journalBytes = await sizeOf(`${file}-wal`);
   // A checkpoint that moved all of it into the file has emptied it.
-  if (journalBytes === 0 || (await sizeOf(file)) === 0) return;
+  if (journalBytes === 0) return;
+  // SQLite would begin a new one, and remove the journal.
+  if (!existsSync(file)) throw missingFile(file);
+  if ((await sizeOf(file)) === 0) return;
   const handle = await open(file, "r+");
   try {
     lockOut(file, handle);

@@ -1,0 +1,17 @@
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import { filesOf } from "../common/directory.js";
+import { missingFile } from "../common/missing-file.js";
+import { Manifest } from "./manifest.js";
+
+/**
+ * For a directory without a list of live files. LevelDB would begin a new store there, replay the logs
+ * into it and remove all tables. Source: DBImpl::Recover.
+ * @throws BackendError "CORRUPT" when something was stored there
+ */
+export async function refuseUnlisted(directory: string): Promise<void> {
+  for (const file of await filesOf(directory, [".ldb", ".sst", ".log"])) {
+    if ((await stat(file)).size === 0) continue;
+    throw missingFile(join(directory, Manifest.nameIn(directory) ?? "CURRENT"));
+  }
+}
