@@ -5,6 +5,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -92,6 +93,33 @@ test("an engine without data gives no snapshot, and a store beside it stays", as
   mkdirSync(at("empty/member/db"));
   expect(await save("empty")).toMatchObject({ code: 1, err: expect.stringContaining("no data") });
   expect([existsSync(at("empty.snap")), existsSync(beside)]).toEqual([false, true]);
+});
+
+test("no file of the member is taken for the snapshot's", async () => {
+  symlinkSync(at("member/member/db"), at("link"));
+  const before = readFileSync(at("link/CURRENT"));
+  for (const file of ["member/member/db/CURRENT", "link/CURRENT"]) {
+    const { err } = await run(kvorumutl, [
+      "snapshot",
+      "save",
+      at(file),
+      "--data-dir",
+      at("member"),
+    ]);
+    expect(err).toContain("is among the member's own files");
+  }
+  expect(readFileSync(at("link/CURRENT"))).toEqual(before);
+});
+
+test("a restore sees a log whose path leads through the new directory", async () => {
+  await save("member");
+  cpSync(at("member/member/wal"), at("old-wal"), { recursive: true });
+  const places = ["--data-dir", at("new"), "--wal-dir", `${at("new")}/../old-wal`];
+  const { err } = await run(kvorumutl, ["snapshot", "restore", at("member.snap"), ...places]);
+  expect([err, existsSync(at("old-wal"))]).toEqual([
+    expect.stringMatching(/wal-dir .* exists/),
+    true,
+  ]);
 });
 
 test("an interrupted save leaves the older file, and no other", async () => {

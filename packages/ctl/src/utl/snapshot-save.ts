@@ -1,3 +1,5 @@
+import { realpath } from "node:fs/promises";
+import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { type ExportReport, exportStore } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
@@ -26,6 +28,7 @@ export const snapshotSave = utlVerb({
       throw badArguments("snapshot save expects one argument <filename>");
     }
     const place = stoppedMember(context, flags);
+    await refuseOwnFile(path, [join(place.dataDir, "member"), flags["wal-dir"]]);
     try {
       await refuseSpecialFile(path);
       const take = (snapshot: BoltStream) => write(io, snapshot, path);
@@ -36,6 +39,20 @@ export const snapshotSave = utlVerb({
     io.stdout.write(`Snapshot saved at ${path}\n`);
   },
 });
+
+/** The snapshot could take the place of one of the member's files. */
+async function refuseOwnFile(path: string, places: readonly (string | undefined)[]): Promise<void> {
+  // Of a directory that is not there, the next steps tell.
+  const real = (directory: string) => realpath(directory).catch(() => resolve(directory));
+  const parents = [resolve(dirname(path)), await real(dirname(path))];
+  for (const place of places) {
+    if (!place) continue;
+    const starts = [resolve(place), await real(place)].map((each) => each + sep);
+    if (!parents.some((parent) => starts.some((start) => (parent + sep).startsWith(start))))
+      continue;
+    throw badArguments(`${path} is among the member's own files in ${place}; name another place`);
+  }
+}
 
 function write(io: Io, { chunks, memory, totalBytes }: BoltStream, path: string): Promise<void> {
   // Asked for only now: until there is a file to remove, a signal may end the process.

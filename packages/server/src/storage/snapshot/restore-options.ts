@@ -1,3 +1,4 @@
+import { normalize } from "node:path";
 import type { DirectoryLock, Engine } from "@kvorum/backends";
 import type { ClusterId, FileSystem, MemberId } from "@kvorum/base";
 import { goQuote } from "@kvorum/base";
@@ -101,7 +102,9 @@ export async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions)
     const message = reason === undefined ? refusal : `${refusal}: ${reason}`;
     throw new StorageError("EXISTS", message, { path: dataDir });
   }
-  if (walDir !== undefined && (await fs.stat(walDir)) !== undefined) {
+  if (walDir === undefined) return;
+  // "new/../wal" leads nowhere until the restore has made "new".
+  if (((await fs.stat(walDir)) ?? (await fs.stat(normalize(walDir)))) !== undefined) {
     throw new StorageError("EXISTS", `wal-dir ${goQuote(walDir)} exists`, { path: walDir });
   }
 }

@@ -168,6 +168,17 @@ describe("a restored data dir", () => {
     expect(await fs.list("/wal")).toContain(SEGMENT);
   });
 
+  test("does not take a log along that has appeared while it failed", async () => {
+    const open = options.engine.open;
+    options.engine.open = async (place) => {
+      await fs.makeDirectory("/wal/of-another");
+      await open(place);
+      throw new Error("failed");
+    };
+    await expect(restoreSnapshot({ ...options, walDir: "/wal" })).rejects.toThrow("failed");
+    expect(await fs.list("/wal")).toEqual(["of-another"]);
+  });
+
   test("may be an empty directory before", async () => {
     await fs.makeDirectory("/data");
     await restoreSnapshot(options);

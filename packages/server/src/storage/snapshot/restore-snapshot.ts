@@ -70,6 +70,7 @@ async function restoreVerified(
   const { fs, dataDir, engine, lock } = options;
   const building = restoringPath(dataDir);
   const walDir = logPlaceWhileBuilding(options);
+  const made = [building];
   try {
     const place = {
       fs,
@@ -82,6 +83,7 @@ async function restoreVerified(
     let report: ImportReport;
     try {
       report = await restoreContent(options, { source, cluster, directory: held.engineDirectory });
+      if ((await fs.stat(held.walDirectory)) === undefined) made.push(held.walDirectory);
       await writeLog(options, held, cluster);
     } finally {
       await held.release();
@@ -91,7 +93,6 @@ async function restoreVerified(
     await syncNames(fs, dataDir);
     return report;
   } catch (cause) {
-    const made = walDir === undefined ? [building] : [building, walDir];
     for (const path of made) await fs.remove(path, { recursive: true }).catch(() => undefined);
     throw asStorageError(cause, "restore into", dataDir);
   }
