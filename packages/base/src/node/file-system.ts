@@ -1,6 +1,7 @@
 import { constants } from "node:fs";
 import {
   type FileHandle,
+  lstat,
   mkdir,
   open,
   readdir,
@@ -130,6 +131,17 @@ export const nodeFileSystem: FileSystem = {
       const { code } = error as NodeJS.ErrnoException;
       // ENOTDIR: one of the parents is a file, so nothing can stand below it.
       if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+      throw error;
+    }
+  },
+  async isElsewhere(path) {
+    try {
+      const found = await lstat(path);
+      if (found.isSymbolicLink()) return true;
+      // Of an overlay's files, each has the device of its layer.
+      return found.isDirectory() && found.dev !== (await stat(dirname(path))).dev;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
       throw error;
     }
   },

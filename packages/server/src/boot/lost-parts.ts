@@ -87,7 +87,7 @@ export function lostEngine({ engineDirectory }: DataDirPaths, cause?: unknown): 
   return new StorageError(
     "NOT_FOUND",
     `${engineDirectory} has lost its data, and the log does not have them all. If its files were moved, ` +
-      "or their disk is not mounted, put them in the place of the new ones there. Otherwise " +
+      "or their disk is not mounted, put them back. Otherwise " +
       `${REPLACE_MEMBER}.`,
     { path: engineDirectory, cause },
   );

@@ -1,6 +1,4 @@
-import { join } from "node:path";
-import type { Backend } from "@kvorum/backends";
-import type { FileSystem, LogIndex } from "@kvorum/base";
+import { type Backend, isEngineName } from "@kvorum/backends";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import {
   createJoiningRaftLog,
@@ -9,35 +7,20 @@ import {
   openRaftLog,
 } from "../consensus/open-raft-log.js";
 import type { MemberOptions } from "../member-options.js";
-import {
-  adopt,
-  type BuiltStore,
-  buildFromReceived,
-  hasReceived,
-  type InstallPlace,
-  installPlace,
-  missingDatabase,
-  receivedDatabasePath,
-  removeReceived,
-} from "../state/install-snapshot.js";
-import { removeStore } from "../state/remove-store.js";
+import { installPlace, removeReceived } from "../state/install-snapshot.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
 import { type Position, readPosition } from "../storage/position.js";
-import { readValidSnapshots, readWal } from "../storage/wal/read-wal.js";
-import type { WalSnapshot } from "../storage/wal/records.js";
+import { filesOfStore, refuseUnnamedStore } from "../storage/unnamed-stores.js";
+import { readValidSnapshots } from "../storage/wal/read-wal.js";
 import { secureLog } from "../storage/wal/secure-log.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
 import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
-import {
-  lostEngine,
-  refuseLostLog,
-  refuseLostRestore,
-  refuseOldLog,
-  refuseOtherLog,
-} from "./lost-parts.js";
+import { refuseLostLog, refuseOldLog, refuseOtherLog } from "./lost-parts.js";
+import { removeLeftovers, removeTemporary } from "./remove-leftovers.js";
+import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
 /** What a member has on its disk, opened and locked. */
 export interface OpenedDisk {
@@ -53,20 +36,14 @@ export interface OpenedDisk {
   readonly remotes: readonly ClusterMember[];
 }
 
-/** Files of snapshots that were being made when the process ended. */
-async function removeLeftovers(fs: FileSystem, snapDirectory: string): Promise<void> {
-  for (const name of await fs.list(snapDirectory)) {
-    if (name.startsWith("tmp")) await fs.remove(join(snapDirectory, name));
-  }
-}
-
 /**
  * Locks the data directory and opens engine and log, making both when the directory is new. What
- * was opened is closed again when a later step fails.
+ * was opened is closed again when a later step fails. Other stores are removed only then, when
+ * these two are known to belong together, or when the start needs their room.
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
-  const { fs, engine } = options;
+  const { fs, engine, logger } = options;
   const dataDir = await openDataDir({
     fs,
     dataDir: options.dataDir,
@@ -75,10 +52,52 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     engine: engine.name,
     ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
   });
+  const path = dataDir.engineDirectory;
+  let hasFiles = false;
+  try {
+    await removeTemporary(fs, dataDir.snapDirectory);
+    if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
+    hasFiles = (await filesOfStore(fs, path)).length > 0;
+    if (!hasFiles && dataDir.hasWal) await refuseLostStore(options, dataDir);
+    return await openParts(options, dataDir);
+  } catch (error) {
+    try {
+      const needsRoom = hasFiles && (error as { readonly code?: unknown }).code === "NO_SPACE";
+      if (!needsRoom || !(await removeLeftovers(options, dataDir, [path]))) throw error;
+    } finally {
+      await dataDir.release();
+    }
+    return openDisk(options);
+  }
+}
+
+const STORE_ELSEWHERE =
+  "the engine's directory is a link or a mount, but a snapshot of the leader would be stored " +
+  "beside it; put the whole data directory on that disk instead";
+
+/**
+ * Refuses an empty directory before the engine makes a new store in it. Whoever brought the real files
+ * back would mix the two, and the engine might take the real ones for leftovers.
+ */
+async function refuseLostStore(options: MemberOptions, dataDir: DataDir): Promise<void> {
+  const { fs, engine } = options;
+  // Others may keep their data in another place.
+  if (!isEngineName(engine.name) || engine.name === "memory") return;
+  const position = { index: 0, term: 0 };
+  const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, position.index);
+  try {
+    await receivedToTakeUp(installPlace(options, dataDir), { snapshots, position });
+  } catch (error) {
+    await refuseUnnamedStore(fs, dataDir);
+    throw error;
+  }
+}
+
+async function openParts(options: MemberOptions, dataDir: DataDir): Promise<OpenedDisk> {
+  const { fs, engine } = options;
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {
-    await removeLeftovers(fs, dataDir.snapDirectory);
     const place = installPlace(options, dataDir);
     backend = await engine.open({ directory: dataDir.engineDirectory, warn: place.warn });
     if (dataDir.hasWal) await checkBuckets(backend);
@@ -118,13 +137,13 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     const log = options.forceNewCluster
       ? await forceNewCluster(found, { consistentIndex: position.index, logger })
       : found;
+    await removeLeftovers(options, dataDir, [dataDir.engineDirectory, engineDirectory]);
     const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
     return { ...opened, position, log, remotes: [] };
   } catch (error) {
     // Of several errors the first says what is wrong.
     await found?.wal.close().catch(() => {});
     await backend?.close().catch(() => {});
-    await dataDir.release();
     throw error;
   }
 }
@@ -154,69 +173,4 @@ async function beginLog(
 
 function positionOf(backend: Backend): Position {
   return readPosition((bucket, key) => backend.get(bucket, key));
-}
-
-/** The newest snapshot that the engine's content covers: its entries are read from there. */
-function startFor(snapshots: readonly WalSnapshot[], position: Position): WalSnapshot | undefined {
-  return snapshots.findLast((snapshot) => snapshot.index <= position.index);
-}
-
-/** The log's snapshot records, and what the engine stands for. */
-interface Found {
-  readonly snapshots: readonly WalSnapshot[];
-  readonly position: Position;
-}
-
-/**
- * The index of a snapshot of the leader that was saved before the process ended, and that the engine
- * has yet to take over. The log may have gone on without it when the process ended in between: then
- * what was received need not be there any more.
- */
-async function receivedToTakeUp(place: InstallPlace, found: Found): Promise<LogIndex | undefined> {
-  const { fs, dataDir } = place;
-  const { snapshots, position } = found;
-  const index = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
-  if (index <= position.index) return undefined;
-  const received = await newestReceived(place, found);
-  if (received?.index === index) return index;
-  refuseLostRestore(dataDir, found);
-  const { index: from, term } = received ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
-  const snapshot = { index: from, term };
-  let cause: unknown;
-  try {
-    const log = await readWal({ fs, directory: dataDir.walDirectory, snapshot });
-    if ((log.entries.at(-1)?.index ?? 0) >= index) return received?.index;
-  } catch (error) {
-    cause = error;
-  }
-  if (position.index === 0 && place.engine.capabilities.persistent)
-    throw lostEngine(dataDir, cause);
-  throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
-}
-
-/** Not always that with the highest index: after a crash another leader may have sent an older one. */
-async function newestReceived(
-  place: InstallPlace,
-  { snapshots, position }: Found,
-): Promise<WalSnapshot | undefined> {
-  for (const snapshot of snapshots.toSorted((left, right) => right.index - left.index)) {
-    if (snapshot.index > position.index && (await hasReceived(place, snapshot.index)))
-      return snapshot;
-  }
-  return undefined;
-}
-
-async function takeUpReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {
-  const built = await buildFromReceived(place, index);
-  try {
-    await adopt(place, index, built.directory);
-    const { engineDirectory } = place.dataDir;
-    if (place.engine.capabilities.persistent) {
-      await removeStore({ fs: place.fs, directory: engineDirectory });
-    }
-  } catch (error) {
-    await built.backend.close();
-    throw error;
-  }
-  return built;
 }

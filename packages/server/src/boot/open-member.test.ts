@@ -1,11 +1,9 @@
 import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
-import { createPrng, MemoryFileSystem } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
 import type { MemberOptions } from "../member-options.js";
-import { createMetrics } from "../observe/metrics.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { closeMember, openMember } from "./open-member.js";
+import { bootOptions } from "./testing/boot-options.js";
 
 const user = Buffer.from("a-user");
 
@@ -24,8 +22,8 @@ class Place {
 
   options(): MemberOptions {
     const engine = createMemoryEngine({ disk: this.#disk });
-    const options: Partial<MemberOptions> = {
-      ...{ name: "default", dataDir: "/data", walDir: undefined, clock: nodeClock, fs: this.#fs },
+    return bootOptions({
+      ...{ dataDir: "/data", fs: this.#fs },
       engine: {
         ...engine,
         open: async () => {
@@ -52,26 +50,7 @@ class Place {
           },
         };
       },
-      initialCluster: () => new Map([["default", ["http://127.0.0.1:1"]]]),
-      ...{ initialClusterToken: "t", initialClusterState: "new", unsafeNoSync: false },
-      ...{ commitIntervalMs: 1, commitOpsMax: 1_000, valueCacheBytes: 10_000 },
-      ...{ compactionBatchKeys: 100, compactionSleepMs: 1 },
-      ...{ electionTimeoutMs: 1_000, heartbeatIntervalMs: 100, prng: createPrng(1) },
-      logger: recordingLogger(),
-      metrics: createMetrics({
-        ...{ services: [], extensive: false, clock: nodeClock },
-        featureGates: {} as never,
-        figures: () => ({}),
-        facts: () => ({
-          ...{ serverVersion: "", runtimeVersion: "", engine: "memory", memberId: undefined },
-          clusterVersion: undefined,
-        }),
-      }),
-      onFault: (error) => {
-        throw error;
-      },
-    };
-    return options as MemberOptions;
+    });
   }
 }
 

@@ -17,6 +17,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
 import { writePosition } from "../storage/position.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
+import { findLeftovers } from "../storage/unnamed-stores.js";
 import {
   buildFromReceived,
   hasReceived,
@@ -109,15 +110,14 @@ describe("a leader's records", () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  test("are kept by the next start once they are whole, and halves are not", async () => {
+  test("are no leftovers once they are whole, and halves are", async () => {
     const stores = new ReceivedStores(place);
     await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
     await stores.close();
     const whole = await leftovers();
-    await mkdir(join(dataDir.memberDirectory, `${whole[0]}f`));
-    await dataDir.release();
-    dataDir = await openDataDir({ fs: nodeFileSystem, dataDir: path, engine: "lmdb" });
-    expect(await leftovers()).toEqual(whole);
+    const half = join(dataDir.memberDirectory, `${whole[0]}f`);
+    await mkdir(half);
+    expect(await findLeftovers(place, [dataDir.engineDirectory])).toEqual([half]);
     expect(whole).toHaveLength(2);
   });
 

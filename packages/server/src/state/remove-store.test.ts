@@ -1,5 +1,9 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { nodeFileSystem } from "@kvorum/base/node";
+import { expect, onTestFinished, test } from "vitest";
 import { removeStore } from "./remove-store.js";
 
 test("the files of an engine go with the checkpoint of their index, and no others", async () => {
@@ -19,4 +23,14 @@ test("the files of an engine go with the checkpoint of their index, and no other
   while (!isDone) await clock.run(1);
   expect(await fs.list("/member")).toEqual(["checkpoint-db-10.1", "db-10"]);
   expect(await fs.list("/member/db-10")).toEqual(["data"]);
+});
+
+test("a link to a directory is not followed", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "kvorum-link-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  mkdirSync(join(parent, "disk"));
+  writeFileSync(join(parent, "disk/notes"), "mine");
+  symlinkSync(join(parent, "disk"), join(parent, "db"));
+  await removeStore({ fs: nodeFileSystem, directory: join(parent, "db") });
+  expect(readdirSync(join(parent, "disk"))).toEqual(["notes"]);
 });

@@ -15,11 +15,12 @@ export interface RemoveStoreOptions {
 /**
  * Removes the files of an engine that is not in use any more, or never was, and the checkpoint of
  * their index: large ones in steps, so that the log's writes don't wait. After a crash the next start
- * removes the rest, because engine.json names another directory.
+ * removes the rest, because engine.json names another directory. A directory that is a link or a mount
+ * is left as it is, since it may hold more than the engine's files.
  */
 export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   const { fs, directory } = options;
-  if ((await fs.stat(directory)) !== undefined) {
+  if ((await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory))) {
     for (const name of await fs.list(directory)) {
       const isDirectory = (await fs.stat(join(directory, name)))?.isDirectory;
       if (!isDirectory) await removeInSteps({ ...options, name });

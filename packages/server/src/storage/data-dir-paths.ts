@@ -15,10 +15,8 @@ export const FIRST_ENGINE_DIRECTORY = "db";
 
 /** What the files with a checkpoint of the store's index begin with, for these files of the engine. */
 export function checkpointPath(engineDirectory: string): string {
-  return join(dirname(engineDirectory), `${CHECKPOINT_PREFIX}${basename(engineDirectory)}`);
+  return join(dirname(engineDirectory), `checkpoint-${basename(engineDirectory)}`);
 }
-
-export const CHECKPOINT_PREFIX = "checkpoint-";
 
 /** The data directory within a data directory, in which a restore builds `member` until it is whole. */
 export function restoringPath(dataDir: string): string {

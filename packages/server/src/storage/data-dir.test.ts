@@ -145,7 +145,7 @@ describe("openDataDir", () => {
     expect(await ownerIn(disk.crash("drop"))).toBe("lmdb");
   });
 
-  test("an engine's directory stays until its successor is durable", async () => {
+  test("the engine's directory that a start finds is durable, so that others may go", async () => {
     let disk = new MemoryFileSystem({ hasJournal: false });
     fs = disk;
     const { useEngineDirectory } = await open("lmdb");
@@ -154,8 +154,7 @@ describe("openDataDir", () => {
     await expect(useEngineDirectory("db-5")).rejects.toThrow("EIO");
     disk = disk.crash("keep");
     fs = disk;
-    disk.inject({ operation: "remove", code: "EIO" });
-    await expect(open("lmdb")).rejects.toThrow("EIO");
+    await open("lmdb");
     fs = disk.crash("drop");
     expect((await open("lmdb")).engineDirectory).toBe("/data/member/db-5");
   });
@@ -174,13 +173,11 @@ describe("openDataDir", () => {
     },
   );
 
-  test("leftovers of snapshots go, somebody's copies stay", async () => {
-    await open("lmdb");
-    const copies = ["db-20261229", "db-backup"];
-    for (const name of [...copies, "db-00000000000000c8"])
-      await fs.makeDirectory(`/data/member/${name}`);
-    await open("lmdb");
-    expect(await fs.list("/data/member")).toEqual(["db", ...copies, "engine.json", "snap"]);
+  test("somebody's directory under the name of the new log's lock stays", async () => {
+    await fs.makeDirectory("/fast/wal.lock");
+    await fs.writeFile("/fast/wal.lock/notes", Buffer.from("mine"));
+    await (await open("lmdb", "/fast/wal")).release();
+    expect(await fs.list("/fast/wal.lock")).toEqual(["notes"]);
   });
 
   test("a start cut short by power loss is simply made again", async () => {

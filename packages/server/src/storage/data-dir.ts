@@ -7,17 +7,11 @@ import {
   lockDirectory,
 } from "@kvorum/backends";
 import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
-import {
-  CHECKPOINT_PREFIX,
-  checkpointPath,
-  type DataDirPaths,
-  dataDirPaths,
-  FIRST_ENGINE_DIRECTORY,
-} from "./data-dir-paths.js";
+import { type DataDirPaths, dataDirPaths, FIRST_ENGINE_DIRECTORY } from "./data-dir-paths.js";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
-import { readReceivedMarks } from "./received-marks.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
+import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.js";
 import { hasWal } from "./wal/read-wal.js";
 
 /** A data directory in the hands of this process. */
@@ -47,8 +41,6 @@ export interface OpenDataDirOptions {
   readonly engine: string;
   /** That of the engine. A directory with a lower one gets it, before the engine migrates anything. */
   readonly formatVersion?: Engine["formatVersion"];
-  /** Stores that engine.json does not name stay: in a damaged directory one may be all there is. */
-  readonly keepsLeftovers?: boolean;
   /** Keeps other processes out; `lockDirectory` when absent. A simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
@@ -60,8 +52,6 @@ const FORMAT_VERSIONS: readonly number[] = [1, 2];
 const DEFAULT_ENGINE = "lmdb";
 
 const ENGINE_DIRECTORY = /^db(-[0-9a-f]+)?$/;
-/** The names that a member gives. Others, such as "db-backup", are somebody's copies. */
-const MADE_DIRECTORY = /^db(-[0-9a-f]{16,})?$/;
 
 /**
  * Takes the data directory for this process: makes the directories that are missing (0700), makes
@@ -130,7 +120,9 @@ async function lockMaking(
       if (!isHeld) return;
       isHeld = false;
       try {
-        if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
+        if ((await fs.stat(path)) === undefined) return;
+        const isOwn = (await fs.list(path)).every((name) => name === "lock");
+        if (isOwn) await fs.remove(path, { recursive: true });
       } finally {
         await held.release();
       }
@@ -156,7 +148,7 @@ export async function engineOf(fs: FileSystem, dataDir: string): Promise<string 
 /** @returns whether a member ran here before, and what engine.json says now */
 async function prepare(
   paths: DataDirPaths,
-  { fs, engine, formatVersion = 1, keepsLeftovers = false }: OpenDataDirOptions,
+  { fs, engine, formatVersion = 1 }: OpenDataDirOptions,
 ): Promise<EngineFile & { readonly isRestart: boolean }> {
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
@@ -164,59 +156,23 @@ async function prepare(
   const isRestart = await hasWal(fs, paths.walDirectory);
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);
-  await refuseWrongDirectory(fs, paths, directory);
+  const engineDirectory = join(paths.memberDirectory, directory);
+  // With a log, a start can tell more: the member may be a new one that was getting its first snapshot.
+  const isLost = isRestart
+    ? (await fs.stat(engineDirectory)) === undefined
+    : (await filesOfStore(fs, engineDirectory)).length === 0;
+  if (isLost) await refuseUnnamedStore(fs, { ...paths, engineDirectory });
   await fs.makeDirectory(paths.snapDirectory);
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.
   await fs.syncDirectory(paths.memberDirectory);
-  if (!keepsLeftovers) await removeUnusedEngineDirectories(fs, paths, directory);
-  await fs.makeDirectory(join(paths.memberDirectory, directory));
+  await fs.makeDirectory(engineDirectory);
   await fs.makeDirectory(dirname(paths.walDirectory));
   const version = Math.max(formatVersion, content?.version ?? 1);
   if (version !== content?.version)
     await writeEngineFile(fs, paths, { engine, version, directory });
   await syncNames(fs, paths.memberDirectory);
   return { isRestart, engine, version, directory };
-}
-
-/** An engine.json that was written by hand may name no store; the real one would go as a leftover. */
-async function refuseWrongDirectory(
-  fs: FileSystem,
-  { memberDirectory, engineFile }: DataDirPaths,
-  named: string,
-): Promise<void> {
-  const names = await fs.list(memberDirectory);
-  if (names.includes(named)) return;
-  for (const name of names.filter((each) => MADE_DIRECTORY.test(each))) {
-    if ((await fs.list(join(memberDirectory, name))).length === 0) continue;
-    const message =
-      `${join(memberDirectory, named)} is missing, but ${name} stands beside it. If ${engineFile} ` +
-      `was written again, give it "directory":"${name}". Nothing was changed.`;
-    throw new StorageError("CORRUPT", message, { path: engineFile });
-  }
-}
-
-/**
- * Left behind when the process ended while a snapshot of the leader arrived or was being taken over.
- * One that has arrived as a whole may still be needed.
- */
-async function removeUnusedEngineDirectories(
-  fs: FileSystem,
-  paths: DataDirPaths,
-  used: string,
-): Promise<void> {
-  const { memberDirectory } = paths;
-  const received = await readReceivedMarks({ fs, dataDir: paths });
-  const kept = [used, ...received.map(({ name }) => name)];
-  const keptCheckpoints = kept.map((name) => `${basename(checkpointPath(name))}.`);
-  for (const name of await fs.list(memberDirectory)) {
-    const isEngineDirectory = MADE_DIRECTORY.test(name);
-    const isCheckpoint = name.startsWith(CHECKPOINT_PREFIX);
-    const isKept = kept.includes(name) || keptCheckpoints.some((start) => name.startsWith(start));
-    if ((isEngineDirectory || isCheckpoint) && !isKept) {
-      await fs.remove(join(memberDirectory, name), { recursive: true });
-    }
-  }
 }
 
 /** What engine.json says: whose files, and where they stand. */

@@ -32,7 +32,7 @@ export async function withStoppedStore<Result>(
   }
   const engine = await loadEngine(owner);
   const { name, formatVersion } = engine;
-  const place = { fs, dataDir, engine: name, formatVersion, keepsLeftovers: true };
+  const place = { fs, dataDir, engine: name, formatVersion };
   const held = await openDataDir(lock === undefined ? place : { ...place, lock });
   try {
     const backend = await engine.open({ directory: held.engineDirectory, warn });

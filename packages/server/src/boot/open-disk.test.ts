@@ -1,0 +1,123 @@
+import * as files from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { BackendError, loadEngine, type Op } from "@kvorum/backends";
+import { nodeFileSystem } from "@kvorum/base/node";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import type { MemberOptions } from "../member-options.js";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { writePosition } from "../storage/position.js";
+import { closeDisk, openDisk } from "./open-disk.js";
+import { bootOptions } from "./testing/boot-options.js";
+
+const OTHER = "db-00000000000000c80";
+const POSITION = { index: 200, term: 2 };
+const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+const engine = await loadEngine("lmdb");
+
+let dataDir: string;
+let log: string;
+const logger = recordingLogger((_, message, fields) => {
+  log += `${message} ${JSON.stringify(fields)}\n`;
+});
+const at = (name: string) => join(dataDir, "member", name);
+
+function options(given: Partial<MemberOptions> = {}): MemberOptions {
+  return bootOptions({ fs: nodeFileSystem, dataDir, engine, logger, unsafeNoSync: true, ...given });
+}
+
+async function start(given: Partial<MemberOptions> = {}): Promise<number> {
+  const disk = await openDisk(options(given));
+  await disk.backend.close();
+  await closeDisk(disk);
+  return disk.position.index;
+}
+
+function fill(name: string): void {
+  files.mkdirSync(at(name));
+  files.writeFileSync(join(at(name), "some"), "bytes");
+}
+
+/** A member whose log begins at a snapshot. */
+beforeEach(async () => {
+  dataDir = files.mkdtempSync(join(tmpdir(), "kvorum-disk-"));
+  log = "";
+  const disk = await openDisk(options());
+  const ops: Op[] = [];
+  writePosition((bucket, key, value) => ops.push({ bucket, key, value }), POSITION);
+  await disk.backend.commit(ops);
+  await disk.log.wal.saveSnapshot({
+    ...POSITION,
+    confState: { ...NOBODY, voters: [disk.log.memberId] },
+  });
+  await disk.log.wal.append({ term: 2, vote: 0n, commit: POSITION.index }, [], { sync: true });
+  await disk.backend.close();
+  await closeDisk(disk);
+});
+afterEach(() => files.rmSync(dataDir, { recursive: true }));
+
+describe("a store that engine.json does not name", () => {
+  test("goes, with a line in the log, and what only has a similar name stays", async () => {
+    const similar = ["checkpoint-before-upgrade", "db-20261229", "db-backup"];
+    for (const name of [...similar, OTHER]) fill(name);
+    files.writeFileSync(at(`checkpoint-${OTHER}.index`), "");
+    await start();
+    const left = files.readdirSync(at("")).filter((name) => /^(db|checkpoint)-/.test(name));
+    expect(left.sort()).toEqual(similar);
+    expect(log).toContain(at(OTHER));
+  });
+
+  test.each(["with a log", "without one"])("is told of beside an empty one, %s", async (state) => {
+    files.renameSync(at("db"), at(OTHER));
+    files.mkdirSync(at("db/lost+found"), { recursive: true });
+    if (state === "without one") files.rmSync(at("wal"), { recursive: true });
+    await expect(start()).rejects.toThrow(`give it "directory":"${OTHER}"`);
+    expect(files.readdirSync(at(OTHER))).toContain("data.000001.mdb");
+  });
+
+  test("stays beside one that is damaged", async () => {
+    files.cpSync(at("db"), at(OTHER), { recursive: true });
+    files.truncateSync(at("db/data.000001.mdb"), 9_000);
+    await expect(start()).rejects.toMatchObject({ code: "CORRUPT" });
+    expect(files.existsSync(at(OTHER))).toBe(true);
+  });
+
+  test("goes when the start needs its room", async () => {
+    fill(OTHER);
+    const open: typeof engine.open = async (place) => {
+      if (files.existsSync(at(OTHER))) throw new BackendError("NO_SPACE", "full");
+      return engine.open(place);
+    };
+    expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);
+  });
+
+  test("is left to the operator when it is a link", async () => {
+    fill("../disk");
+    files.symlinkSync(at("../disk"), at(OTHER));
+    await start();
+    expect(files.readdirSync(at(OTHER))).toEqual(["some"]);
+    expect(log).toContain("remove it by hand");
+  });
+
+  test("does not keep the member from starting when it can't be removed", async () => {
+    fill(OTHER);
+    const remove: typeof nodeFileSystem.remove = (path, how) =>
+      path === at(OTHER) ? Promise.reject(new Error("EBUSY")) : nodeFileSystem.remove(path, how);
+    expect(await start({ fs: { ...nodeFileSystem, remove } })).toBe(POSITION.index);
+    expect(log).toContain("EBUSY");
+  });
+});
+
+test("a start that finds no store makes none, so that the real one can be put back", async () => {
+  files.renameSync(at("db"), at("../away"));
+  await expect(start()).rejects.toThrow("has lost its data");
+  files.renameSync(at("../away"), at("db"));
+  expect(await start()).toBe(POSITION.index);
+});
+
+test("who has made the engine's directory a link is told where a snapshot would go", async () => {
+  files.renameSync(at("db"), at("../disk"));
+  files.symlinkSync(at("../disk"), at("db"));
+  expect(await start()).toBe(POSITION.index);
+  expect(log).toContain("would be stored beside it");
+});

@@ -1,0 +1,44 @@
+// What a start removes from the data directory.
+import { join } from "node:path";
+import { type FileSystem, messageOf } from "@kvorum/base";
+import type { MemberOptions } from "../member-options.js";
+import type { DataDirPaths } from "../storage/data-dir-paths.js";
+import { findLeftovers } from "../storage/unnamed-stores.js";
+
+/** Files of snapshots that were being made when the process ended. */
+export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {
+  for (const name of await fs.list(snapDirectory)) {
+    if (name.startsWith("tmp")) await fs.remove(join(snapDirectory, name));
+  }
+}
+
+/**
+ * Removes the stores that a snapshot of the leader has left behind, and logs each. One that is a link or
+ * a mount stays, as does one that can't be removed.
+ * @param used the directories of engines that stay
+ * @returns whether anything went
+ */
+export async function removeLeftovers(
+  { fs, logger }: Pick<MemberOptions, "fs" | "logger">,
+  dataDir: DataDirPaths,
+  used: readonly string[],
+): Promise<boolean> {
+  let isAnyRemoved = false;
+  for (const path of await findLeftovers({ fs, dataDir }, used)) {
+    if (await fs.isElsewhere?.(path)) {
+      logger.warn("a store that is no longer in use is a link or a mount; remove it by hand", {
+        path,
+      });
+      continue;
+    }
+    try {
+      await fs.remove(path, { recursive: true });
+      logger.info("removed what a snapshot of the leader has left behind", { path });
+      isAnyRemoved = true;
+    } catch (error) {
+      const text = "failed to remove what a snapshot of the leader has left behind";
+      logger.warn(text, { path, error: messageOf(error) });
+    }
+  }
+  return isAnyRemoved;
+}

@@ -1,0 +1,89 @@
+// A start whose log knows of a snapshot that the engine does not have.
+import type { LogIndex } from "@kvorum/base";
+import {
+  adopt,
+  type BuiltStore,
+  buildFromReceived,
+  hasReceived,
+  type InstallPlace,
+  missingDatabase,
+  receivedDatabasePath,
+} from "../state/install-snapshot.js";
+import { removeStore } from "../state/remove-store.js";
+import type { Position } from "../storage/position.js";
+import { readWal } from "../storage/wal/read-wal.js";
+import type { WalSnapshot } from "../storage/wal/records.js";
+import { lostEngine, refuseLostRestore } from "./lost-parts.js";
+
+/** The newest snapshot that the engine's content covers: its entries are read from there. */
+export function startFor(
+  snapshots: readonly WalSnapshot[],
+  position: Position,
+): WalSnapshot | undefined {
+  return snapshots.findLast((snapshot) => snapshot.index <= position.index);
+}
+
+/** The log's snapshot records, and what the engine stands for. */
+interface Found {
+  readonly snapshots: readonly WalSnapshot[];
+  readonly position: Position;
+}
+
+/**
+ * The index of a snapshot of the leader that was saved before the process ended, and that the engine
+ * has yet to take over. The log may have gone on without it when the process ended in between: then
+ * what was received need not be there any more.
+ * @throws StorageError "NOT_FOUND" when neither the engine, nor the log, nor a snapshot has the data
+ */
+export async function receivedToTakeUp(
+  place: InstallPlace,
+  found: Found,
+): Promise<LogIndex | undefined> {
+  const { fs, dataDir } = place;
+  const { snapshots, position } = found;
+  const index = Math.max(0, ...snapshots.map((snapshot) => snapshot.index));
+  if (index <= position.index) return undefined;
+  const received = await newestReceived(place, found);
+  if (received?.index === index) return index;
+  refuseLostRestore(dataDir, found);
+  const { index: from, term } = received ?? startFor(snapshots, position) ?? { index: 0, term: 0 };
+  const snapshot = { index: from, term };
+  let cause: unknown;
+  try {
+    const log = await readWal({ fs, directory: dataDir.walDirectory, snapshot });
+    if ((log.entries.at(-1)?.index ?? 0) >= index) return received?.index;
+  } catch (error) {
+    cause = error;
+  }
+  if (position.index === 0 && place.engine.capabilities.persistent)
+    throw lostEngine(dataDir, cause);
+  throw missingDatabase(receivedDatabasePath(dataDir, index), cause);
+}
+
+/** Not always that with the highest index: after a crash another leader may have sent an older one. */
+async function newestReceived(
+  place: InstallPlace,
+  { snapshots, position }: Found,
+): Promise<WalSnapshot | undefined> {
+  for (const snapshot of snapshots.toSorted((left, right) => right.index - left.index)) {
+    if (snapshot.index > position.index && (await hasReceived(place, snapshot.index)))
+      return snapshot;
+  }
+  return undefined;
+}
+
+/** Makes the received store the member's, and removes the one before it, which must be closed. */
+export async function takeUpReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {
+  const built = await buildFromReceived(place, index);
+  try {
+    await adopt(place, index, built.directory);
+    const { engineDirectory } = place.dataDir;
+    if (place.engine.capabilities.persistent) {
+      await removeStore({ fs: place.fs, directory: engineDirectory });
+    }
+  } catch (error) {
+    await built.backend.close();
+    throw error;
+  }
+  return built;
+}

@@ -1,0 +1,57 @@
+// Directories of engines that engine.json does not name. Most are leftovers of a leader's snapshot. But
+// people write that file again and move stores about, and then one may be all that a member has.
+import { basename, join } from "node:path";
+import type { FileSystem } from "@kvorum/base";
+import type { DataDirPaths } from "./data-dir-paths.js";
+import { readReceivedMarks } from "./received-marks.js";
+import { StorageError } from "./storage-error.js";
+
+/** The names that a member gives. Others, such as "db-backup", are somebody's copies. */
+const STORE = /^db(-[0-9a-f]{16,})?$/;
+const CHECKPOINT = /^checkpoint-(db(?:-[0-9a-f]+)?)\./;
+
+/** What a new file system holds. */
+const LOST_AND_FOUND = "lost+found";
+
+/** The names of an engine's files; none where its directory is missing. */
+export async function filesOfStore(fs: FileSystem, directory: string): Promise<string[]> {
+  if ((await fs.stat(directory))?.isDirectory !== true) return [];
+  return (await fs.list(directory)).filter((name) => name !== LOST_AND_FOUND);
+}
+
+/**
+ * For a member whose `engineDirectory` has no data.
+ * @throws StorageError "CORRUPT" when another directory has some
+ */
+export async function refuseUnnamedStore(fs: FileSystem, paths: DataDirPaths): Promise<void> {
+  const { memberDirectory, engineDirectory, engineFile } = paths;
+  for (const name of await fs.list(memberDirectory)) {
+    if (!STORE.test(name) || name === basename(engineDirectory)) continue;
+    if ((await filesOfStore(fs, join(memberDirectory, name))).length === 0) continue;
+    const message =
+      `${engineDirectory} has no data, but ${name} stands beside it. If ${engineFile} was written ` +
+      `again, give it "directory":"${name}". If the disk of the data is not mounted, mount it. If ` +
+      `${name} is of no use, remove it.`;
+    throw new StorageError("CORRUPT", message, { path: engineFile });
+  }
+}
+
+/**
+ * What was left behind when the process ended while a snapshot of the leader arrived or was being taken
+ * over: the paths of directories and checkpoints. One that has arrived as a whole may still be needed.
+ * @param used the directories of engines that are no leftovers
+ */
+export async function findLeftovers(
+  place: { readonly fs: FileSystem; readonly dataDir: DataDirPaths },
+  used: readonly string[],
+): Promise<string[]> {
+  const { memberDirectory } = place.dataDir;
+  const received = await readReceivedMarks(place);
+  const kept = [...used.map((path) => basename(path)), ...received.map(({ name }) => name)];
+  const isLeftover = (name: string): boolean => {
+    const store = STORE.test(name) ? name : CHECKPOINT.exec(name)?.[1];
+    return store !== undefined && !kept.includes(store);
+  };
+  const names = await place.fs.list(memberDirectory);
+  return names.filter(isLeftover).map((name) => join(memberDirectory, name));
+}
