@@ -9,7 +9,7 @@ import { npm, root, run, setup } from "./setup.mjs";
 const TESTS = [
   "packages/rocksdb",
   ...["recordstream/codings", "peer/snapshot.test", "membership/snapshot-exchange"],
-  ...["lmdb/exit-gate", "grpc/src/feed", "e2e/cold-store"],
+  ...["lmdb/exit-gate", "grpc/src/feed", "gateway/stream-json-call", "e2e/cold-store"],
 ];
 
 if (process.versions.node === RUNTIME_VERSION) {

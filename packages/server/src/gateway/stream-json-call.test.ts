@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import {
   ask,
   begin,
+  chunksOf,
   ended,
   type Open,
   RANGE,
@@ -47,6 +48,26 @@ describe("a call of streams", () => {
       body: [1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""),
     });
     expect(ended).toEqual([[WATCH, Status.OK]]);
+  });
+
+  it("sends each line as a chunk of its own: those of one turn, a long one, an error", async () => {
+    const long = etcdserverpb.WatchResponse.fromPartial({ cancelReason: "x".repeat(200_000) });
+    const stream: Open = (call) => {
+      for (const id of [1, 2]) answersWatch(call, id);
+      call.write(etcdserverpb.WatchResponse.encode(long).finish());
+      call.onDrain = () => {
+        answersWatch(call, 3);
+        call.fail(Status.ABORTED, "over");
+      };
+    };
+    await serve({ [WATCH]: { stream } });
+    expect((await chunksOf("/v3/watch", "{}")).map((chunk) => JSON.parse(chunk))).toMatchObject([
+      { result: { watch_id: "1" } },
+      { result: { watch_id: "2" } },
+      { result: { cancel_reason: long.cancelReason } },
+      { result: { watch_id: "3" } },
+      { error: { message: "over" } },
+    ]);
   });
 
   it("hands over no message while its handler has paused", async () => {

@@ -8,6 +8,7 @@ import {
   type StatusCode,
   type StreamCall,
 } from "@kvorum/grpc";
+import { writeApart } from "../http/write-apart.js";
 import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.js";
@@ -16,6 +17,9 @@ import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
 
 /** What a message that waits takes beside its bytes, about. */
 const MESSAGE_OVERHEAD_BYTES = 128;
+
+const LINE_START = Buffer.from('{"result":');
+const LINE_END = Buffer.from("}\n");
 
 /** A streaming call whose messages become lines of a response: {"result":...}, or {"error":...}. */
 export class StreamJsonCall implements StreamCall {
@@ -103,7 +107,7 @@ export class StreamJsonCall implements StreamCall {
     traffic.sentBytes += message.length;
     const { output } = route.json;
     if (message.length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
-      return this.#send([`{"result":${messageToJson(output, message)}}\n`]);
+      return this.#send(`{"result":${messageToJson(output, message)}}\n`);
     }
     const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
@@ -164,17 +168,16 @@ export class StreamJsonCall implements StreamCall {
 
   #sendLate(json: readonly Buffer[], bytes: number): void {
     this.#unsentBytes -= bytes;
-    const mayGoOn = this.#send(['{"result":', ...json, "}\n"]);
+    const mayGoOn = this.#send(Buffer.concat([LINE_START, ...json, LINE_END]));
     if (this.#unsentBytes > 0) return;
     if (this.#isEnding) this.end();
     else if (mayGoOn) this.onDrain?.();
   }
 
-  #send(line: readonly (string | Buffer)[]): boolean {
+  #send(line: string | Buffer): boolean {
     const { route, response } = this.#context;
     this.#beginResponse();
-    let mayGoOn = true;
-    for (const piece of line) mayGoOn = response.write(piece);
+    const mayGoOn = writeApart(response, line);
     route.method.observer?.sent(1);
     return mayGoOn;
   }

@@ -26,6 +26,8 @@ export interface PageResponse {
   readonly headersSent: boolean;
   /** Bytes that were written and are not with the system yet. */
   readonly writableLength: number;
+  /** Over HTTP/1.1, while it is this response's turn. */
+  readonly socket?: Pick<Socket, "cork" | "uncork" | "writableCorked"> | null;
   setHeader(name: string, value: string): unknown;
   writeHead(status: number, headers: Readonly<Record<string, string | number>>): unknown;
   /** A part of the body. False: wait for "drain". */

@@ -1,4 +1,5 @@
 import { ApiError, apiError } from "@kvorum/api";
+import { writeApart } from "../http/write-apart.js";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
 import type { V2Event } from "./event.js";
@@ -104,10 +105,10 @@ export class KeysPage {
     response.on("close", end);
     this.#setPosition(exchange, index);
     response.writeHead(200, { "Content-Type": "application/json" });
-    response.write("");
+    writeApart(response, "");
     take = (event) => {
       if (!this.#watching.has(end)) return;
-      response.write(this.#sharedLineOf(event));
+      writeApart(response, this.#sharedLineOf(event));
       if (!stream || response.writableLength > v2Limits.unsentBytesMax) end();
     };
     for (const event of early) take(event);

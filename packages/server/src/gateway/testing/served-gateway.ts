@@ -1,5 +1,5 @@
 import { createServer, type IncomingHttpHeaders, request, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { CallObserver, Method } from "@kvorum/grpc";
@@ -82,4 +82,16 @@ export async function ask(
   const { sent, answer } = begin(path, headers, method);
   sent.end(body);
   return answer;
+}
+
+/** The chunks of HTTP/1.1 in which an answer comes; Node's client would join or split them. */
+export async function chunksOf(path: string, body: string): Promise<string[]> {
+  assert(server !== undefined, "serve comes first");
+  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  const head = `POST ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: ${body.length}`;
+  socket.write(`${head}\r\n\r\n${body}`);
+  const answer = Buffer.concat(await socket.toArray()).toString();
+  // Each stands behind a line with its length, and JSON has no carriage return.
+  const lines = answer.slice(answer.indexOf("\r\n\r\n") + 4).split("\r\n");
+  return lines.filter((line, i) => i % 2 === 1 && line !== "");
 }
