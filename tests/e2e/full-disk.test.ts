@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
@@ -43,7 +43,7 @@ describe.each(["lmdb", "leveldb", "sqlite", "memory"])("a full disk under %s", (
 
   needsRoot("ends the node, which loses nothing acknowledged and goes on with space", async () => {
     const ballast = join(disk, "ballast");
-    writeFileSync(ballast, Buffer.alloc(BALLAST_BYTES, 1));
+    execFileSync("fallocate", ["-l", String(BALLAST_BYTES), ballast]);
     const dataDir = join(disk, "data");
     const history = new WriteHistory();
 
@@ -90,6 +90,23 @@ describe.each(["lmdb", "leveldb", "sqlite", "memory"])("a full disk under %s", (
   });
 });
 
+describe.each(["leveldb", "sqlite"])(
+  "half of a leader's snapshot that fills the disk",
+  (engine) => {
+    const disk = useDisk();
+
+    needsRoot(`does not keep ${engine} from starting`, async () => {
+      const dataDir = join(disk, "data");
+      await (await startKvorum(engine, { dataDir })).stop();
+      const half = join(dataDir, "member/db-00000000000000c80");
+      mkdirSync(half);
+      fillUp(join(half, "data"));
+      await (await startKvorum(engine, { dataDir })).stop();
+      expect(existsSync(half)).toBe(false);
+    });
+  },
+);
+
 describe("a disk without a byte left", () => {
   const disk = useDisk();
 
@@ -127,7 +144,7 @@ describe("a full disk under kvorumctl", () => {
   const disk = useDisk();
 
   needsRoot("ends a snapshot, whose file is named and removed", async () => {
-    writeFileSync(join(disk, "ballast"), Buffer.alloc(DISK_BYTES - 8_192, 1));
+    execFileSync("fallocate", ["-l", String(DISK_BYTES - 8_192), join(disk, "ballast")]);
     const node = await startKvorum("memory");
     const tool = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
     const file = join(disk, "a.snap");

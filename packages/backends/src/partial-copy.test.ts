@@ -77,6 +77,32 @@ test("leveldb does not go on with a log whose predecessor is missing", async () 
   await expect(engine.open({ directory })).rejects.toThrow(`${log} is missing`);
 });
 
+test("leveldb under an older copy of itself is refused, and keeps its tables", async () => {
+  const engine = await loadEngine("leveldb");
+  const directory = fs.mkdtempSync(join(parent, "store-"));
+  const copies: string[] = [];
+  for (const key of KEYS) {
+    const store = await engine.open({ directory });
+    await put(store, key);
+    await store.close();
+    copies.push(copyOf(directory));
+  }
+  fs.cpSync(copies[0]!, directory, { recursive: true });
+  await expect(engine.open({ directory })).rejects.toThrow("two copies are mixed");
+  expect(fs.readdirSync(directory)).toEqual(expect.arrayContaining(fs.readdirSync(copies[2]!)));
+});
+
+test("sqlite keeps the journal of a file that is empty", async () => {
+  const engine = await loadEngine("sqlite");
+  const directory = await killedStore(engine);
+  const file = join(directory, "data.sqlite");
+  const whole = fs.readFileSync(file);
+  fs.truncateSync(file);
+  expect(await contentOf(engine, directory)).toBe("CORRUPT");
+  fs.writeFileSync(file, whole);
+  expect(await contentOf(engine, directory)).toBe(WHOLE);
+});
+
 test.each([0, 9_000])("lmdb keeps its file beside %i bytes of a newer one", async (bytes) => {
   const engine = await loadEngine("lmdb");
   const directory = await killedStore(engine);

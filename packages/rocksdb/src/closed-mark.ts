@@ -1,5 +1,14 @@
 import { createHash } from "node:crypto";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
 
@@ -17,22 +26,43 @@ export function writeMark(directory: string): void {
   writeFileSync(join(directory, FILE), `${name} ${hashOf(join(directory, name))}`);
 }
 
-/** @throws BackendError "CORRUPT" when the list is not what it was */
+/** @throws BackendError "CORRUPT" when the list is not what it was, or not the last one */
 export function checkMark(directory: string): void {
   const [, name, hash] = /^(MANIFEST-\d+) (\w{64})$/.exec(readIfThere(join(directory, FILE))) ?? [];
-  // The mark of an earlier list, which a power loss brought back, says nothing.
-  if (name === undefined || readIfThere(join(directory, "CURRENT")).trim() !== name) return;
+  const current = readIfThere(join(directory, "CURRENT")).trim();
+  // The mark of an earlier list says nothing. Of a damaged CURRENT RocksDB tells.
+  if (name === undefined || numberOf(name) < numberOf(current) || numberOf(current) === 0) return;
   const path = join(directory, name);
-  if (hashOf(path) === hash) return;
+  if (name === current && hashOf(path) !== hash) {
+    const text = `${path} has changed since the store was closed: ${REPLACE_MEMBER}`;
+    throw new BackendError("CORRUPT", text);
+  }
+  // As when a backup was laid over the store. RocksDB would remove the later tables, and replay the
+  // newest log, which makes the rest look whole.
+  const later = readdirSync(directory).find((other) => numberOf(other) > numberOf(current));
+  if (later === undefined) return;
   throw new BackendError(
     "CORRUPT",
-    `${path} has changed since the store was closed: ${REPLACE_MEMBER}`,
+    `${directory} was closed, but has ${later} beside ${current}: two copies are mixed. Copy one of ` +
+      `them into an empty directory; otherwise ${REPLACE_MEMBER}`,
   );
 }
 
-/** An open store has no mark: its list changes all the time. */
+/** Of a list of tables; 0 for any other file. */
+function numberOf(name: string): number {
+  return Number(/^MANIFEST-(\d+)$/.exec(name)?.[1] ?? 0);
+}
+
+/** An open store has no mark: its list changes all the time. Durable. */
 export function removeMark(directory: string): void {
+  if (!existsSync(join(directory, FILE))) return;
   rmSync(join(directory, FILE), { force: true });
+  const descriptor = openSync(directory, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function hashOf(path: string): string {

@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
 import { checkMark, removeMark, writeMark } from "./closed-mark.js";
+import { refusePartial } from "./refuse-partial.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 
@@ -33,13 +34,15 @@ export async function openDatabase(
     failed.delete(directory);
     return waiting;
   }
+  refusePartial(directory);
   checkMark(directory);
+  // Before RocksDB begins a new list, which beside the mark would be taken for another copy's.
+  removeMark(directory);
   const families = new Map<Bucket, RocksDatabase>();
   try {
     for (const name of BUCKETS) {
       families.set(name, RocksDatabase.open(directory, { ...options, ...FIXED_OPTIONS, name }));
     }
-    removeMark(directory);
     return Object.fromEntries(families) as Database;
   } catch (error) {
     for (const family of families.values()) family.close();

@@ -1,4 +1,5 @@
 import {
+  cpSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -50,6 +51,29 @@ test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction
     rmSync(directory, { recursive: true });
   }
 });
+
+test.skipIf(missing !== undefined)(
+  "a store in part, or under an older copy, stays as it is",
+  async () => {
+    const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+    onTestFinished(() => rmSync(parent, { recursive: true }));
+    const { engine } = await import(built);
+    const directory = join(parent, "store");
+    for (const key of ["a", "b", "c"]) {
+      const backend = await engine.open({ directory });
+      await backend.commit([{ bucket: "key", key: Buffer.from(key), value: Buffer.of(1) }]);
+      await backend.close();
+      cpSync(directory, join(parent, key), { recursive: true });
+    }
+    rmSync(join(directory, "CURRENT"));
+    const files = readdirSync(directory);
+    await expect(engine.open({ directory })).rejects.toThrow("CURRENT is missing");
+    expect(readdirSync(directory)).toEqual(files);
+    cpSync(join(parent, "a"), directory, { recursive: true });
+    await expect(engine.open({ directory })).rejects.toThrow("two copies are mixed");
+    expect(readdirSync(directory)).toEqual(expect.arrayContaining(files));
+  },
+);
 
 test.skipIf(missing !== undefined)("a store opens with another compression", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));

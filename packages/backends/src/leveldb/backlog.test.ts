@@ -19,7 +19,7 @@ function tables(level: number, { count = 1, sizeBytes = 8 * MIB, from = 0, width
 
 function live(...runs: ReturnType<typeof tables>[]): LiveFiles {
   const numbered = runs.flat().map((table, number) => [number, { ...table, number }] as const);
-  return { tables: new Map(numbered), firstLog: 1, previousLog: 0 };
+  return { tables: new Map(numbered), firstLog: 1, previousLog: 0, lastSequence: 0 };
 }
 
 /** 2,000 MiB in level 3; in level 2 deletions over so many tens of its tables, and new records. */

@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs"
 import { basename, join } from "node:path";
 import { LEVELDB_MANIFEST_READ_BYTES } from "../limits.js";
 import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.js";
-import { applyEdit, type LiveFiles, type LiveTable } from "./version-edit.js";
+import { applyEdit, type ChangingFiles, type LiveFiles } from "./version-edit.js";
 
 /**
  * The manifest of a store, a log of changes to its live files. It grows as long as the store is
@@ -11,7 +11,12 @@ import { applyEdit, type LiveFiles, type LiveTable } from "./version-edit.js";
 export class Manifest {
   readonly file: string;
   readonly #descriptor: number;
-  readonly #live = { tables: new Map<number, LiveTable>(), firstLog: 0, previousLog: 0 };
+  readonly #live: ChangingFiles = {
+    tables: new Map(),
+    firstLog: 0,
+    previousLog: 0,
+    lastSequence: 0,
+  };
   /** Where the last whole record ends. */
   #recordsEnd = 0;
   #sizeBytes = 0;

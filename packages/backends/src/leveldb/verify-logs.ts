@@ -2,6 +2,8 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { filesOf } from "../common/directory.js";
 import { missingFile } from "../common/missing-file.js";
+import { REPLACE_MEMBER } from "../common/replace-member.js";
+import { BackendError } from "../port.js";
 import { isZero, logRecords } from "./log-format.js";
 import { checkLogTail, damagedLog } from "./log-tail.js";
 import { fileNumber } from "./manifest.js";
@@ -16,7 +18,7 @@ import type { LiveFiles } from "./version-edit.js";
 export async function verifyLogs(directory: string, live: LiveFiles): Promise<void> {
   const files = await filesOf(directory, [".log"]);
   const first = join(directory, `${String(live.firstLog).padStart(6, "0")}.log`);
-  let isLast = true;
+  const logs: ReadLog[] = [];
   for (const file of files.sort((a, b) => fileNumber(b) - fileNumber(a))) {
     const number = fileNumber(file);
     if (number < live.firstLog && number !== live.previousLog) continue;
@@ -24,16 +26,50 @@ export async function verifyLogs(directory: string, live: LiveFiles): Promise<vo
     // The log of a start that was cut short is empty, and the last commit stands in the one before.
     if (log.length === 0) continue;
     if (live.firstLog > 0 && !files.includes(first)) throw missingFile(first);
-    const recordsEnd = endOfRecords(log);
-    if (isLast) checkLogTail(file, log, recordsEnd);
-    else if (!isZero(log, recordsEnd, log.length)) throw damagedLog(file, recordsEnd);
-    isLast = false;
+    const read = readLog(file, log);
+    if (logs.length === 0) checkLogTail(file, log, read.recordsEnd);
+    else if (!isZero(log, read.recordsEnd, log.length)) throw damagedLog(file, read.recordsEnd);
+    logs.unshift(read);
   }
+  refuseGap(logs, live.lastSequence);
 }
 
-function endOfRecords(log: Buffer): number {
+interface ReadLog {
+  readonly file: string;
+  readonly recordsEnd: number;
+  /** The sequence numbers of its first and last change; 0 where it has none. */
+  readonly firstSequence: number;
+  readonly lastSequence: number;
+}
+
+/** A commit begins with the number of its first change (8 bytes) and their count (4). */
+function readLog(file: string, log: Buffer): ReadLog {
   const records = logRecords(log);
+  let [firstSequence, lastSequence] = [0, 0];
   let next = records.next();
-  while (!next.done) next = records.next();
-  return next.value;
+  for (; !next.done; next = records.next()) {
+    const sequence = Number(next.value.readBigUInt64LE(0));
+    firstSequence ||= sequence;
+    lastSequence = sequence + next.value.readUInt32LE(8) - 1;
+  }
+  return { file, recordsEnd: next.value, firstSequence, lastSequence };
+}
+
+/**
+ * An older manifest, as from a backup that was laid over the store, does not know the later tables.
+ * LevelDB would remove these, and the newest log would make the rest look whole.
+ * @param logs the oldest first
+ */
+function refuseGap(logs: readonly ReadLog[], inTables: number): void {
+  let known = inTables;
+  for (const { file, firstSequence, lastSequence } of logs) {
+    if (firstSequence > known + 1) {
+      throw new BackendError(
+        "CORRUPT",
+        `${file} does not go on where the store's other files end: a log is lost, or two copies ` +
+          `are mixed. Copy one of them into an empty directory; otherwise ${REPLACE_MEMBER}`,
+      );
+    }
+    known = Math.max(known, lastSequence);
+  }
 }

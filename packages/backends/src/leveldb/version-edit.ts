@@ -9,6 +9,16 @@ export interface LiveFiles {
   /** Logs with this number and later ones are replayed, and the one before it. */
   readonly firstLog: number;
   readonly previousLog: number;
+  /** Each change of a key has a number, one above that before it. The tables have none above this. */
+  readonly lastSequence: number;
+}
+
+/** While a manifest is read. */
+export interface ChangingFiles extends LiveFiles {
+  readonly tables: Map<number, LiveTable>;
+  firstLog: number;
+  previousLog: number;
+  lastSequence: number;
 }
 
 export interface LiveTable {
@@ -40,11 +50,7 @@ const COMPARATOR = "leveldb.BytewiseComparator";
  * @param manifest the file to name
  * @throws BackendError "ENGINE" when another LevelDB wrote it
  */
-export function applyEdit(
-  edit: Buffer,
-  live: { readonly tables: Map<number, LiveTable>; firstLog: number; previousLog: number },
-  manifest: string,
-): void {
+export function applyEdit(edit: Buffer, live: ChangingFiles, manifest: string): void {
   let at = 0;
   const number = (): number => {
     const { value, next } = readVarint(edit, at);
@@ -70,8 +76,10 @@ export function applyEdit(
         live.firstLog = number();
         break;
       case 3:
-      case 4:
         number();
+        break;
+      case 4:
+        live.lastSequence = number();
         break;
       case 5:
         number();

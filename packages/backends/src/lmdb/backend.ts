@@ -13,6 +13,7 @@ import { unsealCopy } from "../common/record-checksum.js";
 import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
+import { explainWrite } from "../common/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
@@ -36,7 +37,6 @@ import { startCommits } from "./start-commits.js";
 import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
 import type { ScanThreadData } from "./worker.js";
-import { explainWrite } from "./write-error.js";
 
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },

@@ -3,6 +3,7 @@ import { open as openFile } from "node:fs/promises";
 import { compareBytes } from "@kvorum/base";
 import { CHECKSUM_BYTES, damagedRecord, unseal, writeSealed } from "../common/record-checksum.js";
 import { yieldToEvents } from "../common/scan-batch.js";
+import { explainWrite } from "../common/write-error.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
@@ -18,7 +19,6 @@ import { storedRange } from "./file-view.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
 import { versionOfFile } from "./page-format.js";
 import { startCommits } from "./start-commits.js";
-import { explainWrite } from "./write-error.js";
 
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
 export const engine = defineEngine({

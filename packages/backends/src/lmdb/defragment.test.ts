@@ -13,13 +13,13 @@ import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, type TestContext, test, vi } from "vitest";
+import { explainWrite } from "../common/write-error.js";
 import { collectNow } from "../conformance/context.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { type Backend, BackendError, type DefragmentProgress, type Op } from "../port.js";
 import { engine } from "./engine.js";
 import { openEnvironment } from "./environment.js";
 import { StoreCopy } from "./store-copy.js";
-import { explainWrite } from "./write-error.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-defragment-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

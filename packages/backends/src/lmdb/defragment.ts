@@ -3,12 +3,12 @@ import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkRoom } from "../common/check-room.js";
 import { syncDirectory } from "../common/directory.js";
+import { explainWrite } from "../common/write-error.js";
 import { LMDB_COPY_SYNC_BYTES, LMDB_EMPTY_COPY_BYTES, LMDB_REST_RATIO } from "../limits.js";
 import { BackendError, type DefragmentProgress } from "../port.js";
 import { copyFile, dataFile, numberOf, removeData } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
 import type { Commits, Result, Work } from "./messages.js";
-import { explainWrite } from "./write-error.js";
 
 /** What a defragmentation needs of the store. */
 export interface DefragmentHost {

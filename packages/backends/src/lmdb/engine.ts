@@ -2,6 +2,7 @@ import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
+import { explainWrite } from "../common/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
@@ -11,7 +12,6 @@ import { openEnvironment } from "./environment.js";
 import { settleFile } from "./settle-file.js";
 import { startCommits } from "./start-commits.js";
 import { verifyRoots } from "./verify.js";
-import { explainWrite } from "./write-error.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
 export const engine: FastEngine = ownEngine({

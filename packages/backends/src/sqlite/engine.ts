@@ -7,6 +7,7 @@ import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { openByForm } from "../common/open-by-form.js";
 import { ScanThread } from "../common/scan-thread.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
+import { explainWrite } from "../common/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
@@ -63,7 +64,7 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     connection?.close();
     await committer?.close();
     if (descriptor !== undefined) closeSync(descriptor);
-    throw toBackendError(error, file);
+    throw await explainWrite(error, { file, directory, bytes: 0 });
   }
 }
 

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../common/directory.js";
@@ -34,8 +33,7 @@ export async function settleFile(file: string): Promise<void> {
   // A checkpoint that moved all of it into the file has emptied it.
   if (journalBytes === 0) return;
   // SQLite would begin a new one, and remove the journal.
-  if (!existsSync(file)) throw missingFile(file);
-  if ((await sizeOf(file)) === 0) return;
+  if ((await sizeOf(file)) === 0) throw missingFile(file);
   const handle = await open(file, "r+");
   try {
     lockOut(file, handle);

@@ -1,10 +1,10 @@
-import { toBackendError } from "../common/backend-errors.js";
-import { isFull } from "../common/directory.js";
 import { BackendError } from "../port.js";
+import { toBackendError } from "./backend-errors.js";
+import { isFull } from "./directory.js";
 
 /**
- * What a failed write of `bytes` bytes means: LMDB reports one that a full disk has cut short as a
- * failure of the medium.
+ * What a failed write of `bytes` bytes means: LMDB and SQLite report some that a full disk has cut
+ * short as a failure of the medium.
  */
 export async function explainWrite(
   error: unknown,

@@ -1,0 +1,22 @@
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
+
+/**
+ * Refuses a store that has lost the file CURRENT, as a copy that was cut short may. RocksDB refuses it
+ * too, but only after it has begun a new store there; the next start would open that, and remove all
+ * tables.
+ * @throws BackendError "CORRUPT"
+ */
+export function refusePartial(directory: string): void {
+  const current = join(directory, "CURRENT");
+  if (!existsSync(directory) || existsSync(current)) return;
+  const hasData = (name: string): boolean =>
+    /^\d+\.(sst|blob|log)$/.test(name) && statSync(join(directory, name)).size > 0;
+  if (!readdirSync(directory).some(hasData)) return;
+  throw new BackendError(
+    "CORRUPT",
+    `${current} is missing, though other files of the store are there. If they were copied, copy ` +
+      `this one too; otherwise ${REPLACE_MEMBER}`,
+  );
+}
