@@ -3,7 +3,12 @@ import { utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { encodeKeyValue } from "./key-value.js";
 import { encodeRevisionKey } from "./revision-key.js";
-import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.js";
+import {
+  FakeLeases,
+  type OpenedStore,
+  type OpenStoreOptions,
+  openStore,
+} from "./testing/open-store.js";
 import { plain, putOf, rangeOf } from "./testing/requests.js";
 
 interface Written {
@@ -32,7 +37,7 @@ function opOf(written: Written): Op {
 /** A store over an engine that holds these records, as another program may have left them. */
 async function openOver(
   written: readonly Written[],
-  options: { readonly meta?: Readonly<Record<string, number>>; readonly leases?: FakeLeases } = {},
+  options: OpenStoreOptions & { readonly meta?: Readonly<Record<string, number>> } = {},
 ): Promise<OpenedStore> {
   const disk = new MemoryDisk();
   const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
@@ -41,7 +46,7 @@ async function openOver(
   });
   await backend.commit([...written.map(opOf), ...meta]);
   await backend.close();
-  return openStore({ disk, ...(options.leases && { leases: options.leases }) });
+  return openStore({ ...options, disk });
 }
 
 const all = { key: "\0", rangeEnd: "\0" };
@@ -95,6 +100,19 @@ test.each([
   const { store } = opened;
   await store.compactionsDone();
   expect([store.compactRevision, store.currentRevision]).toEqual(expected);
+  await opened.close();
+});
+
+test.each([
+  [[2, 3, 4], {}, []],
+  [[4, 5], {}, [{ first: 2, last: 3 }]],
+  [[2, 6, 7], { scheduledCompactRev: 5 }, []],
+  [[2, 7, 8], { finishedCompactRev: 4 }, [{ first: 5, last: 6 }]],
+])("of the revisions %j with %j those are told as lost: %j", async (mains, meta, expected) => {
+  const gaps: unknown[] = [];
+  const written = mains.map((main) => ({ main, key: `${main}` }));
+  const opened = await openOver(written, { meta, store: { onGap: (gap) => gaps.push(gap) } });
+  expect(gaps).toEqual(expected);
   await opened.close();
 });
 

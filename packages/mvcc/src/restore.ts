@@ -11,7 +11,7 @@ import type { RecordStore } from "./record-store.js";
 import { Restorer } from "./restorer.js";
 import { decodeMetaRevision } from "./revision-key.js";
 import type { TreeIndex } from "./tree-index.js";
-import type { StrayRecord } from "./types.js";
+import type { RevisionGap, StrayRecord } from "./types.js";
 
 export const SCHEDULED_COMPACT_KEY = utf8("scheduledCompactRev");
 export const FINISHED_COMPACT_KEY = utf8("finishedCompactRev");
@@ -21,6 +21,8 @@ export interface RestoreOptions {
   readonly leases: LeaseAttachments;
   readonly checkpoints?: CheckpointPlace | undefined;
   readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+  /** Told of revisions that were neither compacted nor found: the engine has lost their records. */
+  readonly onGap?: ((gap: RevisionGap) => void) | undefined;
 }
 
 export interface RestoredStore {
@@ -59,6 +61,10 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
     await view.close();
   }
   const { index, restorer, checkpoint } = read;
+  const compacted = Math.max(scheduled, finished);
+  const gap = restorer.lastGap;
+  if (gap !== undefined && gap.last > compacted)
+    options.onGap?.({ first: Math.max(gap.first, compacted + 1), last: gap.last });
   const leased = new KeysByLease(index, (lease) => leases.has(lease));
   leases.attachAll(leased);
   return {

@@ -12,7 +12,7 @@ import type { RecordSizes } from "./record-sizes.js";
 import { extendEntry, isRepeated, type RestoredRecord, replaces } from "./restored-entry.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { TreeIndex } from "./tree-index.js";
-import type { StrayRecord } from "./types.js";
+import type { RevisionGap, StrayRecord } from "./types.js";
 
 /**
  * Enters records block by block, each block in key order: the first block makes the index in one
@@ -22,6 +22,8 @@ import type { StrayRecord } from "./types.js";
 export class Restorer {
   readonly strays: StrayRecord[] = [];
   lastMain = 1;
+  /** The newest revisions that no record has, though a later one is there. */
+  lastGap: RevisionGap | undefined;
   readonly #reader = new KeyValueReader();
   /** Undefined before the first block. */
   #index: TreeIndex | undefined;
@@ -114,6 +116,7 @@ export class Restorer {
   #gather({ main, sub, isTombstone, key, created, version, lease, bytes }: RecordHead): void {
     this.#gatherDeleted(main, sub);
     this.#sizes.put(main, sub, bytes);
+    if (main > this.lastMain + 1) this.lastGap = { first: this.lastMain + 1, last: main - 1 };
     this.lastMain = main;
     const isCreation = version === 1 && created === main && sub === 0 && !isTombstone;
     const isShort = isCreation && lease === 0n;

@@ -25,7 +25,7 @@ import { type RangeChunk, rangeChunks } from "./range-stream.js";
 import { type LatestRecord, readLatest } from "./read-latest.js";
 import { RecordReader } from "./record-reader.js";
 import type { RecordStore } from "./record-store.js";
-import { type RestoredStore, restoreStore } from "./restore.js";
+import { type RestoredStore, type RestoreOptions, restoreStore } from "./restore.js";
 import { Slab } from "./slab.js";
 import {
   noCounts,
@@ -60,6 +60,7 @@ export interface StoreOptions {
   readonly counters?: StoreCounters | undefined;
   readonly timings?: StoreTimings | undefined;
   readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+  readonly onGap?: RestoreOptions["onGap"];
 }
 
 export interface StoreStat extends Readonly<StoreCounters> {
@@ -86,8 +87,8 @@ export class Store implements WatchSource {
 
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
   static async open(options: StoreOptions): Promise<Store> {
-    const { backend: records, clock, leases, checkpoints, log } = options;
-    const restored = await restoreStore({ records, leases, checkpoints, log });
+    const { backend: records, clock, leases, checkpoints, log, onGap } = options;
+    const restored = await restoreStore({ records, leases, checkpoints, log, onGap });
     const state: StoreState = {
       index: restored.index,
       strays: restored.strays,

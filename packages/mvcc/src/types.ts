@@ -97,3 +97,9 @@ export interface WatchSink {
   /** A snapshot replaced the store's content: every watcher must catch up from history. */
   reset(): void;
 }
+
+/** Main revisions in a row, both ends included. */
+export interface RevisionGap {
+  readonly first: number;
+  readonly last: number;
+}

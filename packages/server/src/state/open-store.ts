@@ -1,5 +1,5 @@
 import type { HeaderEncoder } from "@kvorum/api";
-import type { Backend, FastBackend } from "@kvorum/backends";
+import { type Backend, type FastBackend, REPLACE_MEMBER } from "@kvorum/backends";
 import { type LogIndex, type Term, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
@@ -21,6 +21,8 @@ import { checkpointPath } from "../storage/data-dir-paths.js";
 import { minLeaseTtlSecondsOf } from "../timing.js";
 import { Alarms } from "./alarms.js";
 import { isDamage } from "./is-damage.js";
+
+const LOST_REVISIONS = `revisions that were never compacted are missing, so keys may be; ${REPLACE_MEMBER}`;
 
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 
@@ -228,6 +230,8 @@ async function openContent(
       counters: counters?.store,
       timings: storeTimings(metrics.histograms),
       log: (message, fields) => logger.info(message, fields),
+      // Not refused: etcd serves such a store too, and hands it over in its snapshots.
+      onGap: ({ first, last }) => logger.error(LOST_REVISIONS, { first, last }),
     });
   });
   return { backend, engineDirectory, buffered, store, lessor };
