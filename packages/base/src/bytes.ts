@@ -23,6 +23,20 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 }
 
 /**
+ * The parts one behind the other, in a copy that is meant to be kept. A short one by `Buffer.from` or
+ * `Buffer.concat` keeps all of Node's pool from being freed: 64 KiB in Node 24.
+ */
+export function lastingCopy(...parts: readonly Uint8Array[]): Buffer {
+  const copy = Buffer.alloc(parts.reduce((length, part) => length + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    copy.set(part, at);
+    at += part.length;
+  }
+  return copy;
+}
+
+/**
  * One character a byte. V8 keeps such a string at one byte a character and compares two of them
  * bytewise, so it serves as a map key and as an ordered index key.
  */

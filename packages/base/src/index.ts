@@ -7,6 +7,7 @@ export {
   equalBytes,
   hex16,
   hexId,
+  lastingCopy,
   latin1ToBytes,
   prefixEnd,
   utf8,

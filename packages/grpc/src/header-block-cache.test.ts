@@ -3,7 +3,7 @@ import { HeaderBlockCache } from "./header-block-cache.js";
 import { Flag, FrameType } from "./http2/frame.js";
 import { encodeFields, encodeIndexingField, type Field } from "./http2/hpack/encoder.js";
 import { MethodResolver } from "./method-resolver.js";
-import { buildRequestHead } from "./request-head.js";
+import { buildRequestHead, type RequestHead } from "./request-head.js";
 import { type Harness, startHarness } from "./testing/harness.js";
 import { dataFrame, frame, grpcMessage, RawClient, requestFields } from "./testing/raw-client.js";
 
@@ -61,4 +61,14 @@ it("finds exactly what was stored, whatever shares its slot", () => {
   const long = Buffer.alloc(101);
   cache.set(long, { start: 0, end: 101 }, 7, heads[0]!);
   expect(cache.get(long, 0, 101, 7)).toBeUndefined();
+});
+
+it("a block that is kept holds none of Node's pool", () => {
+  const block = encodeFields(requestFields("/test.Echo/Unary"));
+  const placeInPool = () => Buffer.allocUnsafe(8).byteOffset;
+  // So that the pool is not used up in between.
+  while (placeInPool() > 1_000);
+  const before = placeInPool();
+  new HeaderBlockCache(4, 1_000).set(block, { start: 0, end: block.length }, 0, {} as RequestHead);
+  expect(placeInPool() - before).toBe(8);
 });

@@ -1,3 +1,4 @@
+import { lastingCopy } from "@kvorum/base";
 import type { RequestHead } from "./request-head.js";
 
 interface CacheEntry {
@@ -47,7 +48,7 @@ export class HeaderBlockCache {
     const { start, end } = range;
     if (end - start > this.#blockBytesMax) return;
     this.#slots[hashBytes(bytes, start, end) & this.#mask] = {
-      block: Buffer.from(bytes.subarray(start, end)),
+      block: lastingCopy(bytes.subarray(start, end)),
       tableVersion,
       head,
     };

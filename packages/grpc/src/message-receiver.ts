@@ -88,6 +88,8 @@ export class MessageReceiver implements MessageSink<Stream> {
       else if (stream.deadlineMs <= this.nowMs) stream.expire();
       else {
         stream.begun = true;
+        // It is part of all that was read with it, and the call may wait for hours.
+        stream.request = undefined;
         method.handle(stream, request);
       }
     } else if (stream.inbox === undefined && !stream.paused) {

@@ -1,5 +1,5 @@
 import { ApiError, etcdserverpb, type mvccpb } from "@kvorum/api";
-import type { LeaseId, MainRevision } from "@kvorum/base";
+import { type LeaseId, lastingCopy, type MainRevision } from "@kvorum/base";
 import type { WatchHub } from "@kvorum/mvcc";
 import type { LastingCaller } from "./lasting-call.js";
 import type { Caller, LocalClient } from "./local-client.js";
@@ -49,14 +49,14 @@ export class KeyQueue {
 
   /** The key of who holds this lease. */
   keyOf(lease: LeaseId): Buffer {
-    return Buffer.concat([this.#name, Buffer.from(`/${lease.toString(16)}`)]);
+    return lastingCopy(this.#name, Buffer.from(`/${lease.toString(16)}`));
   }
 
   /** All keys: "0" comes right behind "/". */
   get range(): { readonly key: Buffer; readonly rangeEnd: Buffer } {
     return {
-      key: Buffer.concat([this.#name, Buffer.from("/")]),
-      rangeEnd: Buffer.concat([this.#name, Buffer.from("0")]),
+      key: lastingCopy(this.#name, Buffer.from("/")),
+      rangeEnd: lastingCopy(this.#name, Buffer.from("0")),
     };
   }
 

@@ -6,6 +6,7 @@ import {
   type DecodableType,
   decodeMessage,
 } from "@kvorum/api";
+import { lastingCopy } from "@kvorum/base";
 import {
   type Method,
   Status,
@@ -36,7 +37,7 @@ export function lastingUnary<Request>(
   return {
     kind: "unary",
     handle: (call, message) => {
-      const request = decodeMessage(requestType, Buffer.from(message));
+      const request = decodeMessage(requestType, lastingCopy(message));
       const abort = new AbortController();
       const waiting = {
         fail: (code: StatusCode, text: string) => abort.abort(new ApiError(code, text)),

@@ -5,7 +5,7 @@ import {
   type etcdserverpb,
   etcdserverpb as pb,
 } from "@kvorum/api";
-import { assert, type Clock } from "@kvorum/base";
+import { assert, type Clock, lastingCopy } from "@kvorum/base";
 import type {
   MessagePart,
   Metadata,
@@ -118,7 +118,7 @@ interface LocalCallOptions {
   readonly reject: (error: ApiError) => void;
 }
 
-/** What a handler sees of such a request: a call that nobody cancels, and whose answer is kept. */
+/** What a handler sees of such a request: a call that nobody cancels, and whose answer may be kept long. */
 class LocalCall implements UnaryCall {
   readonly path: string;
   readonly metadata: Metadata;
@@ -147,16 +147,16 @@ class LocalCall implements UnaryCall {
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
-    this.#options.resolve(Buffer.from(scratch.subarray(0, length)));
+    this.#options.resolve(lastingCopy(scratch.subarray(0, length)));
   }
 
   respondSpliced({ head, headBytes, body, bodyStart, bodyEnd, tail }: SplicedMessage): void {
     const pieces = [head.subarray(0, headBytes), body.subarray(bodyStart, bodyEnd), tail];
-    this.#options.resolve(Buffer.concat(pieces));
+    this.#options.resolve(lastingCopy(...pieces));
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    const message = Buffer.allocUnsafe(parts.reduce((length, part) => length + part.length, 0));
+    const message = Buffer.allocUnsafeSlow(parts.reduce((length, part) => length + part.length, 0));
     let at = 0;
     for (const part of parts) {
       if (part instanceof Uint8Array) message.set(part, at);

@@ -1,4 +1,5 @@
 import { ApiError, decodeMessage, etcdserverpb, mvccpb, v3electionpb } from "@kvorum/api";
+import { lastingCopy } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import { failWith } from "./guard.js";
 import { KeyQueue, type QueueServiceOptions } from "./key-queue.js";
@@ -33,7 +34,7 @@ export function openObserve(call: StreamCall, options: QueueServiceOptions): voi
   const caller = lastingCaller(call);
   call.onMessage = (message) => {
     try {
-      const { name } = decodeMessage(LeaderRequest, Buffer.from(message));
+      const { name } = decodeMessage(LeaderRequest, lastingCopy(message));
       call.onMessage = undefined;
       const queue = new KeyQueue(name, options);
       observe(call, caller, { ...options, queue }).catch((error: unknown) => {

@@ -1,0 +1,28 @@
+import { expect, it, onTestFinished } from "vitest";
+import { Flag, FrameType } from "./http2/frame.js";
+import { encodeFields } from "./http2/hpack/encoder.js";
+import { startHarness } from "./testing/harness.js";
+import { dataFrame, frame, grpcMessage, RawClient, requestFields } from "./testing/raw-client.js";
+import type { Method, UnaryCall } from "./types.js";
+
+it("a call that waits holds none of the bytes that its request was read with", async () => {
+  let waiting: UnaryCall | undefined;
+  const wait: Method = {
+    kind: "unary",
+    handle: (call) => {
+      waiting = call;
+    },
+  };
+  const harness = await startHarness({ methods: new Map([["/test/Wait", wait]]) });
+  const client = await RawClient.handshake(harness.port);
+  onTestFinished(() => {
+    client.close();
+    return harness.close();
+  });
+  client.send(
+    frame(FrameType.HEADERS, Flag.END_HEADERS, 1, encodeFields(requestFields("/test/Wait"))),
+    dataFrame(1, grpcMessage(Buffer.from("request")), Flag.END_STREAM),
+  );
+  await expect.poll(() => waiting !== undefined).toBe(true);
+  expect(Object.values(waiting!).filter((field) => field instanceof Uint8Array)).toEqual([]);
+});
