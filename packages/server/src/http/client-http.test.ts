@@ -257,6 +257,18 @@ describe("pages of a node in trouble", () => {
     expect(healthSuccesses.cell().value).toBe(1);
   });
 
+  it.each([
+    ["deflate, gzip;q=0.5", "gzip"],
+    ["gzip;q=0", undefined],
+    ["identity", undefined],
+  ])("sends the metrics to who accepts %s with the coding %s", async (accepted, coding) => {
+    const options = optionsOf({ metricsText: async () => "a 1\n".repeat(1_000) });
+    const headers = { "accept-encoding": accepted };
+    const answer = await ask(options, "/metrics", { headers });
+    expect(answer.headers["content-encoding"]).toBe(coding);
+    expect(Number(answer.headers["content-length"]) < 100).toBe(coding === "gzip");
+  });
+
   it("shows its own faults as 500", async () => {
     const answer = await ask(optionsOf({ metricsText: fails("bug") }), "/metrics");
     expect(answer).toMatchObject({ status: 500, body: "Internal Server Error\n" });

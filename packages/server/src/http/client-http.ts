@@ -5,7 +5,13 @@ import { formatDebugVars } from "./debug-vars.js";
 import { type HealthOptions, serveHealth } from "./health.js";
 import type { PageRequest, PageResponse, Pages } from "./page.js";
 import { findProbe, serveProbe } from "./probes.js";
-import { refuseUnlessGet, respond, respondError, respondNotFound } from "./respond.js";
+import {
+  refuseUnlessGet,
+  respond,
+  respondCompressed,
+  respondError,
+  respondNotFound,
+} from "./respond.js";
 
 export interface ClientHttpOptions extends HealthOptions, AccessOptions {
   /**
@@ -92,7 +98,7 @@ async function servePage(options: HealthOptions, exchange: Exchange): Promise<vo
 async function serveObserved(options: HealthOptions, exchange: Exchange): Promise<void> {
   const { request, response, path, query } = exchange;
   if (path === "/metrics") {
-    respond(response, METRICS_CONTENT_TYPE, await options.node.metricsText());
+    await respondCompressed(exchange, METRICS_CONTENT_TYPE, await options.node.metricsText());
   } else if (path === "/health") {
     await serveHealth(options, request, { response, query });
   } else {

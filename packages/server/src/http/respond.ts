@@ -1,3 +1,5 @@
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
 import type { PageRequest, PageResponse } from "./page.js";
 
 /** Go's http.Error: plain text with a newline, and no guessing of another type by browsers. */
@@ -15,12 +17,30 @@ export function respondNotFound(response: PageResponse): void {
 }
 
 /** Ends the response with `body`; headers that are set already stay. */
-export function respond(response: PageResponse, contentType: string, body: string): void {
+export function respond(response: PageResponse, contentType: string, body: string | Buffer): void {
   response.writeHead(200, {
     "Content-Type": contentType,
     "Content-Length": Buffer.byteLength(body),
   });
   response.end(body);
+}
+
+/** As `respond`, with gzip for a client that accepts it. That is made beside the event loop. */
+export async function respondCompressed(
+  { request, response }: { readonly request: PageRequest; readonly response: PageResponse },
+  contentType: string,
+  text: string,
+): Promise<void> {
+  if (!acceptsGzip(request)) return respond(response, contentType, text);
+  const body = await promisify(gzip)(text);
+  response.setHeader("Content-Encoding", "gzip");
+  respond(response, contentType, body);
+}
+
+/** Whether the client names gzip, and not to refuse it by the weight 0. Source: RFC 9110 12.5.3. */
+export function acceptsGzip({ headers }: PageRequest): boolean {
+  const codings = String(headers["accept-encoding"] ?? "").split(",");
+  return codings.some((each) => /^\s*gzip\s*(;|$)/i.test(each) && !/q=0(\.0*)?\s*$/i.test(each));
 }
 
 /** Answers 405 to everything but GET, HEAD included, and tells whether it did. */

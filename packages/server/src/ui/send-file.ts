@@ -1,4 +1,5 @@
 import type { PageRequest, PageResponse } from "../http/page.js";
+import { acceptsGzip } from "../http/respond.js";
 import type { PageFile } from "./page-files.js";
 
 /**
@@ -39,8 +40,7 @@ export function sendFile(request: PageRequest, response: PageResponse, file: Pag
     response.end();
     return;
   }
-  const accepted = String(request.headers["accept-encoding"] ?? "");
-  const isCompressed = /\bgzip\b/.test(accepted) && file.compressed.length < file.bytes.length;
+  const isCompressed = acceptsGzip(request) && file.compressed.length < file.bytes.length;
   const body = isCompressed ? file.compressed : file.bytes;
   response.writeHead(200, {
     "Content-Type": file.contentType,
