@@ -78,8 +78,10 @@ function useOwnPipe(fd, run) {
   const open = () => openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
   let own;
   let shown;
+  // Deno's sockets take no such descriptor.
+  if (process.platform !== "linux" || process.versions.deno !== undefined) return;
   try {
-    if (process.platform !== "linux" || !fstatSync(fd).isFIFO()) return;
+    if (!fstatSync(fd).isFIFO()) return;
     own = open();
     // A tool lends its descriptor to other programs. A server logs to it: that one must not block,
     // nor be the stream's, which is closed at an error, and whose number another file would get.

@@ -1,4 +1,5 @@
 import { createRequire } from "node:module";
+import { BackendError } from "../port.js";
 import { nativeError } from "./native-library.js";
 
 /**
@@ -20,6 +21,9 @@ const require = createRequire(import.meta.url);
  * @throws BackendError "ENGINE"
  */
 export function loadTryLock(): TryLock {
+  // The library would end the process there, for want of a function of libuv.
+  if (process.versions.deno !== undefined)
+    throw new BackendError("ENGINE", "Deno can't lock a data directory: run Kvorum in Node.js");
   try {
     return fromLibrary();
   } catch (cause) {

@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { loadTryLock } from "./load-try-lock.js";
 import { loadNative } from "./native-library.js";
 
 test("a library without its native part is named in one line, with the remedy", async () => {
@@ -21,4 +22,10 @@ test.each([
 ])("another installation is no remedy for: %s", async (reason) => {
   const loaded = loadNative("lmdb", () => Promise.reject(new Error(reason)));
   await expect(loaded).rejects.toThrow(/--backend leveldb( 2.28)?$/);
+});
+
+test("Deno is not given the library that would end it", () => {
+  process.versions.deno = "2.8.0";
+  onTestFinished(() => void delete process.versions.deno);
+  expect(loadTryLock).toThrow("run Kvorum in Node.js");
 });

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { loadSqlite, sqliteLibraries } from "./library.js";
 
 vi.mock("node:module", () => ({
@@ -35,4 +35,10 @@ test("the version to install is the one that the package pins", () => {
   const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
   const { name, specifier } = sqliteLibraries(10)[0]!;
   expect(specifier).toBe(`${name}@${manifest.optionalDependencies[name]}`);
+});
+
+test("Bun is not told to install what it can't load", () => {
+  process.versions.bun = "1.5.0";
+  onTestFinished(() => void delete process.versions.bun);
+  expect(loadSqlite).toThrow(/run Kvorum in Node.js, or give another --backend$/);
 });

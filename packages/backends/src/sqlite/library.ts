@@ -61,6 +61,10 @@ export function loadSqlite(): typeof Database {
       reasons.push(messageOf(error).split("\n", 1)[0]!);
     }
   }
+  if (process.versions.bun !== undefined) {
+    const text = `Bun can't load SQLite's library (${reasons[0]}): run Kvorum in Node.js, or give another --backend`;
+    throw new BackendError("ENGINE", text);
+  }
   const compiled = `"npm install ${FOR_ANY_NODE.specifier}", whose install script must run and may take a C++ compiler, make and python3`;
   const remedy = libraries.includes(WITH_BINARIES)
     ? `"npm install ${WITH_BINARIES.specifier}"; where that has no binary for the system, with ${compiled}`
