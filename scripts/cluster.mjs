@@ -145,7 +145,8 @@ function startMember(settings, ports, i) {
 
 function isHealthy(url) {
   return new Promise((done) => {
-    const request = get(`${url}/health`, { timeout: 1_000 }, (response) => {
+    // Node's common agent may go through a proxy.
+    const request = get(`${url}/health`, { timeout: 1_000, agent: false }, (response) => {
       response.resume();
       done(response.statusCode === 200);
     });

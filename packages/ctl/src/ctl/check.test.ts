@@ -1,10 +1,12 @@
+import { globalAgent } from "node:http";
 import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { startTestNode, type TestNode } from "../test-node.js";
 import { run } from "../test-support.js";
 import { measureMemory } from "./check-datascale.js";
 import { ctlVerb } from "./context.js";
 import { kvorumctl } from "./kvorumctl-tool.js";
+import { residentMemory } from "./resident-memory.js";
 
 let node: TestNode;
 let client: Client;
@@ -16,6 +18,12 @@ beforeAll(async () => {
 afterAll(async () => {
   client?.close();
   await node?.stop();
+});
+
+test("the memory is not read by Node's common agent, which may use a proxy", async () => {
+  const connecting = vi.spyOn(globalAgent, "createConnection");
+  expect(await residentMemory(node.endpoint, undefined)).toBeGreaterThan(0);
+  expect(connecting).not.toHaveBeenCalled();
 });
 
 test("check datascale tells the memory of its pairs and takes them away again", async () => {

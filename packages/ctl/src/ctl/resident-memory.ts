@@ -25,7 +25,11 @@ export async function residentMemory(
 
 function fetchText(url: string, tls: TlsOptions | undefined): Promise<string> {
   const { ca, cert, key, insecureSkipVerify } = tls ?? {};
-  const options = { ca, cert, key, rejectUnauthorized: !insecureSkipVerify, timeout: TIMEOUT_MS };
+  const options = {
+    ...{ ca, cert, key, rejectUnauthorized: !insecureSkipVerify, timeout: TIMEOUT_MS },
+    // Node's common agent may go through a proxy, which the calls by gRPC don't.
+    agent: false,
+  };
   const request = url.startsWith("https:") ? httpsRequest(url, options) : httpRequest(url, options);
   return new Promise((resolve, reject) => {
     request.once("error", reject);
