@@ -20,7 +20,7 @@ const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 /** Flags that belong to other programs. */
 const FOREIGN_FLAGS = new Set([
   ...["disable-console-intercept", "strip-components", "health-cmd"],
-  ...["experimental-vm-modules", "use-openssl-ca", "allow-build"],
+  ...["experimental-vm-modules", "use-openssl-ca", "tls-cipher-list", "allow-build"],
   ...["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"],
 ]);
 

@@ -10,6 +10,10 @@ const GO_TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_NO_SHARED_CIPHER: "tls: no cipher suite supported by both client and server",
 };
 
+/** Node has no name for these reasons. */
+const UNSPECIFIED =
+  "UNSPECIFIED: a key or digest in the certificate's chain may be too weak (docs/compatibility.md)";
+
 /** OpenSSL's errors also say their reason alone, while the message holds addresses and lines. */
 interface HandshakeError extends NodeJS.ErrnoException {
   readonly reason?: string;
@@ -22,7 +26,7 @@ interface HandshakeError extends NodeJS.ErrnoException {
 export function handshakeFailure(error: HandshakeError, socket: TLSSocket): string | undefined {
   // A refused certificate ends the socket without an error of its own; only its reason is kept.
   const refused: unknown = socket.authorizationError;
-  if (refused) return messageOf(refused);
+  if (refused) return messageOf(refused).replace(/^UNSPECIFIED$/, UNSPECIFIED);
   if (error.code === "ECONNRESET") return undefined;
   return GO_TEXTS[error.code ?? ""] ?? (error.reason ? `tls: ${error.reason}` : error.message);
 }
