@@ -7,10 +7,12 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { MemberOptions } from "../member-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { writePosition } from "../storage/position.js";
+import { receivedName } from "../storage/received-marks.js";
 import { closeDisk, openDisk } from "./open-disk.js";
 import { bootOptions } from "./testing/boot-options.js";
 
 const OTHER = "db-00000000000000c80";
+const HALF = "db-00000000000000100";
 const POSITION = { index: 200, term: 2 };
 const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 const engine = await loadEngine("lmdb");
@@ -89,6 +91,21 @@ describe("a store that engine.json does not name", () => {
       return engine.open(place);
     };
     expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);
+  });
+
+  test("is not the one that a start has taken up before it found the disk full", async () => {
+    const received = receivedName(POSITION.index, 0);
+    files.renameSync(at("db"), at(received));
+    files.writeFileSync(at(`snap/${received}.received`), "");
+    await (await engine.open({ directory: at("db") })).close();
+    fill(HALF);
+    const open: typeof nodeFileSystem.open = async (path, mode) => {
+      if (mode === "read" || !files.existsSync(at(HALF)) || files.existsSync(at("db")))
+        return nodeFileSystem.open(path, mode);
+      throw Object.assign(new Error("no space left"), { code: "ENOSPC" });
+    };
+    expect(await start({ fs: { ...nodeFileSystem, open } })).toBe(POSITION.index);
+    expect(files.existsSync(at(HALF))).toBe(false);
   });
 
   test("is left to the operator when it is a link", async () => {

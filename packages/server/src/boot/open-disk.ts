@@ -38,12 +38,31 @@ export interface OpenedDisk {
 
 /**
  * Locks the data directory and opens engine and log, making both when the directory is new. What
- * was opened is closed again when a later step fails. Other stores are removed only then, when
- * these two are known to belong together, or when the start needs their room.
+ * was opened is closed again when a later step fails. Other stores are removed once engine and log are
+ * known to belong together, or when the start needs their room.
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
-  const { fs, engine, logger } = options;
+  try {
+    return await withDataDir(options, (dataDir) => openParts(options, dataDir));
+  } catch (error) {
+    if ((error as { readonly code?: unknown }).code !== "NO_SPACE") throw error;
+    // Taken anew: the first try may have made a received store the member's.
+    return await withDataDir(options, async (dataDir) => {
+      const path = dataDir.engineDirectory;
+      const hasFiles = (await filesOfStore(options.fs, path)).length > 0;
+      if (!hasFiles || !(await removeLeftovers(options, dataDir, [path]))) throw error;
+      return openParts(options, dataDir);
+    });
+  }
+}
+
+/** The directory stays locked, unless `open` fails. */
+async function withDataDir(
+  options: MemberOptions,
+  open: (dataDir: DataDir) => Promise<OpenedDisk>,
+): Promise<OpenedDisk> {
+  const { fs, engine } = options;
   const dataDir = await openDataDir({
     fs,
     dataDir: options.dataDir,
@@ -52,22 +71,11 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
     engine: engine.name,
     ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
   });
-  const path = dataDir.engineDirectory;
-  let hasFiles = false;
   try {
-    await removeTemporary(fs, dataDir.snapDirectory);
-    if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
-    hasFiles = (await filesOfStore(fs, path)).length > 0;
-    if (!hasFiles && dataDir.hasWal) await refuseLostStore(options, dataDir);
-    return await openParts(options, dataDir);
+    return await open(dataDir);
   } catch (error) {
-    try {
-      const needsRoom = hasFiles && (error as { readonly code?: unknown }).code === "NO_SPACE";
-      if (!needsRoom || !(await removeLeftovers(options, dataDir, [path]))) throw error;
-    } finally {
-      await dataDir.release();
-    }
-    return openDisk(options);
+    await dataDir.release();
+    throw error;
   }
 }
 
@@ -83,6 +91,7 @@ async function refuseLostStore(options: MemberOptions, dataDir: DataDir): Promis
   const { fs, engine } = options;
   // Others may keep their data in another place.
   if (!isEngineName(engine.name) || engine.name === "memory") return;
+  if (!dataDir.hasWal || (await filesOfStore(fs, dataDir.engineDirectory)).length > 0) return;
   const position = { index: 0, term: 0 };
   const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, position.index);
   try {
@@ -94,12 +103,16 @@ async function refuseLostStore(options: MemberOptions, dataDir: DataDir): Promis
 }
 
 async function openParts(options: MemberOptions, dataDir: DataDir): Promise<OpenedDisk> {
-  const { fs, engine } = options;
+  const { fs, engine, logger } = options;
+  await removeTemporary(fs, dataDir.snapDirectory);
+  const path = dataDir.engineDirectory;
+  if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
+  await refuseLostStore(options, dataDir);
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {
     const place = installPlace(options, dataDir);
-    backend = await engine.open({ directory: dataDir.engineDirectory, warn: place.warn });
+    backend = await engine.open({ directory: path, warn: place.warn });
     if (dataDir.hasWal) await checkBuckets(backend);
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {
@@ -115,10 +128,10 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
     if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
     const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, stored.index);
     await refuseOtherLog(dataDir, backend, { snapshots, position: stored });
-    let { engineDirectory } = dataDir;
+    let engineDirectory = path;
     const received = await receivedToTakeUp(place, { snapshots, position: stored });
     if (received !== undefined) {
-      options.logger.info("Recovering from snapshot backend", { "snapshot-index": received });
+      logger.info("Recovering from snapshot backend", { "snapshot-index": received });
       await backend.close();
       backend = undefined;
       const built = await takeUpReceived(place, received);
@@ -133,11 +146,10 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
       start: startFor(snapshots, position),
       applied: position.index,
     });
-    const { logger } = options;
     const log = options.forceNewCluster
       ? await forceNewCluster(found, { consistentIndex: position.index, logger })
       : found;
-    await removeLeftovers(options, dataDir, [dataDir.engineDirectory, engineDirectory]);
+    await removeLeftovers(options, dataDir, [path, engineDirectory]);
     const opened = { dataDir: { ...dataDir, engineDirectory }, backend, isNew: false };
     return { ...opened, position, log, remotes: [] };
   } catch (error) {

@@ -21,6 +21,7 @@ export interface DataDir extends DataDirPaths {
   /**
    * The engine's files stand in another directory, `name` beside the present one, from the next
    * start on; the present one may be removed then. In one step, durable.
+   * @throws StorageError "NO_SPACE" | "IO"
    */
   useEngineDirectory(name: string): Promise<void>;
   /**
@@ -87,8 +88,12 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       engineDirectory: join(paths.memberDirectory, directory),
       hasWal: isRestart,
       async useEngineDirectory(name) {
-        await writeEngineFile(fs, paths, { engine, version, directory: name });
-        await fs.syncDirectory(paths.memberDirectory);
+        try {
+          await writeEngineFile(fs, paths, { engine, version, directory: name });
+          await fs.syncDirectory(paths.memberDirectory);
+        } catch (cause) {
+          throw fromSystemError(cause, "write", paths.engineFile);
+        }
       },
       async lockLog() {
         held.push(await lock(paths.walDirectory));
