@@ -31,6 +31,7 @@ export async function respondCompressed(
   contentType: string,
   text: string,
 ): Promise<void> {
+  response.setHeader("Vary", "Accept-Encoding");
   if (!acceptsGzip(request)) return respond(response, contentType, text);
   const body = await promisify(gzip)(text);
   response.setHeader("Content-Encoding", "gzip");
