@@ -7,6 +7,15 @@ const here = fileURLToPath(new URL(".", import.meta.url));
 
 const ENGINES = ["packages/{backends,rocksdb}/src/**/*.test.ts"];
 
+/** Those of the engines that mock modules, or count what the process and native libraries hold. */
+const ALONE = [
+  "packages/backends/src/common/{open-by-form,idle-check,read-ahead,unsynced-store}.test.ts",
+  "packages/backends/src/directory-lock.refusal.test.ts",
+  "packages/backends/src/lmdb/{environment,exit-gate,page-set}.test.ts",
+  "packages/backends/src/sqlite/{library,journal}.test.ts",
+  "packages/rocksdb/src/{read-ahead,disk-pace,engine,held-files}.test.ts",
+];
+
 /** Tests run against the sources; workers and executables come from the build that precedes them. */
 export default defineConfig({
   resolve: {
@@ -25,11 +34,8 @@ export default defineConfig({
           include: ["bench/src/**/*.test.ts", "tests/**/*.test.ts"],
         },
       },
-      {
-        extends: true,
-        // They mock modules, and count what native libraries hold.
-        test: { name: "stores", include: ENGINES, isolate: true },
-      },
+      { extends: true, test: { name: "stores", include: ENGINES, exclude: ALONE } },
+      { extends: true, test: { name: "stores alone", include: ALONE, isolate: true } },
       {
         extends: true,
         test: {

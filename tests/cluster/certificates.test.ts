@@ -27,7 +27,7 @@ const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite")
   .split(",")
   .map((engine) => (engine === "etcd" ? "lmdb" : engine));
 const PROGRESS_WITHIN_MS = 30_000;
-const LOAD_PAUSE_MS = 100;
+const LOAD_PAUSE_MS = 400;
 /** How long a certificate is valid at first, and at most; `beforeExpiry` says why. */
 const LIFE_MS = 6_000;
 const LIFE_MS_MAX = 100_000;

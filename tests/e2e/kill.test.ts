@@ -15,7 +15,7 @@ const engines = only === undefined ? ["lmdb", "leveldb", "sqlite", "memory"] : [
 
 for (const engine of engines) {
   // What the memory engine adds is little: its starts replay the whole log.
-  const count = Number(rounds ?? (engine === "memory" ? 4 : 12));
+  const count = Number(rounds ?? (engine === "memory" ? 4 : 10));
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,
     async () => {

@@ -1,8 +1,8 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client, compare, op } from "@kvorum/client";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.js";
 import { scratchDirectory } from "../support/processes.js";
 
@@ -35,11 +35,18 @@ async function stop(): Promise<void> {
 
 const mark = (): string => join(dataDir, "member", "damaged");
 
-beforeEach(async () => {
-  dataDir = join(scratchDirectory("unreadable"), "data");
+const filled = join(scratchDirectory("readable"), "data");
+
+beforeAll(async () => {
+  dataDir = filled;
   await start();
   for (let i = 0; i < KEYS; i++) await client.kv.put(`k${i}`, "old");
   await stop();
+});
+
+beforeEach(async () => {
+  dataDir = join(scratchDirectory("unreadable"), "data");
+  cpSync(filled, dataDir, { recursive: true });
   await start();
   writeFileSync(mark(), "");
 });

@@ -35,7 +35,8 @@ describe.skipIf(!isForHere)("the archive", () => {
   beforeAll(async () => {
     const place = scratchDirectory("release");
     const release = [process.execPath, join(root, "scripts/package/release.mjs")];
-    await run("sh", ["-c", 'umask 077; exec "$0" "$1"', ...release], { cwd: place });
+    // The weakest compression takes a third of the time.
+    await run("sh", ["-c", 'umask 077; GZIP=-1 exec "$0" "$1"', ...release], { cwd: place });
     const [archive] = readdirSync(place);
     await run("tar", ["-xpzf", archive!], { cwd: place });
     folder = join(place, archive!.replace(".tar.gz", ""));

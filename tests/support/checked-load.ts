@@ -24,6 +24,8 @@ const VALUE_BYTES_MAX = 3_000;
 const BULK_PUTS_MAX = 120;
 const CLIENTS = 6;
 const PAUSE_MS = 10;
+/** Of a client between two requests, while nobody waits for answers: as when a member starts. */
+const REST_MS = 250;
 const DEADLINE_MS = 10_000;
 const PROGRESS_WITHIN_MS = 120_000;
 const AWAY = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
@@ -50,6 +52,8 @@ export class CheckedLoad {
   readonly #ops: RandomOps;
   #clients: Promise<void>[] = [];
   #isStopped = true;
+  /** Until so many are answered nobody rests: more than are waited for, so that a kill meets work. */
+  #goal = 0;
   #failure: unknown;
   /** Revisions for which one was asked. */
   readonly compactions = new Set<number>();
@@ -76,6 +80,7 @@ export class CheckedLoad {
   /** @throws what was wrong with an answer */
   async progress(answers: number): Promise<void> {
     const goal = this.answered + answers;
+    this.#goal = goal + answers;
     await eventually(`${answers} answers`, PROGRESS_WITHIN_MS, async () =>
       this.answered >= goal || this.#failure !== undefined ? true : undefined,
     );
@@ -94,6 +99,7 @@ export class CheckedLoad {
 
   async #run(): Promise<void> {
     while (!this.#isStopped) {
+      if (this.answered >= this.#goal) await sleep(REST_MS);
       const member = this.#members[this.#prng.below(this.#members.length)]!;
       const op = this.#prng.below(12) === 0 ? this.#bulk() : this.#ops.next();
       if (op.kind === "compact") this.compactions.add(op.request.revision);

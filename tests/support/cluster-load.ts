@@ -19,7 +19,7 @@ export interface LoadOptions {
   readonly prng: Prng;
   /** Before every key; nobody else writes below it. */
   readonly prefix: string;
-  /** Of a client between two requests; default: none. Who mostly waits leaves the processor to others. */
+  /** Of a client between two requests, unless `progress` waits for writes; default: none. */
   readonly pauseMs?: number;
 }
 
@@ -35,6 +35,7 @@ export class RecordedLoad {
   readonly #clients: Promise<void>[];
   #count = 0;
   #isStopped = false;
+  #awaited = 0;
   acknowledged = 0;
   unknown = 0;
 
@@ -50,6 +51,7 @@ export class RecordedLoad {
   /** Resolves once this many more writes are acknowledged. */
   async progress(writes: number, withinMs: number): Promise<void> {
     const goal = this.acknowledged + writes;
+    this.#awaited = goal;
     const deadline = Date.now() + withinMs;
     while (this.acknowledged < goal) {
       if (Date.now() > deadline) {
@@ -95,7 +97,7 @@ export class RecordedLoad {
       const key = this.keys[prng.below(KEYS)]!;
       const isAnswered = member !== undefined && (await this.#ask(client, member, key, seen));
       if (isAnswered) {
-        if (pauseMs > 0) await sleep(pauseMs);
+        if (pauseMs > 0 && this.acknowledged >= this.#awaited) await sleep(pauseMs);
         continue;
       }
       if (!isVisit) place++;

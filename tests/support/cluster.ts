@@ -159,12 +159,15 @@ export class TestCluster {
       const [first] = this.running();
       const read = range({ key: Buffer.from([0]), countOnly: true });
       const revision = (await first!.rpc.call(kv.range, read)).header!.revision;
+      // Else each try would cost the others a scan of their whole store.
+      for (const { name, rpc } of this.running()) {
+        const { header } = await rpc.call(kv.range, { ...read, serializable: true });
+        if (header!.revision < revision) throw new Error(`${name} is behind ${revision}`);
+      }
       const asked = this.running().map(async ({ name, rpc }) => {
         const found = await rpc.call(maintenance.hashKV, { revision });
         return { name, hash: found.hash, compacted: found.compactRevision };
       });
-      // A member that is behind refuses at once, and each try would add a scan to those of the others.
-      await Promise.allSettled(asked);
       const hashes = await Promise.all(asked);
       const isEqual = hashes.every(
         ({ hash, compacted }) => hash === hashes[0]!.hash && compacted === hashes[0]!.compacted,

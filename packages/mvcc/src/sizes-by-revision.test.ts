@@ -8,6 +8,7 @@ test("gives each size once, whatever was taken before and however far revisions 
   const prng = createPrng(seed);
   const sizes = new SizesByRevision();
   const held = new Map<string, number>();
+  const wrong: string[] = [];
   let main = 0;
   for (let round = 0; round < 20; round++) {
     for (let i = 0; i < 3_000; i++) {
@@ -23,14 +24,15 @@ test("gives each size once, whatever was taken before and however far revisions 
     for (const [revision, bytes] of held) {
       if (prng.below(100) >= share) continue;
       const [takenMain, takenSub] = revision.split(".").map(Number);
-      expect(sizes.take(takenMain!, takenSub!)).toBe(bytes);
-      expect(sizes.take(takenMain!, takenSub!)).toBe(0);
+      for (const expected of [bytes, 0])
+        if (sizes.take(takenMain!, takenSub!) !== expected) wrong.push(revision);
       held.delete(revision);
     }
   }
   for (const [revision, bytes] of held) {
     const [takenMain, takenSub] = revision.split(".").map(Number);
-    expect(sizes.take(takenMain!, takenSub!)).toBe(bytes);
+    if (sizes.take(takenMain!, takenSub!) !== bytes) wrong.push(revision);
   }
+  expect(wrong).toEqual([]);
   expect(sizes.take(main, 99)).toBe(0);
 });

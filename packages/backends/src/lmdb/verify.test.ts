@@ -1,9 +1,10 @@
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { BatchMemory } from "../common/batch-memory.js";
+import { assertRecords } from "../conformance/assertions.js";
 import { collectNow } from "../conformance/context.js";
 import { Model, noise, revisionKey } from "../conformance/model.js";
 import { BackendError, type Op } from "../port.js";
@@ -168,7 +169,6 @@ test("a store with a changed bit tells of it or is right, and never ends the pro
   const bytes = readFileSync(file);
   let reported = 0;
   for (let round = 0; round < 30; round++) {
-    copyFileSync(file, damagedFile);
     rmSync(`${damagedFile}-lock`, { force: true });
     // Every other time in the first bytes of a page, where its structure stands.
     const page = prng.below(Math.floor(bytes.length / 4_096)) * 4_096;
@@ -180,7 +180,7 @@ test("a store with a changed bit tells of it or is right, and never ends the pro
       const store = await engine.open({ directory: damagedDirectory });
       try {
         for (const bucket of ["key", "lease"] as const) {
-          expect(await collectNow(store, bucket), `byte ${at}`).toEqual(model.scan(bucket));
+          assertRecords(await collectNow(store, bucket), model.scan(bucket), `byte ${at}`);
         }
       } finally {
         await store.close();
