@@ -17,11 +17,6 @@ export function createLabelledFamilies() {
       ["client_api_version", "type"],
       "Requests of clients, type unary or stream.",
     ),
-    alarms: gauge(
-      "etcd_debugging_server_alarms",
-      ["alarm_type", "server_id"],
-      "1 while an alarm is raised.",
-    ),
     healthCheck: gauge("etcd_server_healthcheck", ["name", "type"], "Result of each check."),
     healthChecks: counter(
       "etcd_server_healthchecks_total",

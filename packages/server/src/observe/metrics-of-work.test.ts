@@ -136,3 +136,11 @@ test.each([
 ])("%s counts what ends in the background", async (name) => {
   await expect.poll(async () => (await page()).get(name)).toBeGreaterThanOrEqual(1);
 });
+
+test("the page shows an alarm as long as it is raised", async () => {
+  const line = 'etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="ff"}';
+  await ask("maintenance/alarm", { action: "ACTIVATE", memberID: "255", alarm: "NOSPACE" });
+  expect((await page()).get(line)).toBe(1);
+  await ask("maintenance/alarm", { action: "DEACTIVATE", memberID: "255", alarm: "NOSPACE" });
+  expect((await page()).get(line)).toBe(0);
+});

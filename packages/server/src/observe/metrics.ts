@@ -35,6 +35,8 @@ export interface NodeFacts {
   readonly clusterVersion: string | undefined;
   /** "lmdb" */
   readonly engine: string;
+  /** Those that are raised, each with the member that raised it, in hex. */
+  readonly alarms?: readonly { readonly type: string; readonly memberId: string }[] | undefined;
 }
 
 export interface MetricsOptions {
@@ -81,6 +83,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   labelled.healthFailures.cell();
   const all: readonly MetricFamily[] = [
     ...factFamilies(() => facts),
+    alarmsFamily(() => facts),
     gatesFamily(options.featureGates),
     ...figureFamilies(() => figures),
     ...families,
@@ -145,6 +148,21 @@ function factFamilies(facts: () => NodeFacts): readonly MetricFamily[] {
     };
     return { name, help, type: "gauge", samples };
   });
+}
+
+/** One that was disarmed stays on the page as 0. */
+function alarmsFamily(facts: () => NodeFacts): MetricFamily {
+  const seen = new Map<string, Labels>();
+  const samples = () => {
+    const raised = new Set<string>();
+    for (const { type, memberId } of facts().alarms ?? []) {
+      raised.add(`${type} ${memberId}`);
+      seen.set(`${type} ${memberId}`, { alarm_type: type, server_id: memberId });
+    }
+    return [...seen].map(([alarm, labels]) => ({ labels, value: raised.has(alarm) ? 1 : 0 }));
+  };
+  const help = "1 while an alarm is raised.";
+  return { name: "etcd_debugging_server_alarms", help, type: "gauge", samples };
 }
 
 function gatesFamily(featureGates: FeatureGates): MetricFamily {

@@ -1,5 +1,6 @@
 import { etcdVersion } from "../config/version.js";
 import type { Member } from "../member/member.js";
+import { alarmName } from "../member/member-status.js";
 import type { NodeFacts } from "../observe/metrics.js";
 import type { NodeFigures } from "../observe/node-figures.js";
 
@@ -77,5 +78,8 @@ export function factsOf(
     engine,
     memberId: member?.id.toString(16),
     clusterVersion: version === "" ? undefined : version.replace(/\.0$/, ""),
+    alarms: member?.store.alarms
+      .list()
+      .map(({ alarm, memberID }) => ({ type: alarmName(alarm), memberId: memberID.toString(16) })),
   };
 }
