@@ -49,7 +49,7 @@ export function latin1ToBytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** The UTF-8 bytes of `text`, in memory of their own. */
+/** The UTF-8 bytes of `text`; few stand in Node's pool. */
 export function utf8(text: string): Buffer {
   return Buffer.from(text, "utf8");
 }

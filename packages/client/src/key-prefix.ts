@@ -1,5 +1,5 @@
 import { apiErrorText, type etcdserverpb, type mvccpb } from "@kvorum/api";
-import { prefixEnd } from "@kvorum/base";
+import { lastingCopy, prefixEnd } from "@kvorum/base";
 import { ClientError } from "./client-error.js";
 import { type Bytes, toBytes } from "./ops.js";
 
@@ -18,7 +18,7 @@ export class KeyPrefix {
   readonly #prefix: Uint8Array;
 
   constructor(prefix: Bytes) {
-    this.#prefix = toBytes(prefix);
+    this.#prefix = lastingCopy(toBytes(prefix));
   }
 
   /** The space below a further prefix. */

@@ -1,4 +1,5 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
+import { lastingCopy } from "@kvorum/base";
 import { ClientError, canceledError } from "./client-error.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
@@ -19,12 +20,12 @@ export class KeyQueue {
 
   constructor(client: RecipeClient, name: Bytes) {
     this.#client = client;
-    this.prefix = Buffer.concat([toBytes(name), Buffer.from("/")]);
+    this.prefix = lastingCopy(toBytes(name), Buffer.from("/"));
   }
 
   /** The key of who holds this lease. */
   keyOf(lease: bigint): Buffer {
-    return Buffer.concat([this.prefix, Buffer.from(lease.toString(16))]);
+    return lastingCopy(this.prefix, Buffer.from(lease.toString(16)));
   }
 
   /** Resolves when every key that came before this revision is gone. @throws ClientError */

@@ -1,4 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
+import { lastingCopy } from "@kvorum/base";
 import type { KeyPrefix } from "./key-prefix.js";
 import { type Bytes, type KeyRange, keyRange } from "./ops.js";
 import type { WatchHubs } from "./watch-hubs.js";
@@ -38,8 +39,10 @@ export class Watch {
 
   /** Begins a watch; the server is asked at once, errors show when the watcher is iterated. */
   watch(key: Bytes, options: WatchOptions = {}): Watcher {
+    const range = this.#keys.range(keyRange(key, options));
     const request = WatchCreateRequest.create({
-      ...this.#keys.range(keyRange(key, options)),
+      key: lastingCopy(range.key),
+      rangeEnd: lastingCopy(range.rangeEnd),
       startRevision: options.startRevision ?? 0,
       prevKv: options.prevKv ?? false,
       progressNotify: options.progressNotify ?? false,

@@ -4,17 +4,31 @@ import type { MessagePart } from "./types.js";
 /** Fewer pieces that are gone are not worth moving the others; half of all at least, or it adds up. */
 const COMPACT_MIN = 256;
 
-/** Bytes of one stream that wait for a window or the socket, in order. */
+/** From so many waiting pieces on, short ones are copied. */
+const BACKED_UP_PIECES = 16;
+const SHORT_BYTES = 4096;
+const OWN_BYTES = 4 * SHORT_BYTES;
+const NO_ROOM = Buffer.alloc(0);
+
+/**
+ * Bytes of one stream that wait for a window or the socket, in order. A short piece holds all of the
+ * memory that it was cut from, which `bytes` does not count: 64 KiB for an event of 50 bytes. So a queue
+ * that backs up gathers these in memory of its own.
+ */
 export class SendQueue {
   #pieces: MessagePart[] = [];
   #first = 0;
   /** Bytes of the first piece that are gone already. */
   #consumed = 0;
+  /** What is left of its own memory. */
+  #room = NO_ROOM;
   bytes = 0;
 
   push(piece: MessagePart): void {
     if (piece.length === 0) return;
-    this.#pieces.push(piece);
+    const isBackedUp = this.#pieces.length - this.#first >= BACKED_UP_PIECES;
+    const isCopied = isBackedUp && piece.length < SHORT_BYTES && piece instanceof Uint8Array;
+    this.#pieces.push(isCopied ? this.#copyOf(piece) : piece);
     this.bytes += piece.length;
   }
 
@@ -41,7 +55,16 @@ export class SendQueue {
     this.#pieces = [];
     this.#first = 0;
     this.#consumed = 0;
+    this.#room = NO_ROOM;
     this.bytes = 0;
+  }
+
+  #copyOf(piece: Uint8Array): Buffer {
+    if (this.#room.length < piece.length) this.#room = Buffer.allocUnsafeSlow(OWN_BYTES);
+    const copy = this.#room.subarray(0, piece.length);
+    this.#room = this.#room.subarray(piece.length);
+    copy.set(piece);
+    return copy;
   }
 
   #dropFirst(): void {
@@ -50,6 +73,7 @@ export class SendQueue {
     if (this.#first === this.#pieces.length) {
       this.#pieces = [];
       this.#first = 0;
+      this.#room = NO_ROOM;
     } else if (this.#first >= COMPACT_MIN && this.#first * 2 >= this.#pieces.length) {
       this.#pieces = this.#pieces.slice(this.#first);
       this.#first = 0;

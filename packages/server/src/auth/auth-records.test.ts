@@ -7,3 +7,13 @@ test.each(["authUsers", "authRoles"])("names in %s that would merge are refused"
   const store = { entries: async (bucket: string) => (bucket === where ? records : []) };
   await expect(AuthRecords.read(store as unknown as BufferedStore)).rejects.toThrow("67fc in hex");
 });
+
+test("a user and a role hold no more memory than their bytes", async () => {
+  const store = { entries: async () => [], get: () => undefined, put: () => {} };
+  const records = await AuthRecords.read(store as unknown as BufferedStore);
+  const name = Buffer.from("a");
+  records.putUser({ name, password: name, roles: [], options: undefined });
+  records.putRole({ name, keyPermission: [] });
+  const kept = [records.user("a")!.name, records.user("a")!.password, records.role("a")!.name];
+  expect(kept.map(({ buffer }) => buffer.byteLength)).toEqual([1, 1, 1]);
+});

@@ -1,5 +1,5 @@
 import { authpb } from "@kvorum/api";
-import { compareBytes, utf8, utf8Text } from "@kvorum/base";
+import { compareBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
 import type { BufferedStore } from "@kvorum/mvcc";
 
 const ENABLED_KEY = utf8("authEnabled");
@@ -76,7 +76,8 @@ export class AuthRecords {
   }
 
   putUser(user: authpb.User): void {
-    this.#users.set(utf8Text(user.name), user);
+    const own = { name: lastingCopy(user.name), password: lastingCopy(user.password) };
+    this.#users.set(utf8Text(user.name), { ...user, ...own });
     this.#put("authUsers", user.name, authpb.User.encode(user).finish());
   }
 
@@ -95,7 +96,7 @@ export class AuthRecords {
   }
 
   putRole(role: authpb.Role): void {
-    this.#roles.set(utf8Text(role.name), role);
+    this.#roles.set(utf8Text(role.name), { ...role, name: lastingCopy(role.name) });
     this.#put("authRoles", role.name, authpb.Role.encode(role).finish());
   }
 

@@ -1,5 +1,5 @@
 import { type ApiErrorName, authpb, type etcdserverpb } from "@kvorum/api";
-import { compareBytes, equalBytes, utf8, utf8Text } from "@kvorum/base";
+import { compareBytes, equalBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import { ROOT } from "./auth-info.js";
 import type { AuthStore } from "./auth-store.js";
@@ -53,7 +53,7 @@ export class RoleChanges {
     const role = records.role(name);
     if (role === undefined) return "roleNotFound";
     const { permType } = perm;
-    const granted = { permType, key: Buffer.from(perm.key), rangeEnd: Buffer.from(perm.rangeEnd) };
+    const granted = { permType, key: lastingCopy(perm.key), rangeEnd: lastingCopy(perm.rangeEnd) };
     const place = role.keyPermission.findIndex(({ key }) => compareBytes(key, perm.key) >= 0);
     const first = role.keyPermission[place];
     const keyPermission = [...role.keyPermission];

@@ -101,6 +101,7 @@ describe("a TLS listener", () => {
     const seen = await visit(port, { ALPNProtocols: ["h2"] });
     expect(seen).toMatchObject({ text: "welcome", commonName: "server-one", alpn: "h2" });
     expect((await visit(port, { ALPNProtocols: ["http/1.1"] })).alpn).toBe("http/1.1");
+    expect((await visit(port, { ALPNProtocols: ["http/1.1", "h2"] })).alpn).toBe("h2");
     expect((await visit(port)).protocol).toBe("TLSv1.3");
   });
 

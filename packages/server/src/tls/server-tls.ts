@@ -59,11 +59,13 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
   const checksOrigin = endpoint === "peer" && !config.skipClientSanVerification;
   const resolver = options.resolver ?? systemResolver;
   const lateHandshakes = new LateHandshakes(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS);
+  const spoken = endpoint === "peer" ? ["http/1.1"] : ["h2", "http/1.1"];
   const tlsOptions: TlsOptions = {
     ...context,
     requestCert: demandsCertificate(config),
     rejectUnauthorized: demandsCertificate(config),
-    ALPNProtocols: endpoint === "peer" ? ["http/1.1"] : ["h2", "http/1.1"],
+    // Of `ALPNProtocols` each socket would keep a copy, and with it 64 KiB of Node's pool.
+    ALPNCallback: ({ protocols }) => spoken.find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: lateHandshakes.nodeTimeoutMs,
     noDelay: true,
   };

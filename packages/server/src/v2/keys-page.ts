@@ -1,4 +1,5 @@
 import { ApiError, apiError } from "@kvorum/api";
+import { lastingCopy, utf8 } from "@kvorum/base";
 import { writeApart } from "../http/write-apart.js";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
@@ -114,9 +115,9 @@ export class KeysPage {
     for (const event of early) take(event);
   }
 
-  /** The watches of an event are told one after the other. */
+  /** The watches of an event are told one after the other; one that has stalled keeps the line. */
   #sharedLineOf(event: V2Event): Buffer {
-    if (this.#told?.event !== event) this.#told = { event, line: Buffer.from(lineOf(event)) };
+    if (this.#told?.event !== event) this.#told = { event, line: lastingCopy(utf8(lineOf(event))) };
     return this.#told.line;
   }
 

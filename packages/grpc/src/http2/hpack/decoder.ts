@@ -3,6 +3,8 @@ import { DynamicTable, ENTRY_OVERHEAD_BYTES } from "./dynamic-table.js";
 import { huffmanDecode } from "./huffman.js";
 import { STATIC_TABLE, STATIC_TABLE_END } from "./static-table.js";
 
+const NO_BLOCK: Buffer = Buffer.alloc(0);
+
 /** Names and values in turn: [name, value, name, value, ...]; one character a byte. */
 export type FieldList = readonly string[];
 
@@ -24,7 +26,7 @@ export class HpackDecoder {
   readonly #table: DynamicTable;
   readonly #tableBytesMax: number;
   readonly #listBytesMax: number;
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes = NO_BLOCK;
   #offset = 0;
   #end = 0;
 
@@ -64,6 +66,8 @@ export class HpackDecoder {
       // What is too long is dropped at once, so a small block can't grow into a large list.
       if (listBytes > this.#listBytesMax) fields.length = 0;
     }
+    // It is part of all that was read with it, and the connection may be idle for days.
+    this.#bytes = NO_BLOCK;
     return listBytes > this.#listBytesMax ? undefined : fields;
   }
 
