@@ -207,6 +207,27 @@ async function clusterVersionOf({ endpoint }: ServerProcess): Promise<string> {
   return ((await answer.json()) as { readonly etcdcluster: string }).etcdcluster;
 }
 
+test.each(["its beginning", "a snapshot"])(
+  "another cluster's log from %s on is refused, and the store stays as it was",
+  async (start) => {
+    const often = ["--snapshot-count", start === "a snapshot" ? "3" : "1000"];
+    // Their peer URLs differ, and so do their ids.
+    const [own, other] = [await startKvorum("lmdb"), await startKvorum("lmdb", { args: often })];
+    for (let i = 0; i < 8; i++) await write(own, "k", "own");
+    for (let i = 0; i < 12; i++) await write(other, "k", "other");
+    await Promise.all([own.stop(), other.stop()]);
+    const { dataDir } = own;
+    const args = ["--wal-dir", join(other.dataDir, "member", "wal")];
+    const mixed = await launchKvorum("lmdb", { dataDir, args });
+    onTestFinished(() => mixed.stop("SIGKILL"));
+    await expect.poll(mixed.log).toContain("know none of its members");
+    expect(await mixed.exited).toBe(1);
+    const again = await startKvorum("lmdb", { dataDir });
+    onTestFinished(() => again.stop());
+    expect(await read(again, "k")).toBe("own");
+  },
+);
+
 test("a log whose last write is torn is repaired, with a line that says so", async () => {
   const node = await startKvorum("memory");
   await write(node, "whole", "v");

@@ -1,6 +1,8 @@
 // Starts whose engine and log don't belong together. All throw StorageError.
-import { type Backend, REPLACE_MEMBER } from "@kvorum/backends";
-import type { FileSystem } from "@kvorum/base";
+import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
+import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
+import { decodeConfChange, EntryType } from "@kvorum/raft";
+import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -51,7 +53,7 @@ export async function refuseOtherLog(
   if (walDirectory === dataDirPaths(path).walDirectory) return;
   if (position.term !== FOUNDING_TERM || snapshots.some(({ term }) => term === FOUNDING_TERM))
     return;
-  if (!(await hasRevisions(backend))) return;
+  if (!(await hasRecords(backend, "key"))) return;
   throw new StorageError(
     "EXISTS",
     `${path} was restored from a snapshot, but the log in ${walDirectory} is from before that. ` +
@@ -60,10 +62,41 @@ export async function refuseOtherLog(
   );
 }
 
-async function hasRevisions(backend: Backend): Promise<boolean> {
+/**
+ * The entries of another cluster's log would be applied to the store. A store remembers all members
+ * that it ever had, so it must know one of those that its log names.
+ */
+export async function refuseForeignLog(
+  { path, walDirectory }: DataDirPaths,
+  backend: Backend,
+  log: OpenedRaftLog,
+): Promise<void> {
+  const named = firstMembersOf(log);
+  const knows = (id: MemberId): boolean =>
+    (backend.get("members", utf8(hexId(id))) ?? backend.get("members_removed", utf8(hexId(id)))) !==
+    undefined;
+  if (named.length === 0 || [log.memberId, ...named].some(knows)) return;
+  if (!(await hasRecords(backend, "members"))) return;
+  throw new StorageError(
+    "EXISTS",
+    `the log in ${walDirectory} is of cluster ${hexId(log.clusterId)}, and the data in ${path} know ` +
+      "none of its members. Name the log of these data with --wal-dir. Nothing of it was applied.",
+    { path: walDirectory },
+  );
+}
+
+/** Those where it begins: of its snapshot, or the founder that its first entry adds. */
+function firstMembersOf({ confState, entries: [first] }: OpenedRaftLog): readonly MemberId[] {
+  if (confState !== undefined && confState.voters.length > 0) return confState.voters;
+  if (first?.index !== 1 || first.type !== EntryType.ConfChange) return [];
+  const change = decodeConfChange(first.type, first.data);
+  return change !== undefined && "nodeId" in change ? [change.nodeId] : [];
+}
+
+async function hasRecords(backend: Backend, bucket: Bucket): Promise<boolean> {
   const view = await backend.view();
   try {
-    for await (const _ of view.scan("key")) return true;
+    for await (const _ of view.scan(bucket)) return true;
     return false;
   } finally {
     await view.close();

@@ -18,7 +18,7 @@ import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
-import { refuseLostLog, refuseOldLog, refuseOtherLog } from "./lost-parts.js";
+import { refuseForeignLog, refuseLostLog, refuseOldLog, refuseOtherLog } from "./lost-parts.js";
 import { removeLeftovers, removeTemporary } from "./remove-leftovers.js";
 import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
@@ -146,6 +146,7 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
       start: startFor(snapshots, position),
       applied: position.index,
     });
+    await refuseForeignLog(dataDir, backend, found);
     const log = options.forceNewCluster
       ? await forceNewCluster(found, { consistentIndex: position.index, logger })
       : found;
