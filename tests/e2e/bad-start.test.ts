@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -218,10 +218,16 @@ test.each(["its beginning", "a snapshot"])(
     await Promise.all([own.stop(), other.stop()]);
     const { dataDir } = own;
     const args = ["--wal-dir", join(other.dataDir, "member", "wal")];
+    const received = join(dataDir, "member/snap/db-00000000000001000.received");
+    writeFileSync(received, "");
     const mixed = await launchKvorum("lmdb", { dataDir, args });
     onTestFinished(() => mixed.stop("SIGKILL"));
     await expect.poll(mixed.log).toContain("know none of its members");
-    expect(await mixed.exited).toBe(1);
+    expect([await mixed.exited, existsSync(received)]).toEqual([1, true]);
+    const shorter = ["--wal-dir", join(dataDir, "member", "wal")];
+    await expect(startKvorum("lmdb", { dataDir: other.dataDir, args: shorter })).rejects.toThrow(
+      "is this member's log",
+    );
     const again = await startKvorum("lmdb", { dataDir });
     onTestFinished(() => again.stop());
     expect(await read(again, "k")).toBe("own");

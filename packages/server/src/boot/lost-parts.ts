@@ -3,6 +3,7 @@ import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";
 import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
+import type { MemberOptions } from "../member-options.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import type { Position } from "../storage/position.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -64,7 +65,7 @@ export async function refuseOtherLog(
 
 /**
  * The entries of another cluster's log would be applied to the store. A store remembers all members
- * that it ever had, so it must know one of those that its log names.
+ * since its cluster was founded or restored, so it must know one of those that its log names.
  */
 export async function refuseForeignLog(
   { path, walDirectory }: DataDirPaths,
@@ -83,6 +84,17 @@ export async function refuseForeignLog(
       "none of its members. Name the log of these data with --wal-dir. Nothing of it was applied.",
     { path: walDirectory },
   );
+}
+
+/**
+ * Another member's log that is too short for the store, or begins too late, looks like damage. Adds a
+ * word of that to such an error, where --wal-dir names the log; returns others as they are.
+ */
+export function doubtingLog({ walDir }: Pick<MemberOptions, "walDir">, error: unknown): unknown {
+  const isOfFiles = error instanceof StorageError && ["CORRUPT", "NOT_FOUND"].includes(error.code);
+  if (!walDir || !isOfFiles) return error;
+  const message = `${error.message} (First make sure that ${walDir} is this member's log.)`;
+  return new StorageError(error.code, message, error);
 }
 
 /** Those where it begins: of its snapshot, or the founder that its first entry adds. */

@@ -108,6 +108,18 @@ describe("a store that engine.json does not name", () => {
     expect(files.existsSync(at(HALF))).toBe(false);
   });
 
+  test("stays when the disk is full and somebody's engine has found no data", async () => {
+    files.renameSync(at("db"), at(OTHER));
+    files.mkdirSync(at("db"));
+    files.writeFileSync(at("engine.json"), '{"engine":"own","version":1}');
+    const open: typeof engine.open = async ({ directory }) => {
+      files.writeFileSync(join(directory, "new"), "");
+      throw new BackendError("NO_SPACE", "full");
+    };
+    await expect(start({ engine: { ...engine, name: "own", open } })).rejects.toThrow("full");
+    expect(files.existsSync(at(OTHER))).toBe(true);
+  });
+
   test("is left to the operator when it is a link", async () => {
     fill("../disk");
     files.symlinkSync(at("../disk"), at(OTHER));

@@ -18,7 +18,13 @@ import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
-import { refuseForeignLog, refuseLostLog, refuseOldLog, refuseOtherLog } from "./lost-parts.js";
+import {
+  doubtingLog,
+  refuseForeignLog,
+  refuseLostLog,
+  refuseOldLog,
+  refuseOtherLog,
+} from "./lost-parts.js";
 import { removeLeftovers, removeTemporary } from "./remove-leftovers.js";
 import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
@@ -43,15 +49,22 @@ export interface OpenedDisk {
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
+  let empty: string | undefined;
+  const isEmpty = async (path: string) => (await filesOfStore(options.fs, path)).length === 0;
   try {
-    return await withDataDir(options, (dataDir) => openParts(options, dataDir));
+    return await withDataDir(options, async (dataDir) => {
+      if (await isEmpty(dataDir.engineDirectory)) empty = dataDir.engineDirectory;
+      return openParts(options, dataDir);
+    });
   } catch (error) {
-    if ((error as { readonly code?: unknown }).code !== "NO_SPACE") throw error;
+    if ((error as { readonly code?: unknown }).code !== "NO_SPACE")
+      throw doubtingLog(options, error);
     // Taken anew: the first try may have made a received store the member's.
     return await withDataDir(options, async (dataDir) => {
       const path = dataDir.engineDirectory;
-      const hasFiles = (await filesOfStore(options.fs, path)).length > 0;
-      if (!hasFiles || !(await removeLeftovers(options, dataDir, [path]))) throw error;
+      // Beside a store that had no data, another may be all there is.
+      const hadData = path !== empty && !(await isEmpty(path));
+      if (!hadData || !(await removeLeftovers(options, dataDir, [path]))) throw error;
       return openParts(options, dataDir);
     });
   }
@@ -138,8 +151,6 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
       backend = built.backend;
       engineDirectory = built.directory;
     }
-    // The log doesn't know of the others: their leader sends them again, if they are still needed.
-    await removeReceived(place, { upTo: Number.MAX_SAFE_INTEGER, except: engineDirectory });
     const position = positionOf(backend);
     found = await openRaftLog(options, {
       walDir: dataDir.walDirectory,
@@ -147,6 +158,8 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
       applied: position.index,
     });
     await refuseForeignLog(dataDir, backend, found);
+    // The log doesn't know of the others: their leader sends them again, if they are still needed.
+    await removeReceived(place, { upTo: Number.MAX_SAFE_INTEGER, except: engineDirectory });
     const log = options.forceNewCluster
       ? await forceNewCluster(found, { consistentIndex: position.index, logger })
       : found;

@@ -13,9 +13,9 @@ export type StorageErrorCode =
   | "FOREIGN_DATA"; // the data dir belongs to a real etcd
 
 export interface StorageErrorDetails {
-  readonly path?: string;
+  readonly path?: string | undefined;
   /** Where in the file, in bytes from its start. */
-  readonly offsetBytes?: number;
+  readonly offsetBytes?: number | undefined;
   readonly cause?: unknown;
 }
 
