@@ -11,12 +11,13 @@ import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/r
  */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-const rounds = Number(process.env.KVORUM_INSTALL_ROUNDS ?? 1);
 const engines = (process.env.KVORUM_INSTALL_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const SECONDS_PER_ROUND_MAX = 300;
 const PUTS = 30;
 
-for (const engine of engines) {
+for (const [i, engine] of engines.entries()) {
+  // In a second round another member is away, after a snapshot was sent; the seed says on which engine.
+  const rounds = Number(process.env.KVORUM_INSTALL_ROUNDS ?? (i === seed % engines.length ? 2 : 1));
   test(
     `interrupted snapshot installs on ${engine} lead to the leader's content (seed ${seed})`,
     async () => {

@@ -49,7 +49,7 @@ export function latin1ToBytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** The UTF-8 bytes of `text`; few stand in Node's pool. */
+/** The UTF-8 bytes of `text`. A short result stands in Node's pool; see `lastingCopy`. */
 export function utf8(text: string): Buffer {
   return Buffer.from(text, "utf8");
 }

@@ -175,3 +175,13 @@ export const defaultLimits: TransportLimits = {
   feedHighBytes: 2 * MIB,
   requestBodyBytesMax: 16 * MIB,
 };
+
+/** When a stream's queue copies its pieces. Source: Node's pool and its reads have 64 KiB. */
+export const backedUp = {
+  /** So many wait as they came, and hold 1 MiB at most. */
+  pieces: 16,
+  /** A piece of this length or more holds at most 16 times as much, and is not copied. */
+  shortBytes: 4096,
+  /** Of the queue's own memory, taken at once. */
+  ownBytes: 16_384,
+} as const;

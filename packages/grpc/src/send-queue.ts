@@ -1,13 +1,10 @@
 import type { Output } from "./http2/output.js";
+import { backedUp } from "./limits.js";
 import type { MessagePart } from "./types.js";
 
 /** Fewer pieces that are gone are not worth moving the others; half of all at least, or it adds up. */
 const COMPACT_MIN = 256;
 
-/** From so many waiting pieces on, short ones are copied. */
-const BACKED_UP_PIECES = 16;
-const SHORT_BYTES = 4096;
-const OWN_BYTES = 4 * SHORT_BYTES;
 const NO_ROOM = Buffer.alloc(0);
 
 /**
@@ -26,8 +23,9 @@ export class SendQueue {
 
   push(piece: MessagePart): void {
     if (piece.length === 0) return;
-    const isBackedUp = this.#pieces.length - this.#first >= BACKED_UP_PIECES;
-    const isCopied = isBackedUp && piece.length < SHORT_BYTES && piece instanceof Uint8Array;
+    const isBackedUp = this.#pieces.length - this.#first >= backedUp.pieces;
+    const isCopied =
+      isBackedUp && piece.length < backedUp.shortBytes && piece instanceof Uint8Array;
     this.#pieces.push(isCopied ? this.#copyOf(piece) : piece);
     this.bytes += piece.length;
   }
@@ -60,7 +58,7 @@ export class SendQueue {
   }
 
   #copyOf(piece: Uint8Array): Buffer {
-    if (this.#room.length < piece.length) this.#room = Buffer.allocUnsafeSlow(OWN_BYTES);
+    if (this.#room.length < piece.length) this.#room = Buffer.allocUnsafeSlow(backedUp.ownBytes);
     const copy = this.#room.subarray(0, piece.length);
     this.#room = this.#room.subarray(piece.length);
     copy.set(piece);

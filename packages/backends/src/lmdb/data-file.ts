@@ -38,7 +38,7 @@ export async function currentDataFile(directory: string): Promise<string> {
   return current;
 }
 
-/** Removes all data files but the current one. Look at its roots first: it may be half of a copy. */
+/** Removes all data files but the current one. Call it once that was checked: it may be half a copy. */
 export async function removeOlderData(directory: string): Promise<void> {
   for (const older of (await dataFiles(directory)).slice(0, -1)) await removeData(older);
 }
