@@ -12,7 +12,7 @@ import type { LiveFiles } from "./version-edit.js";
 /**
  * LevelDB replays its logs at open and silently skips what is damaged or missing, so commits that
  * were acknowledged would be gone without a word. This looks first. LevelDB then drops a last commit
- * that is not whole, as a whole, and keeps those before it.
+ * that is not whole, as a whole, and keeps those before it. The loss of the newest log can't be seen.
  * @throws BackendError "CORRUPT"
  */
 export async function verifyLogs(directory: string, live: LiveFiles): Promise<void> {

@@ -1,4 +1,4 @@
-// Starts whose engine and log don't belong together. All throw StorageError.
+// Starts whose engine and log don't belong together, and their StorageErrors.
 import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";
@@ -66,6 +66,7 @@ export async function refuseOtherLog(
 /**
  * The entries of another cluster's log would be applied to the store. A store remembers all members
  * since its cluster was founded or restored, so it must know one of those that its log names.
+ * @throws StorageError "EXISTS"
  */
 export async function refuseForeignLog(
   { path, walDirectory }: DataDirPaths,

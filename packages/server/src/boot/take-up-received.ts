@@ -72,7 +72,11 @@ async function newestReceived(
   return undefined;
 }
 
-/** Makes the received store the member's, and removes the one before it, which must be closed. */
+/**
+ * Makes the received store the member's, and removes the one before it, which must be closed.
+ * @returns it, open; the caller closes it
+ * @throws what `buildFromReceived` and `adopt` throw; nothing stays open then
+ */
 export async function takeUpReceived(place: InstallPlace, index: LogIndex): Promise<BuiltStore> {
   const built = await buildFromReceived(place, index);
   try {

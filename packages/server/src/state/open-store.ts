@@ -22,7 +22,7 @@ import { minLeaseTtlSecondsOf } from "../timing.js";
 import { Alarms } from "./alarms.js";
 import { isDamage } from "./is-damage.js";
 
-const LOST_REVISIONS = `revisions that were never compacted are missing, so keys may be; ${REPLACE_MEMBER}`;
+const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPLACE_MEMBER}`;
 
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 
