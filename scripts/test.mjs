@@ -1,8 +1,13 @@
 // `npm test`: installs, builds, lints, and runs every test; `npm test -- packages/raft` runs some.
 import { join } from "node:path";
 import { root, run, setup } from "./setup.mjs";
+import { leftOutOf } from "./test-sample.mjs";
 
 await setup({ engines: ["sqlite"], wanted: ["rocksdb"] });
 const bin = (name) => join(root, "node_modules", ".bin", name);
 run(bin("biome"), ["check", "."]);
-run(bin("vitest"), ["run", ...process.argv.slice(2)]);
+const sample = process.env.KVORUM_TEST_SAMPLE;
+const leftOut = sample ? leftOutOf(sample) : [];
+for (const path of leftOut) console.log(`skipped: ${path} is not in the sample ${sample}`);
+const excluded = leftOut.map((path) => `--exclude=${path}`);
+run(bin("vitest"), ["run", ...excluded, ...process.argv.slice(2)]);

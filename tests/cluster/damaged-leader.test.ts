@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
 import { kv, put, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 
 /** A leader whose files are damaged while it runs, and a follower that needs a snapshot. */
 
@@ -24,7 +25,7 @@ async function damageMark(dataDir: string): Promise<number> {
   return count;
 }
 
-test.each(["lmdb", "sqlite"])(
+test.each(sampleOf(["lmdb", "sqlite"]))(
   "a leader on %s that can't send its store lets another member do so",
   async (engine) => {
     const cluster = await TestCluster.start({

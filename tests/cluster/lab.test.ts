@@ -14,6 +14,7 @@ import {
 } from "../support/cluster-certificates.js";
 import { findOnPath, scratchDirectory } from "../support/processes.js";
 import { kv, put } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /**
@@ -113,10 +114,10 @@ async function fill(cluster: TestCluster, theirs: Client, ours: Client): Promise
 
 describe("the lab", () => {
   const needsOpenssl = testUnless(whyNoCertificates());
-  for (const engines of [
+  for (const engines of sampleOf([
     ["lmdb", "lmdb", "lmdb"],
     ["lmdb", "leveldb", "sqlite"],
-  ]) {
+  ])) {
     needsOpenssl(`on ${engines.join(", ")}`, () => runLab(engines), TEST_TIMEOUT_MS);
   }
 });

@@ -9,6 +9,7 @@ import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
 import type { ClusterMember, Program } from "../support/cluster-member.js";
 import { hex, plain } from "../support/compare-responses.js";
 import { kv, lease, maintenance, range } from "../support/rpc.js";
+import { sampleOf, sampleSize } from "../support/sample.js";
 
 /**
  * Members whose bounds are so low that a small store goes the ways of a large one: checkpoints, replies
@@ -18,12 +19,15 @@ import { kv, lease, maintenance, range } from "../support/rpc.js";
  */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-const rounds = Number(process.env.KVORUM_SMALL_ROUNDS ?? 3);
-const engines = (process.env.KVORUM_SMALL_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
+const rounds = Number(process.env.KVORUM_SMALL_ROUNDS ?? sampleSize({ whole: 3, sample: 1 }));
+const engines =
+  process.env.KVORUM_SMALL_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"], 2);
 
 const MAIN = fileURLToPath(new URL("../../packages/server/dist/main.js", import.meta.url));
 const SMALL_LIMITS = new URL("../support/small-limits.mjs", import.meta.url);
 const ARGS = ["--snapshot-count", "60", "--snapshot-catchup-entries", "20"];
+/** It goes on until a start has had a checkpoint. */
+const ROUNDS_MAX = rounds + 3;
 const ANSWERS = 100;
 const ROUND_MS_MAX = 300_000;
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -99,7 +103,7 @@ test(
       if (member.log.includes("applied snapshot")) seen.snapshots++;
     };
     try {
-      for (let round = 0; round < rounds; round++) {
+      for (let round = 0; round < (seen.startsByCheckpoint > 0 ? rounds : ROUNDS_MAX); round++) {
         const victim = small[round % small.length]!;
         load.start();
         watches.start(small);
@@ -130,5 +134,5 @@ test(
     console.log(report);
     expect(Math.min(report.startsByCheckpoint, report.lists, report.events)).toBeGreaterThan(0);
   },
-  (1 + rounds) * ROUND_MS_MAX,
+  (1 + ROUNDS_MAX) * ROUND_MS_MAX,
 );

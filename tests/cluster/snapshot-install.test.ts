@@ -4,6 +4,7 @@ import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/clu
 import { PeerNetwork } from "../support/cluster-network.js";
 import { runInstallRounds } from "../support/install-rounds.js";
 import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.js";
+import { sampleOf, sampleSize } from "../support/sample.js";
 
 /**
  * Followers that take snapshots of the leader under load and are killed meanwhile, on each engine.
@@ -11,13 +12,15 @@ import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/r
  */
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-const engines = (process.env.KVORUM_INSTALL_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
+const engines =
+  process.env.KVORUM_INSTALL_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"]);
 const SECONDS_PER_ROUND_MAX = 300;
 const PUTS = 30;
 
 for (const [i, engine] of engines.entries()) {
   // In a second round another member is away, after a snapshot was sent; the seed says on which engine.
-  const rounds = Number(process.env.KVORUM_INSTALL_ROUNDS ?? (i === seed % engines.length ? 2 : 1));
+  const usual = sampleSize({ whole: i === seed % engines.length ? 2 : 1, sample: 1 });
+  const rounds = Number(process.env.KVORUM_INSTALL_ROUNDS ?? usual);
   test(
     `interrupted snapshot installs on ${engine} lead to the leader's content (seed ${seed})`,
     async () => {

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { kv, put, Rpc, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /** Starts that can't succeed say why and change nothing; others are not disturbed. */
@@ -101,37 +102,40 @@ test("a process that may open few files ends", async () => {
   expect(code).toBe(1);
 });
 
-describe.each(["lmdb", "leveldb", "sqlite", "memory"])("a data directory of %s", (engine) => {
-  const another = engine === "lmdb" ? "sqlite" : "lmdb";
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
+  "a data directory of %s",
+  (engine) => {
+    const another = engine === "lmdb" ? "sqlite" : "lmdb";
 
-  test("belongs to one process, one engine and one address at a time", async () => {
-    let node = await startKvorum(engine);
-    try {
-      await write(node, "k", "v");
-      expect(await refusal(engine, node.dataDir)).toMatch(
-        /"fatal".*another process uses this data directory/,
-      );
-      const port = Number(node.endpoint.split(":")[1]);
-      expect(await refusal(engine, `${node.dataDir}-2`, port)).toMatch(
-        /"fatal".*"listener failed".*EADDRINUSE/,
-      );
-      expect(await read(node, "k")).toBe("v");
+    test("belongs to one process, one engine and one address at a time", async () => {
+      let node = await startKvorum(engine);
+      try {
+        await write(node, "k", "v");
+        expect(await refusal(engine, node.dataDir)).toMatch(
+          /"fatal".*another process uses this data directory/,
+        );
+        const port = Number(node.endpoint.split(":")[1]);
+        expect(await refusal(engine, `${node.dataDir}-2`, port)).toMatch(
+          /"fatal".*"listener failed".*EADDRINUSE/,
+        );
+        expect(await read(node, "k")).toBe("v");
 
-      await node.stop();
-      const message = await refusal(another, node.dataDir);
-      expect(message).toContain(`holds data of the storage engine \\"${engine}\\"`);
-      expect(message).toContain(`--backend ${engine}`);
+        await node.stop();
+        const message = await refusal(another, node.dataDir);
+        expect(message).toContain(`holds data of the storage engine \\"${engine}\\"`);
+        expect(message).toContain(`--backend ${engine}`);
 
-      node = await startKvorum(engine, { dataDir: node.dataDir });
-      expect(await read(node, "k")).toBe("v");
-    } finally {
-      await node.stop();
-    }
-  });
-});
+        node = await startKvorum(engine, { dataDir: node.dataDir });
+        expect(await read(node, "k")).toBe("v");
+      } finally {
+        await node.stop();
+      }
+    });
+  },
+);
 
 // Engines see nothing of the log; one that keeps its data and one that doesn't stand for all.
-test.each(["lmdb", "memory"])(
+test.each(sampleOf(["lmdb", "memory"]))(
   "a log of %s that is damaged in the middle is refused, and left as it is",
   async (engine) => {
     const node = await startKvorum(engine);
@@ -182,7 +186,7 @@ function recordAfter(segment: Buffer, offset: number): number {
   return at;
 }
 
-describe.each(["lmdb", "sqlite"])("in %s, which checks no keys,", (engine) => {
+describe.each(sampleOf(["lmdb", "sqlite"]))("in %s, which checks no keys,", (engine) => {
   test.each([
     ["auth", "authRevision"],
     ["cluster", "clusterVersion"],

@@ -1,10 +1,13 @@
 import { Etcd3, type Watcher } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
+import { sampleOf } from "../support/sample.js";
 
 /** A second foreign client, the npm package etcd3, against a node on each engine. */
 
-describe.each(["lmdb", "leveldb", "sqlite", "memory"])("etcd3 on %s", (engine) => {
+const ENGINES = sampleOf(["lmdb", "leveldb", "sqlite", "memory"]);
+
+describe.each(ENGINES)("etcd3 on %s", (engine) => {
   let node: ServerProcess;
   let client: Etcd3;
 
@@ -138,7 +141,7 @@ describe.each(["lmdb", "leveldb", "sqlite", "memory"])("etcd3 on %s", (engine) =
   });
 });
 
-describe.each(["lmdb", "leveldb", "sqlite", "memory"])("an etcd3 watcher on %s", (engine) => {
+describe.each(ENGINES)("an etcd3 watcher on %s", (engine) => {
   test("goes on over a restart of the node and misses nothing", async () => {
     const node = await startKvorum(engine);
     const client = new Etcd3({ hosts: node.endpoint });

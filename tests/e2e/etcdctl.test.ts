@@ -12,6 +12,7 @@ import {
   startEtcd,
   startKvorum,
 } from "../support/processes.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /** The real etcdctl against a node on each engine. */
@@ -25,7 +26,7 @@ const needsEtcd = testUnless(
 );
 const env = { ...process.env, ETCDCTL_API: "3" };
 
-describe.each(["lmdb", "leveldb", "sqlite"])("etcdctl on %s", (engine) => {
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engine) => {
   let node: ServerProcess;
 
   beforeAll(async () => {

@@ -10,6 +10,7 @@ import {
   startKvorum,
 } from "../support/processes.js";
 import { kv, put, Rpc, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /** The data directory of one program given to the other: refused, and as good as before. */
@@ -50,7 +51,7 @@ function contentOf(directory: string): Map<string, string> {
 }
 
 describe("a data directory", () => {
-  for (const engine of ["lmdb", "leveldb", "sqlite"]) {
+  for (const engine of sampleOf(["lmdb", "leveldb", "sqlite"])) {
     needsEtcd(`of Kvorum on ${engine} is refused by etcd`, async () => {
       const dataDir = join(scratchDirectory("foreign"), "data");
       await writeAndStop(await startKvorum(engine, { dataDir }));

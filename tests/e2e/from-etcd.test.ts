@@ -12,6 +12,7 @@ import {
   startKvorum,
 } from "../support/processes.js";
 import { deleteRange, kv, maintenance, put, Rpc, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /** A snapshot of the real etcd, restored into each engine and served with the same hash. */
@@ -47,7 +48,7 @@ describe("a snapshot of the real etcd", () => {
   });
   afterAll(() => real?.stop());
 
-  for (const engine of ["lmdb", "leveldb", "sqlite"]) {
+  for (const engine of sampleOf(["lmdb", "leveldb", "sqlite"])) {
     needsEtcd(`is restored into ${engine} and served, hash for hash`, async () => {
       const dataDir = join(scratchDirectory("restored"), "data");
       const peer = "http://127.0.0.1:1";

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect } from "vitest";
 import { KillLoad } from "../support/kill-load.js";
 import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.js";
 import { kv, put, Rpc } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 import { checkStore } from "../support/store-check.js";
 import { WriteHistory } from "../support/write-history.js";
@@ -38,59 +39,68 @@ function useDisk(): string {
   return disk;
 }
 
-describe.each(["lmdb", "leveldb", "sqlite", "memory"])("a full disk under %s", (engine) => {
-  const disk = useDisk();
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
+  "a full disk under %s",
+  (engine) => {
+    const disk = useDisk();
 
-  needsRoot("ends the node, which loses nothing acknowledged and goes on with space", async () => {
-    const ballast = join(disk, "ballast");
-    execFileSync("fallocate", ["-l", String(BALLAST_BYTES), ballast]);
-    const dataDir = join(disk, "data");
-    const history = new WriteHistory();
+    needsRoot(
+      "ends the node, which loses nothing acknowledged and goes on with space",
+      async () => {
+        const ballast = join(disk, "ballast");
+        execFileSync("fallocate", ["-l", String(BALLAST_BYTES), ballast]);
+        const dataDir = join(disk, "data");
+        const history = new WriteHistory();
 
-    const node = await startKvorum(engine, { dataDir });
-    const rpc = new Rpc(node.endpoint);
-    const load = new KillLoad({
-      ...{ rpc, history, round: 0, valueBytes: VALUE_BYTES },
-      prng: createPrng(1),
-    });
-    const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);
-    const code = await node.exited;
-    clearTimeout(timer);
-    rpc.close();
-    await load.stop();
-    expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
-    // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
-    const { signalCode } = node.process;
-    if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
-    expect(code === 1 || ["SIGABRT", "SIGBUS", "SIGSEGV"].includes(signalCode ?? "")).toBe(true);
-    expect(history.acknowledged).toBeGreaterThan(50);
+        const node = await startKvorum(engine, { dataDir });
+        const rpc = new Rpc(node.endpoint);
+        const load = new KillLoad({
+          ...{ rpc, history, round: 0, valueBytes: VALUE_BYTES },
+          prng: createPrng(1),
+        });
+        const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);
+        const code = await node.exited;
+        clearTimeout(timer);
+        rpc.close();
+        await load.stop();
+        expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
+        // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
+        const { signalCode } = node.process;
+        if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
+        expect(code === 1 || ["SIGABRT", "SIGBUS", "SIGSEGV"].includes(signalCode ?? "")).toBe(
+          true,
+        );
+        expect(history.acknowledged).toBeGreaterThan(50);
 
-    // While the disk is full a start fails as clearly, or serves what is there.
-    const again = await launchKvorum(engine, { dataDir });
-    const outcome = await Promise.race([again.serving().then(() => "serves"), again.exited]).catch(
-      () => again.exited,
+        // While the disk is full a start fails as clearly, or serves what is there.
+        const again = await launchKvorum(engine, { dataDir });
+        const outcome = await Promise.race([
+          again.serving().then(() => "serves"),
+          again.exited,
+        ]).catch(() => again.exited);
+        await again.stop();
+        expect(["serves", 1]).toContain(outcome);
+
+        rmSync(ballast);
+        const healed = await startKvorum(engine, { dataDir });
+        const client = new Rpc(healed.endpoint);
+        try {
+          const checked = await checkStore(client, history, undefined);
+          const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
+          const answer = await client.call(kv.put, request);
+          expect(answer.header?.revision).toBe(checked.revision + 1);
+        } catch (error) {
+          throw new Error(`the healed node failed:\n${healed.log()}`, { cause: error });
+        } finally {
+          client.close();
+          await healed.stop();
+        }
+      },
     );
-    await again.stop();
-    expect(["serves", 1]).toContain(outcome);
+  },
+);
 
-    rmSync(ballast);
-    const healed = await startKvorum(engine, { dataDir });
-    const client = new Rpc(healed.endpoint);
-    try {
-      const checked = await checkStore(client, history, undefined);
-      const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
-      const answer = await client.call(kv.put, request);
-      expect(answer.header?.revision).toBe(checked.revision + 1);
-    } catch (error) {
-      throw new Error(`the healed node failed:\n${healed.log()}`, { cause: error });
-    } finally {
-      client.close();
-      await healed.stop();
-    }
-  });
-});
-
-describe.each(["lmdb", "leveldb", "sqlite"])(
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))(
   "half of a leader's snapshot that fills the disk",
   (engine) => {
     const disk = useDisk();

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { runKillRounds } from "../support/kill-rounds.js";
+import { sampleSize } from "../support/sample.js";
 
 /**
  * Nodes that are killed under load lose nothing that they acknowledged. More rounds, and a seed
@@ -15,7 +16,9 @@ const engines = only === undefined ? ["lmdb", "leveldb", "sqlite", "memory"] : [
 
 for (const engine of engines) {
   // What the memory engine adds is little: its starts replay the whole log.
-  const count = Number(rounds ?? (engine === "memory" ? 4 : 10));
+  const count = Number(
+    rounds ?? sampleSize(engine === "memory" ? { whole: 4, sample: 2 } : { whole: 10, sample: 4 }),
+  );
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,
     async () => {

@@ -10,6 +10,7 @@ import { promoted } from "../support/cluster-faults.js";
 import { canCutPower, PowerDisk } from "../support/power-disk.js";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
 import { kv, maintenance, put, Rpc } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 
 /** What was reported as done is there after a power loss that comes right behind the report. */
 
@@ -17,7 +18,8 @@ const needsPowerDisk = test.runIf(canCutPower());
 const PUTS = 60;
 const VALUE_BYTES = 100_000;
 /** More engines than the usual ones: KVORUM_POWER_BACKENDS=rocksdb. */
-const ENGINES = (process.env.KVORUM_POWER_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
+const ENGINES =
+  process.env.KVORUM_POWER_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"]);
 
 function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));

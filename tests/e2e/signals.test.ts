@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.js";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";
+import { sampleOf } from "../support/sample.js";
 
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
 
@@ -34,7 +35,7 @@ function lines(node: ServerProcess): Record<string, unknown>[] {
 
 const messages = (node: ServerProcess) => lines(node).map(({ msg }) => msg);
 
-describe.each(["lmdb", "leveldb", "sqlite", "memory"])("on %s", (engine) => {
+describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))("on %s", (engine) => {
   test.each([
     ["SIGTERM", "terminated"],
     ["SIGINT", "interrupt"],

@@ -11,14 +11,17 @@ import { endsEtcd } from "../support/ends-etcd.js";
 import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
 import { maintenance, Rpc } from "../support/rpc.js";
+import { sampleSize } from "../support/sample.js";
 import { testUnless } from "../support/skip.js";
 
 /**
  * The same random requests to a Kvorum node on each engine and to a real etcd: every response and
- * every error must be equal, field by field. The engines together answer at least 50,000 a run.
+ * every error must be equal, field by field. In a whole run the engines together answer 50,000.
  */
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
-const OPS = Number(process.env.KVORUM_DIFFERENTIAL_OPS ?? 17_000);
+const OPS = Number(
+  process.env.KVORUM_DIFFERENTIAL_OPS ?? sampleSize({ whole: 17_000, sample: 2_000 }),
+);
 const TEST_TIMEOUT_MS = 900_000;
 /** Reads that follow each other are sent together. */
 const READS_AT_ONCE = 16;

@@ -15,6 +15,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startEtcd } from "../support/processes.js";
+import { sampleOf } from "../support/sample.js";
 import { enterPage, startServedPage } from "../support/served-page.js";
 
 /** The package as its users get it: packed, or made by npm from a clone, in a folder of its own. */
@@ -131,7 +132,7 @@ describe("the packed package", () => {
     expect(readdirSync(join(folder, "node_modules"))).not.toContain("@kvorum");
   });
 
-  test.each(["node16", "nodenext", "bundler"])(
+  test.each(sampleOf(["node16", "nodenext", "bundler"]))(
     "has types for strict programs: %s",
     async (kind) => {
       cpSync(join(root, "tests", "package", "types.ts.txt"), join(folder, "types.ts"));

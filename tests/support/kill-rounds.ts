@@ -67,7 +67,10 @@ export async function runKillRounds(options: KillRoundsOptions): Promise<KillRou
     let last = "";
     try {
       for (let round = first; round < end; round++) {
-        const moment = round === first && prng.below(2) === 0 ? "start" : drawMoment(prng);
+        const drawn = round === first && prng.below(2) === 0 ? "start" : drawMoment(prng);
+        // Kills of starts alone would leave nothing to lose.
+        const isLastChance = round === options.rounds - 1 && report.moments.start === round;
+        const moment = isLastChance && drawn === "start" ? "load" : drawn;
         last = `round ${round} (${moment})`;
         report.moments[moment]++;
         await directory.round(round, moment);

@@ -1,0 +1,26 @@
+import { createHash } from "node:crypto";
+import { basename } from "node:path";
+import { expect } from "vitest";
+
+/**
+ * CI has twenty minutes, so it runs a sample: fewer rounds, one engine where a scenario is repeated for
+ * each, and a third of the slow files (scripts/test-sample.mjs). KVORUM_TEST_SAMPLE asks for one: any
+ * text, and the same text draws the same sample.
+ */
+const drawn = process.env.KVORUM_TEST_SAMPLE || undefined;
+
+/** How many rounds or requests a random test makes. */
+export function sampleSize(sizes: { readonly whole: number; readonly sample: number }): number {
+  return drawn === undefined ? sizes.whole : sizes.sample;
+}
+
+/** All `cases` of one scenario, as its engines; in a sample `count` of them, others for each file. */
+export function sampleOf<Case>(cases: readonly Case[], count = 1): readonly Case[] {
+  if (drawn === undefined) return cases;
+  const file = basename(expect.getState().testPath ?? "");
+  const first = createHash("sha256").update(`${drawn} ${file}`).digest().readUInt32BE();
+  const taken = cases.filter((_, i) => (first + i) % cases.length < count);
+  const left = JSON.stringify(cases.filter((each) => !taken.includes(each)));
+  console.log(`skipped: ${left} are not in the sample ${drawn}`);
+  return taken;
+}
