@@ -12,6 +12,8 @@ test("0 is the default of 2 GiB, below 0 is off", () => {
   expect(new Quota(0, () => 0).quotaBytes).toBe(limits.quotaBytesDefault);
   expect(limits.quotaBytesDefault).toBe(2 ** 31);
   expect(new Quota(-1, () => 2 ** 50).allows(2 ** 40)).toBe(true);
+  // etcd's alert fires when the size divided by it is above 0.95.
+  expect(new Quota(-1, () => 0).quotaBytes).toBe(-1);
 });
 
 test("the sum must stay below the quota; equality is refused, what costs nothing is not", () => {

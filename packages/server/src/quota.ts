@@ -6,20 +6,19 @@ import { type etcdserverpb, limits } from "@kvorum/api";
  * Checked at the API, and again when the entry is applied. Source: etcd server/storage/quota.go.
  */
 export class Quota {
-  /** Effective bound; 0 when the quota is off. */
+  /** Effective bound; below 0 when the quota is off, since alerts divide by it. */
   readonly quotaBytes: number;
   readonly #sizeBytes: () => number;
 
   /** @param configuredBytes --quota-backend-bytes: 0 is the default of 2 GiB, below 0 is off */
   constructor(configuredBytes: number, sizeBytes: () => number) {
-    this.quotaBytes =
-      configuredBytes < 0 ? 0 : configuredBytes === 0 ? limits.quotaBytesDefault : configuredBytes;
+    this.quotaBytes = configuredBytes === 0 ? limits.quotaBytesDefault : configuredBytes;
     this.#sizeBytes = sizeBytes;
   }
 
   /** Whether a request of this cost may be made; one without cost always may. */
   allows(costBytes: number): boolean {
-    if (costBytes === 0 || this.quotaBytes === 0) return true;
+    if (costBytes === 0 || this.quotaBytes < 0) return true;
     return this.#sizeBytes() + costBytes < this.quotaBytes;
   }
 }

@@ -65,7 +65,8 @@ function statusRow({ endpoint, response }: EndpointStatus): string[] {
     humanBytes(dbSize),
     humanBytes(dbSizeInUse),
     `${100 - usedPercent}%`,
-    humanBytes(response.dbSizeQuota),
+    // As etcdctl shows the -1 of a quota that is off.
+    humanBytes(response.dbSizeQuota < 0 ? 2 ** 64 : response.dbSizeQuota),
     String(response.leader === response.header.memberId),
     String(response.isLearner),
     String(response.raftTerm),

@@ -8,7 +8,7 @@ const ENGINE_FACTOR = 3;
  * writes faster than it does the compactions between them; so it would hold more history than the
  * others ever did, and raise NOSPACE for all. Its reads wait with the entries: so only when these would
  * bring it to the quota.
- * @param quotaBytes 0 for none
+ * @param quotaBytes below 0 for none
  * @param queuedBytes of the entries that wait
  */
 export function outrunsCompactions(

@@ -42,3 +42,13 @@ it("shows each member by its own word, and why one does not answer", async () =>
     },
   });
 });
+
+it("shows no quota where it is off", async () => {
+  const cluster = fakeCluster([
+    { id: 1n, name: "a", status: { dbSizeQuota: -1 }, metrics: () => "" },
+    { id: 2n, name: "b", status: {}, metrics: () => "etcd_server_quota_backend_bytes -1" },
+    { id: 3n, name: "c", status: { dbSizeQuota: 7 }, metrics: () => "" },
+  ]);
+  const { members } = await readMembers(cluster, asker);
+  expect(members.map(({ status }) => status?.quotaBytes)).toEqual([null, null, 7]);
+});

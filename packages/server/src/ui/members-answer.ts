@@ -101,12 +101,13 @@ function memberAnswer({ member, status, figures, readProblem }: Found, leader: b
 
 function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | string) {
   const known = typeof figures === "string" ? undefined : figures;
+  // Only etcd 3.6 and later say it in the status. Below 0 there is none.
+  const quotaBytes = status.dbSizeQuota || (known?.quotaBytes ?? 0);
   const answer: MemberStatus = {
     version: status.version,
     sizeBytes: status.dbSize,
     sizeInUseBytes: status.dbSizeInUse,
-    // Only etcd 3.6 and later say it here.
-    quotaBytes: status.dbSizeQuota || (known?.quotaBytes ?? null),
+    quotaBytes: quotaBytes > 0 ? quotaBytes : null,
     term: status.raftTerm,
     committedIndex: status.raftIndex,
     appliedIndex: status.raftAppliedIndex,
