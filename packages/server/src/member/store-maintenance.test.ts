@@ -3,6 +3,7 @@ import type { Backend } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import type { MemberOptions } from "../member-options.js";
+import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { openContent } from "../testing/open-content.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 
@@ -51,4 +52,27 @@ test("a defragmentation waits for a compaction, and ends at its next step with a
   expect(steps).toBe(2);
   expect(maintenance.isDefragmenting).toBe(false);
   expect(maintenance.defragmentProgress).toBeUndefined();
+});
+
+test("those who ask during a defragmentation share the next, also if it fails", async () => {
+  const clock = new SimulatedClock();
+  const opened = await openContent(clock);
+  const runs: { resolve(): void; reject(error: Error): void }[] = [];
+  const defragment = () => new Promise<void>((resolve, reject) => runs.push({ resolve, reject }));
+  const metrics = { histograms: { backendDefrag: { observe: vi.fn() } } };
+  const maintenance = new StoreMaintenance({
+    member: { clock, logger: recordingLogger(), metrics } as unknown as MemberOptions,
+    opened: { ...opened, backend: { ...opened.backend, defragment } },
+    snapDirectory: "/snap",
+  });
+  const [first, ...later] = [1, 2, 3].map(() => maintenance.defragment());
+  await clock.run(0);
+  expect(runs).toHaveLength(1);
+  runs[0]!.reject(new Error("no room"));
+  await expect(first).rejects.toThrow("no room");
+  await clock.run(0);
+  expect(maintenance.isDefragmenting).toBe(true);
+  runs[1]!.resolve();
+  await Promise.all(later);
+  expect([runs.length, maintenance.isDefragmenting]).toEqual([2, false]);
 });

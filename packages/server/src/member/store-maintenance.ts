@@ -21,7 +21,8 @@ export interface StoreMaintenanceOptions {
 /** What is done to the store as a whole: defragmentation, snapshots, its version. */
 export class StoreMaintenance {
   readonly #options: StoreMaintenanceOptions;
-  #isDefragmenting = false;
+  #running: Promise<void> | undefined;
+  #next: Promise<void> | undefined;
   #progress: DefragmentProgress | undefined;
   #isStopping = false;
   #endWait = (): void => {};
@@ -34,7 +35,7 @@ export class StoreMaintenance {
   }
 
   get isDefragmenting(): boolean {
-    return this.#isDefragmenting;
+    return this.#running !== undefined;
   }
 
   /** Of the defragmentation under way; undefined before the engine has said anything. */
@@ -42,11 +43,28 @@ export class StoreMaintenance {
     return this.#progress;
   }
 
-  /** Gives unused space back; where the engine allows it, requests are served meanwhile. */
-  async defragment(): Promise<void> {
+  /**
+   * Gives unused space back; where the engine allows it, requests are served meanwhile. Those who ask
+   * while one runs share the next, since this one may have begun before their compaction.
+   */
+  defragment(): Promise<void> {
+    if (this.#next !== undefined) return this.#next;
+    const begin = (): Promise<void> => {
+      this.#next = undefined;
+      this.#running = this.#defragment().finally(() => {
+        this.#running = undefined;
+        this.#progress = undefined;
+      });
+      return this.#running;
+    };
+    if (this.#running === undefined) return begin();
+    // A failure is told to those who asked for that one.
+    this.#next = this.#running.then(begin, begin);
+    return this.#next;
+  }
+
+  async #defragment(): Promise<void> {
     const { clock, logger, metrics } = this.#options.member;
-    if (this.#isDefragmenting) throw new Error("a defragmentation of this member is under way");
-    this.#isDefragmenting = true;
     const startMs = clock.nowMs();
     logger.info("starting defragment");
     try {
@@ -58,9 +76,6 @@ export class StoreMaintenance {
     } catch (error) {
       this.#refuseWhenStopping();
       throw error;
-    } finally {
-      this.#isDefragmenting = false;
-      this.#progress = undefined;
     }
     const tookMs = clock.nowMs() - startMs;
     metrics.histograms.backendDefrag.observe(tookMs / 1000);
