@@ -197,10 +197,13 @@ describe("a cluster of three", () => {
     const follower = await cluster.follower();
     const ID = await idOf(leader);
     await settled(() => follower.rpc.call(memberRemove, { ID }));
+    const advice = /"warn".*"data-dir used by this member must be removed"/g;
     expect(await leader.exited).toBe(0);
+    await expect.poll(() => leader.log.match(advice)).toHaveLength(1);
     leader.launch();
     expect(await leader.exited, leader.log.slice(-2_000)).toBe(0);
     expect(leader.log).toContain("the member has been permanently removed from the cluster");
+    expect(leader.log.match(advice)).toHaveLength(1);
     await cluster.forget(leader);
     await cluster.leader();
     await follower.rpc.call(kv.put, put({ key: key("after"), value: key("x") }));

@@ -14,6 +14,8 @@ interface Standing {
 export class MemberLog {
   readonly #options: MemberOptions;
   readonly #ids: { readonly "cluster-id": string; readonly "local-member-id": string };
+  /** Each peer may say so, again and again. */
+  #isRemoved = false;
 
   constructor(
     options: MemberOptions,
@@ -85,6 +87,16 @@ export class MemberLog {
         "exceeded-duration": `${exceededMs.toFixed(3)}ms`,
       },
     );
+  }
+
+  /** The exit status is 0, so these lines are what tells a removal from a stop. */
+  removed(): void {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    const { logger, dataDir } = this.#options;
+    const error = "the member has been permanently removed from the cluster";
+    logger.warn("server error", { error });
+    logger.warn("data-dir used by this member must be removed", { "data-dir": dataDir });
   }
 
   closing(): void {

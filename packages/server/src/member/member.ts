@@ -231,6 +231,7 @@ export class Member {
 
   /** The others answer no more, so calls that wait for them would only hold up the stop. */
   #removed(): void {
+    this.#log.removed();
     this.#parts.options.onRemoved();
     this.#leases.stop();
     this.consensus.refuse();
