@@ -98,6 +98,19 @@ describe("a member that joins a cluster", () => {
     await expect(check(versions)).rejects.toThrow(INCOMPATIBLE);
   });
 
+  test("is told why a member gave no version", async () => {
+    const lines: unknown[] = [];
+    const refuse = () => Promise.reject(new Error("ECONNREFUSED"));
+    const options = {
+      ...optionsWith({ getVersion: refuse, getDowngradeEnabled: refuse }),
+      logger: recordingLogger((_level, ...line) => lines.push(line)),
+    };
+    await expect(checkCompatible(options, [member(1n)], 100)).rejects.toThrow(INCOMPATIBLE);
+    expect(lines).toEqual([
+      ["failed to get version", { address: "http://1", error: "ECONNREFUSED" }],
+    ]);
+  });
+
   test("while a downgrade runs the cluster is one minor version above", async () => {
     await expect(check([undefined, "3.8.0"], { downgrading: true })).resolves.toBe(undefined);
     await expect(check(["3.7.0"], { downgrading: true })).rejects.toThrow(INCOMPATIBLE);

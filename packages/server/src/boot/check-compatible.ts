@@ -1,4 +1,4 @@
-import { hexId } from "@kvorum/base";
+import { hexId, messageOf } from "@kvorum/base";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import { etcdVersion } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
@@ -18,21 +18,24 @@ export async function checkCompatible(
   others: readonly ClusterMember[],
   timeoutMs: number,
 ): Promise<void> {
+  const versionAt = (url: string) =>
+    peerClient.getVersion({ url, timeoutMs }).catch((error: unknown) => {
+      logger.warn("failed to get version", { address: url, error: messageOf(error) });
+      throw error;
+    });
   const versions = await Promise.all(
-    others.map(async (member) => ({
-      member,
-      version: await firstAnswer(member, (url) => peerClient.getVersion({ url, timeoutMs })),
-    })),
+    others.map(async (member) => ({ member, version: await firstAnswer(member, versionAt) })),
   );
   const [lowest, highest] = allowedVersions(
     await isDowngrading(others, (url) => peerClient.getDowngradeEnabled({ url, timeoutMs })),
   );
   let isKnown = false;
   for (const { member, version } of versions) {
-    const found = /^(\d+)\.(\d+)\.\d+/.exec(version?.cluster ?? "");
+    if (version === undefined) continue;
+    const found = /^(\d+)\.(\d+)\.\d+/.exec(version.cluster);
     const fields = {
       "remote-member-id": hexId(member.id),
-      "remote-member-cluster-version": version?.cluster ?? "no answer",
+      "remote-member-cluster-version": version.cluster,
     };
     if (found === null) {
       logger.warn("failed to parse cluster version of remote member", fields);

@@ -27,9 +27,9 @@ export type FlagType =
   | "gates";
 
 /**
- * "ignored" is accepted with a warning, because it means nothing here; "unsupported" is refused as
- * soon as it differs from its default, because its feature is not built. To turn a flag on, delete
- * its `status`.
+ * Once it differs from its default, "ignored" is accepted with a warning, because it means nothing
+ * here, and "unsupported" is refused, because its feature is not built. To turn a flag on, delete its
+ * `status`.
  */
 export type FlagStatus = "supported" | "ignored" | "unsupported";
 

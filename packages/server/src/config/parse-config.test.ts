@@ -169,6 +169,12 @@ describe("values", () => {
     }
   });
 
+  it("does not warn of one that has its default", () => {
+    const result = parse(["--enable-pprof=false"]);
+    if (result.kind !== "run") throw new Error(result.kind);
+    expect(result.notices.filter(({ message }) => message.includes("ignored"))).toEqual([]);
+  });
+
   it("accepts the feature gate that has nothing to do here", () => {
     const result = parse(["--feature-gates=StopGRPCServiceOnDefrag=true"]);
     if (result.kind !== "run") throw new Error(result.kind);

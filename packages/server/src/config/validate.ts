@@ -177,7 +177,7 @@ function checkUnsupported(values: FlagValues, notices: Notice[]): string | undef
     if (flag.status === "unsupported" && values.differs(flag.name)) {
       return notBuilt(`--${flag.name}`, goQuote(flag.default));
     }
-    if (flag.status === "ignored" && flag.deprecated === undefined) {
+    if (flag.status === "ignored" && flag.deprecated === undefined && values.differs(flag.name)) {
       notices.push(ignoredNotice(flag.name));
     }
   }
