@@ -20,6 +20,13 @@ test.each([
   expect(asClientError(failure(status.UNAVAILABLE, text)).isUnsent).toBe(isUnsent);
 });
 
+test("a connection whose route is gone is a broken one", () => {
+  const text =
+    "Received RST_STREAM with code 2 triggered by internal client error: read EHOSTUNREACH";
+  const { code, message, isUnsent } = asClientError(failure(status.INTERNAL, text));
+  expect([code, message, isUnsent]).toEqual(["UNAVAILABLE", "read EHOSTUNREACH", false]);
+});
+
 test("of a failed handshake OpenSSL's reason is left", () => {
   const openssl =
     "804CE703CC7F0000:error:0A00045C:SSL routines:ssl3_read_bytes:" +

@@ -64,6 +64,9 @@ const BROKEN: ReadonlyMap<string, string> = new Map([
   ["CANCELLED Call cancelled", "the server, or a proxy before it, has reset the call"],
 ]);
 
+/** grpc-js knows only ECONNRESET and ETIMEDOUT for a broken connection, not a route that is gone. */
+const SOCKET_FAILED = /^INTERNAL .* triggered by internal client error: ((?:read|write) E[A-Z]+)$/;
+
 /** Node's message of a failed handshake: OpenSSL's, with addresses, source lines and a line break. */
 const OPENSSL = /[0-9A-F]+:error:[0-9A-F]+:SSL routines:[^:]*:([^:]*):[^\n]*\n?/g;
 
@@ -77,7 +80,8 @@ export function asClientError(cause: unknown): ClientError {
   }
   // The channel was replaced. Callers look for a closed client themselves.
   if (cause.details === "Channel closed before call started") return silentError(cause);
-  const broken = BROKEN.get(`${codeName(cause.code)} ${cause.details}`);
+  const text = `${codeName(cause.code)} ${cause.details}`;
+  const broken = BROKEN.get(text) ?? SOCKET_FAILED.exec(text)?.[1];
   if (broken !== undefined) {
     return new ClientError("UNAVAILABLE", broken, { cause, grpcCode: GrpcStatus.UNAVAILABLE });
   }

@@ -79,6 +79,19 @@ test("a stream of renewals is opened again four times a second", async () => {
   }
 });
 
+test("a lease outlives a leader of etcd that is no primary lessor for a moment", async () => {
+  let streams = 0;
+  const endpoint = await server({
+    leaseKeepAlive(stream) {
+      stream.on("error", () => undefined);
+      if (streams++ === 0) stream.emit("error", new Error("not a primary lessor"));
+      else stream.write({ header: headerAt(1), ID: 5n, TTL: 60 });
+    },
+  });
+  const kept = client({ endpoints: [endpoint] }).lease.keepAlive(5n, { ttlSeconds: 60 });
+  expect((await kept[Symbol.asyncIterator]().next()).value).toMatchObject({ TTL: 60 });
+});
+
 test("a watch that is cancelled at once leaves no stream behind", async () => {
   let open = 0;
   const endpoint = await server({

@@ -11,6 +11,17 @@ import type { Transport } from "./transport.js";
 const { LeaseDefinition } = etcdserverpb;
 const KEEP_ALIVE = method(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive);
 
+/**
+ * Errors that end other streams for good, and leave a lease alive: a leader of etcd whose disk stalls
+ * says "not a primary lessor" as UNKNOWN. clientv3 goes on after every error.
+ */
+const MAY_PASS: ReadonlySet<ClientError["code"]> = new Set([
+  "UNKNOWN",
+  "CANCELLED",
+  "DEADLINE_EXCEEDED",
+  "RESOURCE_EXHAUSTED",
+] as const);
+
 export interface KeepListener {
   readonly onResponse: (response: LeaseKeepAliveResponse) => void;
   readonly onEnd: (error: ClientError | undefined) => void;
@@ -166,12 +177,13 @@ export class LeaseKeeper {
     // One lease that the user may not renew ends the stream, and grpc-js drops the answers before it.
     const asked = new Set(this.#asked.takeAll());
     const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
+    const isRefused = isFinal && !MAY_PASS.has(error.code);
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
       const isLate = kept.expiresMs === Number.POSITIVE_INFINITY && now >= kept.dialDeadlineMs;
       const isSuspect = isOfOne && asked.has(kept.id);
       if (isSuspect) this.#suspects.add(kept.id);
-      const isHopeless = isOfOne ? isSuspect && asked.size === 1 : isFinal || isLate;
+      const isHopeless = isOfOne ? isSuspect && asked.size === 1 : isRefused || isLate;
       if (isHopeless) this.#end(kept, error);
       else if (now >= kept.expiresMs) this.#end(kept, undefined);
     }

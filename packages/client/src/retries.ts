@@ -1,6 +1,5 @@
 // When a request that has failed is sent again.
 import { type ClientError, deadlineError } from "./client-error.js";
-import { limits } from "./limits.js";
 
 /**
  * Whether a request may be sent again after it failed. A "read" may whenever its server was
@@ -12,11 +11,6 @@ export type Safety = "read" | "write";
 export function mayRetry(error: ClientError, safety: Safety): boolean {
   if (error.code !== "UNAVAILABLE") return false;
   return error.isUnsent || safety === "read" || error.refusal === "noLeader";
-}
-
-/** A call that reached no server goes on until its time is up. */
-export function isLastTry(error: ClientError, attempt: number): boolean {
-  return !error.isUnsent && attempt >= limits.attemptsMax;
 }
 
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */

@@ -26,7 +26,7 @@ import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
 import { needsLeader } from "./needs-leader.js";
-import { isLastTry, mayRetry, type Safety, whyLate } from "./retries.js";
+import { mayRetry, type Safety, whyLate } from "./retries.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 
 /** Options of a call that is passed on for somebody else. */
@@ -90,9 +90,12 @@ export class Transport {
     let tokenRenewals = 0;
     let refusal: ClientError | undefined;
     for (let attempt = 1; ; attempt++) {
+      // The login may be tried again, whatever the request is.
+      let atStake: Safety = "read";
       try {
         const metadata = await this.#metadata(call);
         token = metadata.get("token")[0]?.toString();
+        atStake = safety;
         return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
         // What grpc-js says of a call that was cancelled here depends on how far it had come.
@@ -106,8 +109,7 @@ export class Transport {
           continue;
         }
         const isElsewhere = call.endpoint === undefined && this.isForAnother(error);
-        if (!mayRetry(error, safety) && !isElsewhere) throw whyLate(error, refusal);
-        if (isLastTry(error, attempt)) throw error;
+        if (!mayRetry(error, atStake) && !isElsewhere) throw whyLate(error, refusal);
         refusal = error;
         await this.#beforeRetry(call, error, attempt);
       }
@@ -124,7 +126,7 @@ export class Transport {
       } catch (cause) {
         const error = asClientError(cause);
         const isPassing = mayRetry(error, "read") || this.isForAnother(error);
-        if (!isPassing || isLastTry(error, attempt)) throw error;
+        if (!isPassing) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -158,7 +160,7 @@ export class Transport {
         }
         const isPassing = mayRetry(error, "read") || this.isForAnother(error);
         const mayWait = this.#hasChoice(call) || (error.isUnsent && call.deadlineMs !== undefined);
-        if (!isPassing || !mayWait || isLastTry(error, attempt)) throw error;
+        if (!isPassing || !mayWait) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -261,6 +263,7 @@ export class Transport {
       deadlineMs: timeoutMs === undefined ? undefined : now + timeoutMs,
       grpcDeadlineMs: timeoutMs === undefined ? undefined : this.clock.wallMs() + timeoutMs,
       dialDeadlineMs: now + this.dialTimeoutMs,
+      failedTries: 0,
     };
   }
 
@@ -271,7 +274,8 @@ export class Transport {
     }
     if (call.metadata.token !== undefined) return metadata;
     const token = await this.#authenticator.token(
-      (method, request) => this.#attempt(method, request, { metadata: new Metadata(), call }),
+      // With the call's demand for a leader: a member that is cut off refuses at once.
+      (method, request) => this.#attempt(method, request, { metadata, call }),
       (promise) => unlessGivenUp(promise, call, this.clock),
     );
     if (token !== undefined) metadata.set("token", token);
@@ -347,8 +351,9 @@ export class Transport {
     });
   }
 
-  /** Waits a little once every endpoint has failed. @throws ClientError when time is up */
+  /** Waits a little once every endpoint has failed. @throws ClientError when time or tries are up */
   async #beforeRetry(call: Call, error: ClientError, attempt: number): Promise<void> {
+    if (!error.isUnsent && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
     const { count } = this.#connections;
     const rounds = call.endpoint === undefined ? attempt / count : attempt;
@@ -380,6 +385,8 @@ interface Call {
   /** The same by the wall clock, which is the one gRPC asks for. */
   readonly grpcDeadlineMs: number | undefined;
   readonly dialDeadlineMs: number;
+  /** Of those that may have reached a server; others go on until the time is up. */
+  failedTries: number;
 }
 
 function grpcOptions(call: Call): GrpcCallOptions {

@@ -121,7 +121,8 @@ export class WatchHub implements WatcherHost {
     }
     const id = this.#nextId++;
     this.#pending.push({ id, watcher });
-    const value = { ...watcher.request, watchId: id };
+    // Without progress the watcher of a quiet key would come back at a revision long compacted.
+    const value = { ...watcher.request, watchId: id, progressNotify: true };
     this.#stream.write({ requestUnion: { $case: "createRequest", value } });
   }
 
@@ -237,6 +238,8 @@ export class WatchHub implements WatcherHost {
     // An event may move it back: etcd 3.4 tells of progress while watchers are still behind.
     if (last !== undefined) request.startRevision = last + 1;
     else request.startRevision = Math.max(request.startRevision, response.header.revision + 1);
+    const isAsked = request.progressNotify || response.watchId === PROGRESS_TO_ALL;
+    if (last === undefined && !isAsked) return;
     watcher.push(response);
     if (!watcher.isFull) return;
     this.#behind.add(watcher);

@@ -346,3 +346,17 @@ test("after a first refusal an ordinary server is asked for many watchers at onc
     .poll(() => [...unanswered].filter((asked) => asked.endsWith("8")))
     .toEqual(["c 1000008"]);
 });
+
+test("a quiet watch comes back at the progress that it was told, and shows none of it", async () => {
+  const starts: number[] = [];
+  const endpoint = await watchServer((created, nth) => {
+    const { stream, request } = created;
+    starts.push(request.startRevision);
+    if (nth > 0) return send(created, [99]);
+    const { watchId, progressNotify } = request;
+    if (progressNotify) stream.write(WatchResponse.create({ header: headerAt(50), watchId }));
+    stream.end();
+  });
+  const { value } = await client(endpoint).watch("k")[Symbol.asyncIterator]().next();
+  expect([value?.header.revision, starts]).toEqual([99, [0, 51]]);
+});
