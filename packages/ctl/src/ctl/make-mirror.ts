@@ -63,7 +63,7 @@ export const makeMirror = ctlVerb({
     const reports = nodeClock.every(REPORT_EVERY_MS, report);
     try {
       // A revision asked for means that the destination has what came before it.
-      const from = flags.rev > 1 ? flags.rev : await mirror.copyAll();
+      const from = flags.rev > 1 ? flags.rev : await mirror.copyAll(context.io.interrupted);
       await mirror.follow(from, context.io.interrupted);
     } finally {
       reports.clear();

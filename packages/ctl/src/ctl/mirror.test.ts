@@ -108,3 +108,20 @@ test("changes wait for a destination that is away", async () => {
   await following;
   expect(onWait).toHaveBeenCalledTimes(2);
 });
+
+test("the first copy waits for it, too, once a page is there", async () => {
+  const names = Array.from({ length: 1_001 }, (_, i) => `paged/${i}`);
+  await Promise.all(names.map((name) => from.kv.put(name, "v")));
+  const away = new ClientError("UNAVAILABLE", "connection refused", { isUnsent: true });
+  const txn = vi.spyOn(to.kv, "txn").mockRejectedValueOnce(away);
+  const mirror = new Mirror({
+    ...{ source: from, destination: to, prefix: "paged/", destinationPrefix: "paged/" },
+    ...{ txnOpsMax: 1_000, onWait: vi.fn() },
+  });
+  const { signal } = new AbortController();
+  await expect(mirror.copyAll(signal)).rejects.toBe(away);
+  const done = {} as never;
+  txn.mockResolvedValueOnce(done).mockRejectedValueOnce(away).mockResolvedValueOnce(done);
+  await mirror.copyAll(signal);
+  expect(mirror.copiedCount).toBe(1_001);
+});

@@ -53,18 +53,26 @@ export class Mirror {
     return this.#copiedCount;
   }
 
-  /** Copies the keys as they are now. @returns the revision from which changes have to follow */
-  async copyAll(): Promise<number> {
+  /**
+   * Copies the keys as they are now. A wrong endpoint fails at once; behind the first page it waits for
+   * either cluster, until `signal` fires.
+   * @returns the revision from which changes have to follow
+   * @throws ClientError of either cluster
+   */
+  async copyAll(signal: AbortSignal): Promise<number> {
     const { kv } = this.#options.source;
     const isAll = this.#prefix.length === 0;
     const rangeEnd = isAll ? FIRST_KEY : prefixEnd(this.#prefix);
     let start = isAll ? FIRST_KEY : this.#prefix;
     let revision = 0;
     for (;;) {
-      const { header, kvs, more } = await kv.get(start, { rangeEnd, limit: PAGE_KEYS, revision });
+      const isFirst = revision === 0;
+      const patience = isFirst ? {} : { signal, timeoutMs: Number.POSITIVE_INFINITY };
+      const page = { rangeEnd, limit: PAGE_KEYS, revision, ...patience };
+      const { header, kvs, more } = await kv.get(start, page);
       // The first page tells the revision that all others are read at.
-      if (revision === 0) revision = header.revision;
-      await this.#apply(kvs);
+      if (isFirst) revision = header.revision;
+      await this.#apply(kvs, isFirst ? undefined : signal);
       const last = kvs.at(-1);
       if (!more || last === undefined) return revision + 1;
       start = Buffer.concat([last.key, FIRST_KEY]);
