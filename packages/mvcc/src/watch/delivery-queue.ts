@@ -56,10 +56,9 @@ export class DeliveryQueue {
 
   /** More than a blocked stream may keep: a full one keeps a short burst, as in etcd. */
   get isOverfull(): boolean {
-    if (!this.isFull) return false;
     const count = this.#batches.length - this.#head;
     const { burstDeliveriesMax, burstBytesMax } = watchLimits;
-    return count > burstDeliveriesMax || this.#counters.pendingBytes > burstBytesMax;
+    return this.isFull && (count > burstDeliveriesMax || this.#bytes > burstBytesMax);
   }
 
   push(recipients: Recipients, batch: Batch): void {

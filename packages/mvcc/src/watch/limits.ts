@@ -28,7 +28,7 @@ export const watchLimits = {
   deliveryBytesMax: 1 << 20,
   /** Deliveries that a blocked stream may keep whatever their bytes: a burst. etcd: chanBufLen */
   burstDeliveriesMax: 128,
-  /** Bytes in the queues of all streams above which none keeps a burst. */
+  /** Bytes in the queues of all streams above which bursts are dropped, those that wait longest first. */
   burstBytesMax: 16 << 20,
   /**
    * Events of one revision above which their old values are fetched together. Fewer wait for the disk

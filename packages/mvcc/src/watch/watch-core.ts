@@ -17,6 +17,8 @@ export interface WatchCore {
   readonly index: SelectorIndex;
   readonly log: EventLog;
   readonly streams: Set<HubStream>;
+  /** Streams whose queues were left full, first the one that has sent nothing for longest. */
+  readonly bursts: Set<HubStream>;
   readonly frames: FrameWriter;
   /** Scratch memory of `watchLimits.chunkBytes`, used within one call at a time. */
   readonly chunk: Uint8Array;

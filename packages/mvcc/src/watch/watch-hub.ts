@@ -75,6 +75,7 @@ export class WatchHub implements WatchSink {
       log: this.#log,
       future: this.#future,
       streams: this.#streams,
+      bursts: new Set(),
       frames: this.#frames,
       chunk: Buffer.allocUnsafeSlow(watchLimits.chunkBytes),
       onCreate: () => this.#noteRevision(),

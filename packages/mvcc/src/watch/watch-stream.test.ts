@@ -252,6 +252,17 @@ describe("a stream that is blocked for a burst of large values", () => {
     expect(hub.counters.slowWatchers).toBe(0);
   });
 
+  it("takes the memory of a stream that has stalled", async () => {
+    const stalled = new FakeOutput();
+    harness.open(stalled).create(createRequest("b"));
+    stalled.isBlocked = true;
+    store.put("b", "first");
+    await settle();
+    for (let i = 0; i < 15; i++) store.put("b", "v".repeat(1 << 20));
+    await burst(100, 30_000);
+    expect(hub.counters).toMatchObject({ slowWatchers: 1, pendingEvents: 100 });
+  });
+
   it.each([
     [watchLimits.burstDeliveriesMax + 1, 30_000],
     [17, watchLimits.burstBytesMax / 16],

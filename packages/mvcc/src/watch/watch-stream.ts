@@ -135,6 +135,7 @@ export class WatchStream implements HubStream {
     for (const watcher of this.#watchers.values()) this.#forget(watcher);
     this.#watchers.clear();
     this.#core.streams.delete(this);
+    this.#core.bursts.delete(this);
     this.#core.counters.streams--;
   }
 
@@ -164,6 +165,18 @@ export class WatchStream implements HubStream {
     this.#awaitsSettling = false;
     this.flush();
     if (this.#queue.isOverfull) this.#fallBehind();
+    if (!this.#queue.isFull) return;
+    const { bursts, counters } = this.#core;
+    bursts.add(this);
+    for (const oldest of bursts) {
+      if (counters.pendingBytes <= watchLimits.burstBytesMax) break;
+      oldest.dropBurst();
+    }
+  }
+
+  dropBurst(): void {
+    this.#core.bursts.delete(this);
+    if (this.#queue.isFull) this.#fallBehind();
   }
 
   flush(): void {
@@ -171,6 +184,8 @@ export class WatchStream implements HubStream {
     const { output, fragmentBytes } = this.#options;
     const { chunk, frames } = this.#core;
     const isOpen = this.#queue.flush({ output, chunk, frames, fragmentBytes });
+    this.#core.bursts.delete(this);
+    if (this.#queue.isFull) this.#core.bursts.add(this);
     if (!isOpen) this.#isBlocked = true;
     // The catch-up leaves a stream whose queue is full, and no `drained` follows an open output.
     else if (this.canCatchUp) this.#core.catchUpSoon(this);

@@ -130,6 +130,8 @@ export interface HubStream {
   deliver(cohort: Cohort, batch: Batch): void;
   /** After a dispatch: the queue is brought within its bound. */
   settle(): void;
+  /** The memory is wanted: with a full queue its watchers fall behind. */
+  dropBurst(): void;
   /** Hands over what the output takes. */
   flush(): void;
   /** Gives a lagging watcher its next portion; with the last one it is synced. */
