@@ -58,7 +58,7 @@ const SMALLEST = new Map([
       ...{ raftMessageBytesMax: 1_000, raftInflightMessagesMax: 2, raftInflightBytesMax: 5_000 },
       ...{ logMemoryBytesMax: 1_000, logTailBytesMax: 100, logPiecesMax: 1, logTrimEntries: 1 },
       ...{ raftCommittedBytesMax: 1_000, proposalSlabBytes: 8_192, purgeMs: 100 },
-      ...{ earlyAppendsMax: 1, earlyAppendTicks: 1 },
+      ...{ earlyAppendsMax: 1, earlyAppendTicks: 1, logMemoryEntriesMax: 2 },
     },
   ],
   [

@@ -43,6 +43,8 @@ export const serverLimits = {
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,
+  /** The same in applied entries, of which each takes some 170 bytes beside its data. */
+  logMemoryEntriesMax: 50_000,
   /**
    * The same for entries that no member is known to need. They die before the collector has moved
    * them to the old generation; a new leader reads from its disk what a follower still lacks.

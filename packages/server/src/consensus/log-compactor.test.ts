@@ -183,6 +183,9 @@ test("memory keeps a short tail of the log, and on a leader what a follower lack
   matchedByAll = 25;
   compactor.applied(30);
   expect(unload).toHaveBeenCalledWith(serverLimits.logTailBytesMax, 25);
+  // Short entries are bounded by their count.
+  compactor.applied(serverLimits.logMemoryEntriesMax + 40);
+  expect(unload).toHaveBeenCalledWith(0, 40);
 });
 
 test("between snapshots memory keeps what a member lacks, and what one that joins may begin with", async () => {

@@ -61,6 +61,7 @@ export class LogCompactor {
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
     node.unload(serverLimits.logMemoryBytesMax);
+    node.unload(0, index - serverLimits.logMemoryEntriesMax);
     if (!isPersistent && !member.isEphemeral) return;
     this.#trim(index);
     if (this.#dueTo > 0 && !this.#options.isLogNeeded()) this.#compact();
