@@ -59,6 +59,14 @@ async function follow(
 }
 
 describe("a watch", () => {
+  test("passes over a learner, and ends where there is no other member", async () => {
+    const text = "etcdserver: rpc not supported for learner";
+    const learner = [new CallError(Code.failedPrecondition, text)];
+    const passed = await follow([learner, [created(4), put(5)]]);
+    expect([passed.ends, passed.lines[1]]).toEqual([[], "changed 5"]);
+    expect((await follow(Array(20).fill(learner))).ends).toEqual(learner);
+  });
+
   test("leaves out old values where a change is too long, and ends if that does not help", async () => {
     const tooLong = new CallError(Code.resourceExhausted, "message larger than max (9 vs. 8)");
     const { starts, ends, lines } = await follow([

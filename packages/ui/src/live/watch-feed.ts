@@ -38,6 +38,8 @@ export interface WatchFeedOptions extends KeyRange {
 }
 
 const RETRY_MS = [250, 1_000, 2_000, 5_000] as const;
+/** Refusals by learners in a row that are passed over: each try goes to the host's next endpoint. */
+const LEARNERS_MAX = 8;
 
 /**
  * Follows the changes of a range without a gap: after a break it goes on behind the last revision
@@ -49,6 +51,7 @@ export class WatchFeed {
   /** The first revision that was not seen; 0: whatever the cluster is at. */
   #next: number;
   #failures = 0;
+  #learners = 0;
   /** Whether changes come with their old values. */
   #wantsBefore = true;
   #brokeAtMs: number | undefined;
@@ -67,6 +70,9 @@ export class WatchFeed {
       } catch (error) {
         const failure = callErrorOf(error);
         if (this.#aborter.signal.aborted) return;
+        const isOfLearner = failure.message.includes("not supported for learner");
+        this.#learners = isOfLearner ? this.#learners + 1 : 0;
+        if (isOfLearner && this.#learners <= LEARNERS_MAX) continue;
         const isTooLong = failure.message.includes("larger than max");
         if (isTooLong && this.#wantsBefore) {
           this.#wantsBefore = false;
@@ -127,6 +133,7 @@ export class WatchFeed {
     }
     this.#brokeAtMs = undefined;
     this.#failures = 0;
+    this.#learners = 0;
   }
 
   #take({ header, events = [], created }: WatchResponse): void {
