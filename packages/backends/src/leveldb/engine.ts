@@ -10,6 +10,7 @@ import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { joinVersions } from "./join-versions.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
 import { readLiveFiles } from "./read-live-files.js";
+import { redoLogs } from "./redo-logs.js";
 import { refuseUnlisted } from "./refuse-unlisted.js";
 import { repairManifest } from "./repair-manifest.js";
 import { settingsOf } from "./settings.js";
@@ -23,7 +24,7 @@ import {
   removeLinks,
   replacedUnchecked,
 } from "./table-links.js";
-import { verifyLogs } from "./verify-logs.js";
+import { type ReadLog, verifyLogs } from "./verify-logs.js";
 import { verifyTables } from "./verify-tables.js";
 import type { LiveFiles } from "./version-edit.js";
 
@@ -56,6 +57,7 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;
   let store: LeveldbStore | undefined;
+  let logs: readonly ReadLog[] = [];
   try {
     await prepareDirectory(directory);
     const live = await readLiveFiles(directory);
@@ -63,12 +65,13 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
     else {
       await verifyReplaced(directory, live);
       unverified = await verifyBeforeOpen(directory, live);
-      await verifyLogs(directory, live);
+      logs = await verifyLogs(directory, live);
       replaced = await linkReplaced(directory, live);
     }
     store = await openOrRepair(directory, settings);
     // LevelDB has made a new CURRENT and a new log, and leaves their names to the file system.
     await syncDirectory(directory);
+    if (logs.length > 1) await redoLogs(store, logs);
     const leftovers = await oldLinks(directory, unverified?.links);
     if (live !== undefined) await joinVersions(store, { directory, live });
     return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn });

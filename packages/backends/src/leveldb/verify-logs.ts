@@ -13,9 +13,10 @@ import type { LiveFiles } from "./version-edit.js";
  * LevelDB replays its logs at open and silently skips what is damaged or missing, so commits that
  * were acknowledged would be gone without a word. This looks first. LevelDB then drops a last commit
  * that is not whole, as a whole, and keeps those before it. The loss of the newest log can't be seen.
+ * @returns the whole commits of each log, the oldest first
  * @throws BackendError "CORRUPT"
  */
-export async function verifyLogs(directory: string, live: LiveFiles): Promise<void> {
+export async function verifyLogs(directory: string, live: LiveFiles): Promise<ReadLog[]> {
   const files = await filesOf(directory, [".log"]);
   const first = join(directory, `${String(live.firstLog).padStart(6, "0")}.log`);
   const logs: ReadLog[] = [];
@@ -32,10 +33,13 @@ export async function verifyLogs(directory: string, live: LiveFiles): Promise<vo
     logs.unshift(read);
   }
   refuseGap(logs, live.lastSequence);
+  return logs;
 }
 
-interface ReadLog {
+export interface ReadLog {
   readonly file: string;
+  /** Up to `recordsEnd`. */
+  readonly bytes: Buffer;
   readonly recordsEnd: number;
   /** The sequence numbers of its first and last change; 0 where it has none. */
   readonly firstSequence: number;
@@ -52,7 +56,8 @@ function readLog(file: string, log: Buffer): ReadLog {
     firstSequence ||= sequence;
     lastSequence = sequence + next.value.readUInt32LE(8) - 1;
   }
-  return { file, recordsEnd: next.value, firstSequence, lastSequence };
+  const bytes = log.subarray(0, next.value);
+  return { file, bytes, recordsEnd: next.value, firstSequence, lastSequence };
 }
 
 /**

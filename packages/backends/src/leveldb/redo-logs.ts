@@ -1,0 +1,24 @@
+import { LogCursor, readLogs } from "./log-cursor.js";
+import type { LeveldbStore } from "./open-store.js";
+import type { ReadLog } from "./verify-logs.js";
+
+/**
+ * Writes again, as one commit, what LevelDB has left out of its logs. Where it can't read one it goes
+ * on with the next, and then removes both: the newest commit would hide the hole. Of a single log it
+ * loses the end, which is an earlier state.
+ * @param logs as they were before the store was opened
+ */
+export async function redoLogs(store: LeveldbStore, logs: readonly ReadLog[]): Promise<void> {
+  const cursor = new LogCursor(readLogs(logs));
+  const lost = [];
+  for (let last: Buffer | undefined; cursor.advance(); last = cursor.key) {
+    const { key, isPut, values, valueStart, valueEnd } = cursor;
+    // The newest change of a key comes first.
+    if (last?.equals(key)) continue;
+    const value = values.subarray(valueStart, valueEnd);
+    const stored = store.getSync(key);
+    if (isPut && !stored?.equals(value)) lost.push({ type: "put" as const, key, value });
+    if (!isPut && stored !== undefined) lost.push({ type: "del" as const, key });
+  }
+  if (lost.length > 0) await store.batch(lost, { sync: true });
+}
