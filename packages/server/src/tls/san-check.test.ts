@@ -53,3 +53,10 @@ it("the first name in the hosts file is asked for last, and only for a wildcard"
   const silent = { ...NONE, firstNameOf: () => new Promise<string>(() => {}) };
   expect(await findSanMismatch(rawOf("server"), "10.0.0.1", silent)).toMatch("does not match");
 });
+
+it("asks the machine's name service once for all who wait, and anew afterwards", async () => {
+  const ask = () => systemResolver.addressesOf("localhost");
+  const [first, second] = await Promise.all([ask(), ask()]);
+  expect(second).toBe(first);
+  expect(await ask()).not.toBe(first);
+});

@@ -14,12 +14,25 @@ export interface HostResolver {
 /** The machine's name service. */
 export const systemResolver: HostResolver = {
   namesOf: (address) => reverse(address),
-  firstNameOf: async (address) => (await lookupService(address, 0)).hostname,
-  addressesOf: async (name) => {
+  firstNameOf: shared(async (address) => (await lookupService(address, 0)).hostname),
+  addressesOf: shared(async (name) => {
     const found = await lookup(name, { all: true });
     return found.map(({ address }) => address);
-  },
+  }),
 };
+
+/**
+ * Who asks what is being asked gets the same answer. Node looks up two names at a time: with a slow one
+ * for each connection, callers would give up and dial again, and the member's own dials wait behind all.
+ */
+function shared<Answer>(ask: (of: string) => Promise<Answer>): (of: string) => Promise<Answer> {
+  const pending = new Map<string, Promise<Answer>>();
+  return (of) => {
+    const answer = pending.get(of) ?? ask(of).finally(() => pending.delete(of));
+    pending.set(of, answer);
+    return answer;
+  };
+}
 
 /**
  * Whether a peer calls from a host that its certificate names: an IP address of the certificate, or
