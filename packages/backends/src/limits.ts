@@ -256,6 +256,10 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
  */
 export const IDLE_CHECK_MS = 12_000;
 
+/** How often, and how far apart, a commit tries to start its thread at the limit of processes: a minute. */
+export const THREAD_START_TRIES = 600;
+export const THREAD_START_PAUSE_MS = 100;
+
 /**
  * The young generation of an engine's thread, where next to nothing outlives a commit or a batch.
  * Source: the least that V8 takes, three spaces of 1 MB; left alone they grow to 16 MB each.

@@ -3,6 +3,6 @@ export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { findReplacedText } from "./node/replaced-text.js";
+export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";
 export { onThreadMessage } from "./node/thread-messages.js";
-export { BEFORE_THREAD, threadOptions } from "./node/thread-options.js";
 export { asTrustAnchors } from "./node/trust-anchors.js";

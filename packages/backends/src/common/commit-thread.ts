@@ -1,5 +1,5 @@
-import { Worker } from "node:worker_threads";
-import { onThreadMessage, threadOptions } from "@kvorum/base/node";
+import type { Worker } from "node:worker_threads";
+import { onThreadMessage, startThread } from "@kvorum/base/node";
 import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
@@ -39,11 +39,7 @@ export class CommitThread<Work, Result> {
 
   constructor({ script, workerData, file, warn, onExit }: CommitThreadOptions) {
     this.#file = file;
-    this.#worker = new Worker(script, {
-      ...threadOptions(),
-      workerData,
-      resourceLimits: THREAD_RESOURCE_LIMITS,
-    });
+    this.#worker = startThread(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     onThreadMessage(this.#worker, (message: CommitAnswer<Result> | CommitWarning) => {
       if ("warning" in message) warn?.(message.warning);
       else this.#settle(message);

@@ -1,5 +1,5 @@
-import { Worker } from "node:worker_threads";
-import { onThreadMessage, threadOptions } from "@kvorum/base/node";
+import type { Worker } from "node:worker_threads";
+import { onThreadMessage, startThread } from "@kvorum/base/node";
 import type { FastBatch } from "../fast-paths.js";
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
@@ -40,11 +40,7 @@ export class ScanThread {
   constructor(options: ScanThreadOptions) {
     const { script, workerData } = options;
     this.#options = options;
-    this.#worker = new Worker(script, {
-      ...threadOptions(),
-      workerData,
-      resourceLimits: THREAD_RESOURCE_LIMITS,
-    });
+    this.#worker = startThread(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     onThreadMessage(this.#worker, (answer: ScanAnswer) => this.#receive(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));

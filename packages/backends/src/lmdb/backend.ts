@@ -1,3 +1,5 @@
+import { messageOf } from "@kvorum/base";
+import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
@@ -15,7 +17,12 @@ import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
 import { explainWrite } from "../common/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
+import {
+  LMDB_DELETED_BYTES_MAX,
+  THREAD_START_PAUSE_MS,
+  THREAD_START_TRIES,
+  VIEWS_MAX,
+} from "../limits.js";
 import {
   BackendError,
   type BackendStat,
@@ -231,6 +238,7 @@ export class LmdbBackend implements FastBackend {
       this.#health.check();
       // A commit changes pages, so all of them must be known to be whole.
       if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
+      if (this.#startedCommits === undefined) await this.#awaitCommits();
       const written = this.#commits().commit(ops);
       // Whoever waits for it does so a few turns later.
       written.catch(() => {});
@@ -260,6 +268,19 @@ export class LmdbBackend implements FastBackend {
     const { file } = this.#environment;
     this.#startedCommits ??= startCommits({ file, isKnownForm: true }, this.#warn);
     return this.#startedCommits;
+  }
+
+  /** A commit that fails ends the member, and other processes may hold the limit only for a moment. */
+  async #awaitCommits(): Promise<Commits> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return this.#commits();
+      } catch (error) {
+        if (!isOutOfThreads(error) || tries === THREAD_START_TRIES) throw error;
+        if (tries === 1) this.#warn?.(`commits wait: ${messageOf(error)}`);
+        await new Promise<void>((resolve) => nodeClock.after(THREAD_START_PAUSE_MS, resolve));
+      }
+    }
   }
 
   /** Started with the first use, as that for commits is: a store that is only written needs none. */

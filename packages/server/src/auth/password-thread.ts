@@ -1,5 +1,5 @@
-import { Worker } from "node:worker_threads";
-import { onThreadMessage, threadOptions } from "@kvorum/base/node";
+import type { Worker } from "node:worker_threads";
+import { onThreadMessage, startThread } from "@kvorum/base/node";
 
 export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
@@ -26,7 +26,7 @@ export class PasswordThread {
   constructor() {
     // The built file from both the sources and the build: a worker can't run TypeScript.
     const script = new URL("../../dist/auth/password-worker.js", import.meta.url);
-    this.#worker = new Worker(script, threadOptions());
+    this.#worker = startThread(script);
     onThreadMessage(this.#worker, (answer: Numbered<PasswordAnswer>) => this.#settle(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));

@@ -1,0 +1,33 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { engine } from "./engine.js";
+
+const refusals = vi.hoisted(() => ({ left: 0 }));
+
+vi.mock("node:worker_threads", async (original) => {
+  const threads = await original<typeof import("node:worker_threads")>();
+  const Worker = new Proxy(threads.Worker, {
+    construct(target, args) {
+      if (refusals.left-- > 0) throw new Error("EAGAIN");
+      return Reflect.construct(target, args);
+    },
+  });
+  return { ...threads, Worker };
+});
+
+test("at the limit of processes a commit waits for its thread, and a scan names the limit", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const warn = vi.fn();
+  const store = await engine.open({ directory, warn });
+  const key = Buffer.from("k");
+  refusals.left = 3;
+  await store.commit([{ bucket: "key", key, value: key }]);
+  expect(store.get("key", key)).toEqual(key);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("ulimit -u")]]);
+  refusals.left = 1;
+  await expect(store.view()).rejects.toThrow("raise the limit of processes");
+  await store.close();
+});

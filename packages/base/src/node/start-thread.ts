@@ -1,0 +1,30 @@
+import { channel } from "node:diagnostics_channel";
+import { Worker, type WorkerOptions } from "node:worker_threads";
+
+/** The diagnostics channel that is told just before a thread starts. */
+export const BEFORE_THREAD = "kvorum:before-thread";
+
+/**
+ * Starts a worker thread. It takes over the flags of the process, whose loaders it may need; but with
+ * `--input-type`, as in `node --input-type=module -e …`, Node refuses to run a file.
+ * @throws Error with the remedy when the system has no thread to give, see `isOutOfThreads`
+ */
+export function startThread(script: URL, options: WorkerOptions = {}): Worker {
+  channel(BEFORE_THREAD).publish(undefined);
+  const hasInputType = process.execArgv.some((flag) => flag.startsWith("--input-type"));
+  try {
+    return new Worker(script, { ...(hasInputType ? { execArgv: [] } : {}), ...options });
+  } catch (cause) {
+    // Node says no more than this word.
+    if (!(cause instanceof Error) || cause.message !== "EAGAIN") throw cause;
+    throw new Error(OUT_OF_THREADS, { cause });
+  }
+}
+
+const OUT_OF_THREADS =
+  "no thread can be started (EAGAIN): raise the limit of processes (ulimit -u, TasksMax, pids.max)";
+
+/** Whether `startThread` has failed for a want that may pass. */
+export function isOutOfThreads(error: unknown): boolean {
+  return error instanceof Error && error.message === OUT_OF_THREADS;
+}
