@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { leftOutOf } from "./scripts/test-sample.mjs";
 import { FirstTries } from "./tests/support/first-tries.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
 
@@ -46,6 +47,8 @@ export default defineConfig({
         },
       },
     ],
+    // Each project adds its own to these.
+    exclude: leftOutOf(process.env.KVORUM_TEST_SAMPLE),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
     // One more than cores in CI: much of it waits for disks and elections.

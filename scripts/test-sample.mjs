@@ -36,8 +36,13 @@ const THIRDS = [
   ],
 ];
 
-/** @returns their paths from the root @throws Error when one is no longer there */
+/**
+ * @param sample KVORUM_TEST_SAMPLE; without one nothing is left out
+ * @returns paths from the root
+ * @throws Error when one is no longer there
+ */
 export function leftOutOf(sample) {
+  if (!sample) return [];
   const taken = createHash("sha256").update(sample).digest().readUInt32BE() % THIRDS.length;
   return THIRDS.filter((_, i) => i !== taken)
     .flat()

@@ -7,7 +7,6 @@ await setup({ engines: ["sqlite"], wanted: ["rocksdb"] });
 const bin = (name) => join(root, "node_modules", ".bin", name);
 run(bin("biome"), ["check", "."]);
 const sample = process.env.KVORUM_TEST_SAMPLE;
-const leftOut = sample ? leftOutOf(sample) : [];
-for (const path of leftOut) console.log(`skipped: ${path} is not in the sample ${sample}`);
-const excluded = leftOut.map((path) => `--exclude=${path}`);
-run(bin("vitest"), ["run", ...excluded, ...process.argv.slice(2)]);
+for (const path of leftOutOf(sample))
+  console.log(`skipped: ${path} is not in the sample ${sample}`);
+run(bin("vitest"), ["run", ...process.argv.slice(2)]);
