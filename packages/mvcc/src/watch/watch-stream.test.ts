@@ -343,6 +343,18 @@ describe("progress", () => {
     clock.advance(PROGRESS_MS);
     expect(await sent()).toEqual([]);
   });
+
+  it("reaches the watchers behind those that have filled the output", async () => {
+    for (let i = 0; i < 3; i++) create("a", { progressNotify: true });
+    await sent();
+    output.accepts = () => false;
+    clock.advance(PROGRESS_MS);
+    expect(await sent()).toEqual(["0@1: "]);
+    output.accepts = () => true;
+    output.isBlocked = false;
+    stream.drained();
+    expect(await sent()).toEqual(["1@1: ", "2@1: "]);
+  });
 });
 
 describe("fragments", () => {

@@ -51,6 +51,8 @@ export class WatchStream implements HubStream {
   /** Progress was asked for while events were queued. */
   #owesProgress = false;
   #progressTimer: Timer | undefined;
+  /** The watchers that a tick of progress has yet to reach: it goes on when the output has drained. */
+  #untold: Iterator<Watcher, undefined> | undefined;
 
   constructor(core: WatchCore, options: WatchStreamOptions) {
     this.#core = core;
@@ -124,6 +126,7 @@ export class WatchStream implements HubStream {
     this.#isBlocked = false;
     if (!this.#queue.isEmpty) this.#core.flushSoon(this);
     if (this.canCatchUp) this.#core.catchUpSoon(this);
+    if (this.#untold !== undefined) this.#core.clock.soon(() => this.#notifyProgress());
   }
 
   /** Ends all watchers without a word; idempotent. */
@@ -333,21 +336,22 @@ export class WatchStream implements HubStream {
   }
 
   #startProgressTimer(): void {
-    this.#progressTimer ??= this.#core.clock.every(this.#options.progressIntervalMs, () =>
-      this.#notifyProgress(),
-    );
+    this.#progressTimer ??= this.#core.clock.every(this.#options.progressIntervalMs, () => {
+      this.#untold ??= this.#watchers.values();
+      this.#notifyProgress();
+    });
   }
 
   /** Tells each watcher that asked for it and heard nothing since the last tick where it stands. */
   #notifyProgress(): void {
     this.flush();
-    for (const watcher of this.#watchers.values()) {
-      if (!watcher.progressNotify) continue;
+    while (this.#untold !== undefined && this.#queue.isEmpty && !this.#isBlocked) {
+      const { value: watcher } = this.#untold.next();
+      if (watcher === undefined) this.#untold = undefined;
+      if (!watcher?.progressNotify) continue;
       const isQuiet = watcher.quiet;
       watcher.quiet = true;
-      if (isQuiet && this.#queue.isEmpty && !this.#isBlocked && this.#isCurrent(watcher)) {
-        this.#respond({ idField: watcher.idField });
-      }
+      if (isQuiet && this.#isCurrent(watcher)) this.#respond({ idField: watcher.idField });
     }
   }
 }
