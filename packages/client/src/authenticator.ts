@@ -73,8 +73,11 @@ export class Authenticator {
    * @param renewals the tokens that were fetched anew for this request before
    */
   isStale(error: ClientError, renewals: number): boolean {
-    if (this.#auth === undefined || "token" in this.#auth) return false;
-    if (renewals > 0) return renewals < limits.tokenRenewalsMax && error.message.endsWith(OUTDATED);
+    if (this.#auth !== undefined && "token" in this.#auth) return false;
+    // A user by certificate has no token; his request, too, may be overtaken, and is just sent again.
+    if (renewals > 0 || this.#auth === undefined) {
+      return renewals < limits.tokenRenewalsMax && error.message.endsWith(OUTDATED);
+    }
     // A watch is told in the form of Go's errors, with the code before the text.
     return STALE.some((text) => error.message.endsWith(text));
   }

@@ -1,7 +1,7 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { asClientError, ClientError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
-import { abortable, FIRST, isCompacted, KeyQueue } from "./key-queue.js";
+import { abortable, FIRST, isCompacted, KeyQueue, patiently } from "./key-queue.js";
 import type { Bytes } from "./ops.js";
 import type { KeyValue, ResponseHeader } from "./responses.js";
 import { type RecipeClient, Session, type SessionOptions } from "./session.js";
@@ -68,9 +68,10 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
-    for (;;) {
+    // A wrong endpoint fails at once; later reads wait, as the watches between them do.
+    for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
       try {
-        yield* this.#observeOne(signal);
+        yield* this.#observeOne(read);
       } catch (error) {
         if (signal?.aborted) return;
         // What was not seen is no longer there to be watched, so it is read anew.
@@ -80,8 +81,9 @@ export class Election {
   }
 
   /** The proclamations of one leader. */
-  async *#observeOne(signal: AbortSignal | undefined): AsyncGenerator<Proclamation> {
-    const { header, kvs } = await this.#client.kv.get(this.#queue.prefix, { ...FIRST, signal });
+  async *#observeOne(read: CallOptions): AsyncGenerator<Proclamation> {
+    const { signal } = read;
+    const { header, kvs } = await this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
     const leader = kvs[0] ?? (await this.#nextPut(header.revision, signal));
     const seen = Math.max(header.revision, leader.modRevision);
     yield { header: { ...header, revision: seen }, kv: leader };

@@ -101,7 +101,7 @@ export function isCompacted(error: unknown): boolean {
   return error instanceof ClientError && error.compactRevision !== undefined;
 }
 
-/** Waits for a connection as long as the lease lives, whose loss is in the signal. */
-function patiently(signal: AbortSignal): CallOptions {
+/** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */
+export function patiently(signal: AbortSignal | undefined): CallOptions {
   return { signal, timeoutMs: Number.POSITIVE_INFINITY };
 }

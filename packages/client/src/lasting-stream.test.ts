@@ -92,6 +92,20 @@ test("a lease outlives a leader of etcd that is no primary lessor for a moment",
   expect((await kept[Symbol.asyncIterator]().next()).value).toMatchObject({ TTL: 60 });
 });
 
+test.each([
+  ["context deadline exceeded", status.DEADLINE_EXCEEDED],
+  ["etcdserver: too many requests", status.UNKNOWN],
+])("a watch outlives a login that ends with: %s", async (details, code) => {
+  let [logins, streams] = [0, 0];
+  const endpoint = await server({
+    authenticate: (_call, done) =>
+      logins++ === 0 ? done({ code, details }) : done(null, { header: headerAt(1), token: "t" }),
+    watch: (stream) => stream.on("error", () => undefined) && streams++,
+  });
+  client({ endpoints: [endpoint], auth: { username: "u", password: "p" } }).watch("k");
+  await expect.poll(() => streams).toBe(1);
+});
+
 test("a watch that is cancelled at once leaves no stream behind", async () => {
   let open = 0;
   const endpoint = await server({
@@ -109,20 +123,23 @@ test("a watch that is cancelled at once leaves no stream behind", async () => {
   await expect.poll(() => open).toBe(0);
 });
 
-test.each(["Connection dropped", "etcdserver: leader changed"])(
-  "the end of a session outlives: %s",
-  async (details) => {
-    let revokes = 0;
-    const endpoint = await server({
-      leaseGrant: (_call, done) =>
-        done(null, LeaseGrantResponse.create({ header: headerAt(1), ID: 5n, TTL: 60 })),
-      leaseKeepAlive: (stream) => stream.on("error", () => undefined),
-      leaseRevoke(_call, done) {
-        if (revokes++ === 0) done({ code: status.UNAVAILABLE, details });
-        else done(null, LeaseRevokeResponse.create({ header: headerAt(2) }));
-      },
-    });
-    await Session.use(client({ endpoints: [endpoint] }), {}, (session) => session.end());
-    expect(revokes).toBe(2);
-  },
-);
+test.each([
+  ["Connection dropped", status.UNAVAILABLE],
+  ["etcdserver: leader changed", status.UNAVAILABLE],
+  ["etcdserver: too many requests", status.UNKNOWN],
+  ["raft proposal dropped", status.UNKNOWN],
+  ["etcdserver: revision of auth store is old", status.INVALID_ARGUMENT],
+])("the end of a session outlives: %s", async (details, code) => {
+  let revokes = 0;
+  const endpoint = await server({
+    leaseGrant: (_call, done) =>
+      done(null, LeaseGrantResponse.create({ header: headerAt(1), ID: 5n, TTL: 60 })),
+    leaseKeepAlive: (stream) => stream.on("error", () => undefined),
+    leaseRevoke(_call, done) {
+      if (revokes++ === 0) done({ code, details });
+      else done(null, LeaseRevokeResponse.create({ header: headerAt(2) }));
+    },
+  });
+  await Session.use(client({ endpoints: [endpoint] }), {}, (session) => session.end());
+  expect(revokes).toBe(2);
+});

@@ -3,6 +3,7 @@ import type { Timer } from "@kvorum/base";
 import { asClientError, ClientError } from "./client-error.js";
 import { limits } from "./limits.js";
 import type { Method } from "./method.js";
+import { isTurnedAway } from "./retries.js";
 import type { Transport } from "./transport.js";
 
 export interface LastingStreamUser<Response> {
@@ -110,6 +111,9 @@ export class LastingStream<Request, Response> {
     const isPassing =
       error.code === "UNAVAILABLE" ||
       error.code === "INTERNAL" ||
+      // Of the login: a stream has no deadline.
+      error.code === "DEADLINE_EXCEEDED" ||
+      isTurnedAway(error) ||
       this.#transport.isForAnother(error);
     const isFinal = !isPassing && !this.#transport.forgetTokenOf(error);
     if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) return;

@@ -18,7 +18,6 @@ const KEEP_ALIVE = method(LeaseDefinition, LeaseDefinition.methods.leaseKeepAliv
 const MAY_PASS: ReadonlySet<ClientError["code"]> = new Set([
   "UNKNOWN",
   "CANCELLED",
-  "DEADLINE_EXCEEDED",
   "RESOURCE_EXHAUSTED",
 ] as const);
 

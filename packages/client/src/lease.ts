@@ -41,7 +41,9 @@ export class Lease {
     options: { readonly id?: bigint } & CallOptions = {},
   ): Promise<LeaseGrantResponse> {
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
-    return received(await this.#transport.unary(GRANT, request, "write", options));
+    // A spare lease whose id nobody knows has no keys, and runs out.
+    const safety = request.ID === 0n ? "read" : "write";
+    return received(await this.#transport.unary(GRANT, request, safety, options));
   }
 
   /** Ends a lease and deletes the keys attached to it. */

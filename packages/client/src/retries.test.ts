@@ -3,17 +3,15 @@ import { etcdserverpb } from "@kvorum/api";
 import { expect, onTestFinished, test } from "vitest";
 import { Client } from "./client.js";
 import { limits } from "./limits.js";
-import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
+import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
 
-test("attempts that reached no server use up no tries", async () => {
-  let puts = 0;
-  const { endpoint, stop } = await startFakeServer({
-    put(_call, done) {
-      if (++puts < 3) done({ code: status.UNAVAILABLE, details: "etcdserver: no leader" });
-      else done(null, etcdserverpb.PutResponse.create({ header: headerAt(2) }));
-    },
-  });
-  const client = new Client({ endpoints: [await deadEndpoint(), endpoint] });
+const { PutResponse, RangeResponse, WatchResponse } = etcdserverpb;
+const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };
+
+/** A client that has three tries. */
+async function clientOf(handlers: FakeHandlers, ...before: string[]): Promise<Client> {
+  const { endpoint, stop } = await startFakeServer(handlers);
+  const client = new Client({ endpoints: [...before, endpoint] });
   const { attemptsMax } = limits;
   Object.assign(limits, { attemptsMax: 3 });
   onTestFinished(() => {
@@ -21,6 +19,52 @@ test("attempts that reached no server use up no tries", async () => {
     client.close();
     stop();
   });
+  return client;
+}
+
+test("attempts that reached no server use up no tries", async () => {
+  let puts = 0;
+  const put: FakeHandlers["put"] = (_call, done) =>
+    ++puts < 3 ? done(NO_LEADER) : done(null, PutResponse.create({ header: headerAt(2) }));
+  const client = await clientOf({ put }, await deadEndpoint());
   await client.kv.put("k", "v", { timeoutMs: 30_000 });
   expect(puts).toBe(3);
+});
+
+test("a lease is asked for again after a time-out, unless it has an id", async () => {
+  let grants = 0;
+  const { lease } = await clientOf({
+    leaseGrant(_call, done) {
+      if (++grants < 3)
+        done({ code: status.UNAVAILABLE, details: "etcdserver: request timed out" });
+      else done(null, { header: headerAt(1), ID: 5n, TTL: 60, error: "" });
+    },
+  });
+  await expect(lease.grant(60, { id: 5n })).rejects.toThrow("timed out");
+  expect((await lease.grant(60, { timeoutMs: 30_000 })).ID).toBe(5n);
+});
+
+test("who observes an election waits out any time without a leader", async () => {
+  let reads = 0;
+  const client = await clientOf({
+    range(_call, done) {
+      const kvs = [{ key: Buffer.from(`e/${++reads}`) }];
+      if (reads > 1 && reads < 6) done(NO_LEADER);
+      else done(null, RangeResponse.fromPartial({ header: headerAt(1), kvs }));
+    },
+    watch(stream) {
+      stream.on("error", () => undefined);
+      stream.on("data", ({ requestUnion }: etcdserverpb.WatchRequest) => {
+        if (requestUnion?.$case !== "createRequest") return;
+        const to = { header: headerAt(2), watchId: requestUnion.value.watchId };
+        stream.write(WatchResponse.fromPartial({ ...to, created: true }));
+        stream.write(WatchResponse.fromPartial({ ...to, events: [{ type: 1, kv: {} }] }));
+      });
+    },
+  });
+  const leaders: string[] = [];
+  for await (const { kv } of client.election("e").observe()) {
+    if (leaders.push(String(kv.key)) === 2) break;
+  }
+  expect(leaders).toEqual(["e/1", "e/6"]);
 });

@@ -13,6 +13,11 @@ export function mayRetry(error: ClientError, safety: Safety): boolean {
   return error.isUnsent || safety === "read" || error.refusal === "noLeader";
 }
 
+/** Whether a member has refused for a reason that passes by itself, and has surely done nothing. */
+export function isTurnedAway({ refusal }: ClientError): boolean {
+  return refusal === "noLeader" || refusal === "tooManyRequests" || refusal === "proposalDropped";
+}
+
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */
 export function whyLate(error: ClientError, refusal: ClientError | undefined): ClientError {
   const isLate = error.code === "DEADLINE_EXCEEDED" && refusal !== undefined;

@@ -6,6 +6,7 @@ import type { LeaseKeepAlive } from "./lease-keep-alive.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Bytes } from "./ops.js";
+import { isTurnedAway } from "./retries.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 import type { WatchOptions } from "./watch.js";
 import type { Watcher } from "./watcher.js";
@@ -96,17 +97,22 @@ export class Session {
     this.#isEnded = true;
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
-    for (let tries = 1; ; tries++) {
+    for (let broken = 0; ; ) {
       try {
         await this.#client.lease.revoke(this.lease, { timeoutMs: endMs - nodeClock.nowMs() });
         return;
       } catch (error) {
-        const { code, refusal } = asClientError(error);
-        if (code === "NOT_FOUND") return;
-        // Unlike other writes it does no harm twice. Without a leader it was tried again already.
-        const mayPass =
-          code === "UNAVAILABLE" && refusal !== "noLeader" && nodeClock.nowMs() < endMs;
-        if (!mayPass || tries >= limits.revokeTriesMax) throw error;
+        const failure = asClientError(error);
+        if (failure.code === "NOT_FOUND") return;
+        if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw error;
+        // Without a leader it was tried again already.
+        if (failure.refusal === "noLeader") throw error;
+        if (isTurnedAway(failure)) {
+          await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
+          continue;
+        }
+        // Unlike other writes it does no harm twice.
+        if (failure.code !== "UNAVAILABLE" || ++broken >= limits.revokeTriesMax) throw error;
       }
     }
   }

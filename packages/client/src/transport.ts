@@ -353,7 +353,8 @@ export class Transport {
 
   /** Waits a little once every endpoint has failed. @throws ClientError when time or tries are up */
   async #beforeRetry(call: Call, error: ClientError, attempt: number): Promise<void> {
-    if (!error.isUnsent && ++call.failedTries >= limits.attemptsMax) throw error;
+    const isCounted = !error.isUnsent && call.deadlineMs !== Number.POSITIVE_INFINITY;
+    if (isCounted && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
     const { count } = this.#connections;
     const rounds = call.endpoint === undefined ? attempt / count : attempt;

@@ -2,6 +2,7 @@ import { badArguments, CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 import { firstAborted } from "./first-aborted.js";
+import { readHeld } from "./read-held.js";
 
 export const elect = ctlVerb({
   name: "elect",
@@ -43,7 +44,7 @@ async function campaign(
   const { interrupted } = context.io;
   const client = await context.client();
   const leadership = await client.election(name).campaign(proposal, { signal: interrupted });
-  context.display.show("get", await client.kv.get(leadership.key));
+  context.display.show("get", await readHeld(client, leadership, interrupted));
   const first = await firstAborted(interrupted, leadership.lost);
   if (first === leadership.lost) throw new CtlError("error", "elect: session expired");
   await leadership.resign();

@@ -3,6 +3,7 @@ import { badArguments, CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 import { firstAborted } from "./first-aborted.js";
+import { readHeld } from "./read-held.js";
 import { runCommand } from "./run-command.js";
 
 export const lock = ctlVerb({
@@ -27,7 +28,7 @@ name the key and the revision. The exit status is then the command's.`,
     const held = await client.lock(name, { ttlSeconds, signal: interrupted });
     if (command.length > 0) await runHolding(context, held, command);
     else {
-      const found = await client.kv.get(held.key);
+      const found = await readHeld(client, held, interrupted);
       if (found.kvs.length === 0) throw new CtlError("error", "lock lost on init");
       context.display.show("get", found);
       const first = await firstAborted(interrupted, held.lost);

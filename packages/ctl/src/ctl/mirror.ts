@@ -1,7 +1,14 @@
 import { mvccpb } from "@kvorum/api";
 import { prefixEnd } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type Client, ClientError, type Op, op, type WatchEvent } from "@kvorum/client";
+import {
+  type Client,
+  ClientError,
+  type Op,
+  op,
+  type RefusalName,
+  type WatchEvent,
+} from "@kvorum/client";
 
 /** Keys that one request of the first copy reads; as etcd's client/v3/mirror. */
 const PAGE_KEYS = 1_000;
@@ -10,6 +17,12 @@ const TXN_BYTES_MAX = 1_000_000;
 
 /** Between two tries, beside the client's own time for dialing. */
 const RETRY_MS = 250;
+
+const TURNED_AWAY = new Set<RefusalName | undefined>([
+  "noLeader",
+  "tooManyRequests",
+  "proposalDropped",
+]);
 
 const FIRST_KEY = Buffer.from([0]);
 
@@ -128,7 +141,7 @@ export class Mirror {
         return;
       } catch (error) {
         if (!(error instanceof ClientError) || waitsUntil?.aborted !== false) throw error;
-        const wasTurnedAway = error.refusal === "noLeader" || error.refusal === "tooManyRequests";
+        const wasTurnedAway = TURNED_AWAY.has(error.refusal);
         if (!error.isUnsent && !wasTurnedAway) throw error;
         this.#options.onWait(error);
         await new Promise<void>((resolve) => nodeClock.after(RETRY_MS, resolve));
