@@ -40,6 +40,18 @@ test("a store that closes does not wait for the rest of a hash", async () => {
   await closed;
 });
 
+test("nor when a compaction waits for that hash", async () => {
+  const { store, backend } = opened;
+  for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
+  await opened.buffered.flush();
+  const view = backend.view.bind(backend);
+  vi.spyOn(backend, "view").mockImplementationOnce(() => delay(300).then(view));
+  const hashed = expect(store.hashKv(3)).rejects.toThrow("timed out");
+  store.compact(6).done.catch(() => {});
+  await delay(100);
+  await Promise.all([store.close(), hashed]);
+});
+
 test("CRC-32C of etcd's check text", () => {
   const gather = new CrcGatherer();
   for (const digit of "123456789") gather.add(Buffer.from(digit));

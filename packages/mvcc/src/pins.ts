@@ -25,7 +25,7 @@ export class Pins {
     this.#clock = clock;
   }
 
-  /** `close` waits, or is done. */
+  /** The store closes, or has. */
   get isClosing(): boolean {
     return this.#isClosing;
   }
@@ -66,9 +66,14 @@ export class Pins {
     }).finally(() => patience.clear());
   }
 
+  /** Tells long readers to end. */
+  beginClosing(): void {
+    this.#isClosing = true;
+  }
+
   /** Resolves once no pin is held. */
   async close(): Promise<void> {
-    this.#isClosing = true;
+    this.beginClosing();
     await this.released(Number.POSITIVE_INFINITY);
     this.#isClosed = true;
   }

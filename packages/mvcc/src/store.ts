@@ -367,6 +367,8 @@ export class Store implements WatchSource {
    * the reads under way have ended.
    */
   async close(): Promise<void> {
+    // First: a compaction may wait for a hash.
+    this.#state.pins.beginClosing();
     await this.#checkpointer?.stop();
     await this.#compactor.stop();
     await this.#checkpointer?.close();
