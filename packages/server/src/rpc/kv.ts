@@ -1,6 +1,6 @@
 // Step 3 of the write path: validate the request, then quota (4) and propose (5); and the reads.
 import {
-  ApiError,
+  type ApiError,
   apiError,
   decodeDeleteRangeWrite,
   decodeMessage,
@@ -17,9 +17,7 @@ import {
   plainTxnPutBytes,
   type RawResponse,
 } from "@kvorum/api";
-import { BackendError } from "@kvorum/backends";
-import { assert } from "@kvorum/base";
-import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
+import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
 import type { AppliedResponse } from "../apply/applied-response.js";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
@@ -31,6 +29,7 @@ import type { ReadOwner } from "../consensus/read-index.js";
 import { plainPutCost, putCost, type Quota, txnCost } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { WorkTurns } from "../work-turns.js";
+import { CompactionOwner } from "./compaction-owner.js";
 import { hasCallerGone } from "./local-client.js";
 import { answerPermitted } from "./permitted-read.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
@@ -191,49 +190,6 @@ class WriteOwner implements ProposalOwner {
 
   failed(error: ApiError): void {
     fail(this.#call, error);
-  }
-}
-
-/** A physical compaction is answered when its deletions are done and committed. */
-class CompactionOwner implements ProposalOwner {
-  readonly #call: UnaryCall;
-  readonly #physical: boolean;
-  readonly #options: KvServiceOptions;
-
-  constructor(call: UnaryCall, physical: boolean, options: KvServiceOptions) {
-    this.#call = call;
-    this.#physical = physical;
-    this.#options = options;
-  }
-
-  get isOver(): boolean {
-    return this.#call.cancelled;
-  }
-
-  applied(response: AppliedResponse): void {
-    assert(response.kind === "compaction", `a compaction answers itself, not ${response.kind}`);
-    if (!this.#physical) {
-      this.#respond();
-      return;
-    }
-    response.done.then(
-      () => this.#respond(),
-      (error: unknown) => {
-        const hasFailed = error instanceof BackendError && error.code !== "CLOSED";
-        fail(
-          this.#call,
-          hasFailed ? new ApiError(Status.UNKNOWN, error.message) : apiError("stopped"),
-        );
-      },
-    );
-  }
-
-  failed(error: ApiError): void {
-    fail(this.#call, error);
-  }
-
-  #respond(): void {
-    this.#call.respond(this.#options.replier.withHeader(new Uint8Array(0)));
   }
 }
 

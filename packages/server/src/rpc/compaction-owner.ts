@@ -1,0 +1,60 @@
+import { ApiError, apiError, apiErrorName } from "@kvorum/api";
+import { BackendError } from "@kvorum/backends";
+import { assert } from "@kvorum/base";
+import { Status, type UnaryCall } from "@kvorum/grpc";
+import type { AppliedResponse } from "../apply/applied-response.js";
+import type { ProposalOwner } from "../apply/pending-proposals.js";
+import type { OpenedStore } from "../state/open-store.js";
+import { fail, type Replier } from "./reply.js";
+
+export interface CompactionOwnerOptions {
+  readonly opened: OpenedStore;
+  readonly replier: Replier;
+}
+
+/** A physical compaction is answered when its deletions are done and committed. */
+export class CompactionOwner implements ProposalOwner {
+  readonly #call: UnaryCall;
+  readonly #physical: boolean;
+  readonly #options: CompactionOwnerOptions;
+
+  constructor(call: UnaryCall, physical: boolean, options: CompactionOwnerOptions) {
+    this.#call = call;
+    this.#physical = physical;
+    this.#options = options;
+  }
+
+  get isOver(): boolean {
+    return this.#call.cancelled;
+  }
+
+  applied(response: AppliedResponse): void {
+    assert(response.kind === "compaction", `a compaction answers itself, not ${response.kind}`);
+    if (!this.#physical) {
+      this.#respond();
+      return;
+    }
+    response.done.then(
+      () => this.#respond(),
+      (error: unknown) => {
+        const hasFailed = error instanceof BackendError && error.code !== "CLOSED";
+        fail(
+          this.#call,
+          hasFailed ? new ApiError(Status.UNKNOWN, error.message) : apiError("stopped"),
+        );
+      },
+    );
+  }
+
+  failed(error: ApiError): void {
+    const refuse = () => fail(this.#call, error);
+    // Who repeats it after a time-out takes this refusal for "done", as it is in etcd.
+    const isRepeated = this.#physical && apiErrorName(error.message) === "compacted";
+    if (isRepeated) void this.#options.opened.store.compactionsDone().then(refuse);
+    else refuse();
+  }
+
+  #respond(): void {
+    this.#call.respond(this.#options.replier.withHeader(new Uint8Array(0)));
+  }
+}
