@@ -232,8 +232,7 @@ export class SqliteBackend implements FastBackend {
   async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
     const totalBytes = this.#stat.sizeBytes - this.#stat.sizeInUseBytes;
     for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
-      onProgress({ doneBytes, totalBytes });
-      await this.#roomInJournal();
+      await this.#roomInJournal(() => onProgress({ doneBytes, totalBytes }));
       const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
       await checkRoom(dirname(this.#file), STEP_ROOM_FACTOR * stepBytes);
       await this.#write(() => this.#committer.ask("vacuum"));
@@ -251,9 +250,13 @@ export class SqliteBackend implements FastBackend {
     this.#lastCommit = this.#write(() => this.#committer.ask("checkpoint")).catch(() => {});
   }
 
-  /** While a view is open all moved pages stay in the journal, and could fill the disk. */
-  async #roomInJournal(): Promise<void> {
+  /**
+   * While a view is open all moved pages stay in the journal, and could fill the disk.
+   * @param report is called before each look, and may end the wait by throwing
+   */
+  async #roomInJournal(report: () => void): Promise<void> {
     for (;;) {
+      report();
       this.#defragmentation.check();
       const journalBytes = statSync(`${this.#file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
       if (this.#views.size === 0 || journalBytes <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;

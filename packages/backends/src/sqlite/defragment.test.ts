@@ -84,6 +84,19 @@ test("it waits for a view that keeps the journal from being emptied", async () =
   await store.close();
 });
 
+test("its caller can end that wait", async () => {
+  const { store } = await halfFree();
+  const view = await store.view();
+  let before = -1;
+  const endWhenWaiting = ({ doneBytes }: { doneBytes: number }): void => {
+    if (doneBytes === before) throw new Error("enough");
+    before = doneBytes;
+  };
+  await expect(store.defragment(endWhenWaiting)).rejects.toThrow("enough");
+  await view.close();
+  await store.close();
+});
+
 test("what it frees beside a view is given back behind that, without a write", async () => {
   const { store, sizeOf } = await halfFree(RECORDS / 10);
   const before = store.stat();
