@@ -22,7 +22,7 @@ test("a full queue refuses who has something in it, and takes the first request 
   expect(queue.size).toBe(REQUESTS);
 });
 
-test("who gave up makes room, and counts as no failure", () => {
+test("who gave up makes room, and counts as a failure, as in etcd", () => {
   const queue = new ProposalQueue(REQUESTS * request.length);
   const client = {};
   const errors: string[] = [];
@@ -31,7 +31,8 @@ test("who gave up makes room, and counts as no failure", () => {
   );
   for (const next of asked) queue.add(next);
   for (const { owner } of asked.slice(1)) owner.isOver = true;
-  expect(queue.expire(1)).toBe(1);
+  queue.expire(1);
+  expect(queue.failedCount).toBe(REQUESTS);
   const canceled = Array(REQUESTS - 1).fill("etcdserver: request canceled");
   expect(errors).toEqual(["context deadline exceeded", ...canceled]);
   expect(queue.size).toBe(0);

@@ -20,6 +20,8 @@ export class ProposalQueue {
   readonly #waiting = new FairQueue<WaitingRequest>();
   readonly #bytesMax: number;
   #bytes = 0;
+  /** Those so far that never left it for a proposal, also because their clients gave up. */
+  failedCount = 0;
 
   /** @param bytesMax of requests that wait */
   constructor(bytesMax: number) {
@@ -47,13 +49,14 @@ export class ProposalQueue {
       if (next === undefined) return undefined;
       this.#bytes -= next.request.length;
       if (!isUnwanted(next.owner)) return next;
+      this.failedCount++;
       next.owner.failed(apiError("canceled"));
     }
   }
 
-  /** Fails those that began before `startedBeforeMs`; returns how many. */
-  expire(startedBeforeMs: number): number {
-    return this.#fail("deadlineExceeded", ({ startMs }) => startMs < startedBeforeMs);
+  /** Fails those that began before `startedBeforeMs`. */
+  expire(startedBeforeMs: number): void {
+    this.#fail("deadlineExceeded", ({ startMs }) => startMs < startedBeforeMs);
   }
 
   /** The node stops. */
@@ -61,17 +64,14 @@ export class ProposalQueue {
     this.#fail("stopped", () => true);
   }
 
-  #fail(error: ApiErrorName, isChosen: (waiting: WaitingRequest) => boolean): number {
-    let failed = 0;
+  #fail(error: ApiErrorName, isChosen: (waiting: WaitingRequest) => boolean): void {
     this.#waiting.dropStale(
       (waiting) => isUnwanted(waiting.owner) || isChosen(waiting),
       ({ owner, request }) => {
         this.#bytes -= request.length;
-        const isOver = isUnwanted(owner);
-        if (!isOver) failed++;
-        owner.failed(apiError(isOver ? "canceled" : error));
+        this.failedCount++;
+        owner.failed(apiError(isUnwanted(owner) ? "canceled" : error));
       },
     );
-    return failed;
   }
 }

@@ -76,6 +76,16 @@ test("an applied proposal finds its owner by both halves of the id", () => {
   expect(proposer.take(ids.high, low)).toBe(undefined);
 });
 
+test("one that is applied after its client gave up counts as failed", () => {
+  const low = ids.nextLow();
+  const owner = { isOver: false, applied() {}, failed() {} };
+  proposer.proposeEncoded(low, Buffer.from("late"), owner);
+  proposer.flush();
+  owner.isOver = true;
+  proposer.take(ids.high, low);
+  expect(proposer.stat()).toEqual({ pending: 0, failed: 1 });
+});
+
 describe("with many proposals under way", () => {
   const { proposalsUnderWayMax } = serverLimits;
 

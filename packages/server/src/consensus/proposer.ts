@@ -76,7 +76,10 @@ export class Proposer {
   }
 
   stat(): ProposerStat {
-    return { pending: this.#pending.size + this.#waiting.size, failed: this.#failed };
+    return {
+      pending: this.#pending.size + this.#waiting.size,
+      failed: this.#failed + this.#waiting.failedCount,
+    };
   }
 
   /**
@@ -164,13 +167,16 @@ export class Proposer {
 
   /** The owner that waits for an applied entry with this id on this member. */
   take(high: number, low: number): ProposalOwner | undefined {
-    return high === this.#options.ids.high ? this.#pending.take(low) : undefined;
+    const owner = high === this.#options.ids.high ? this.#pending.take(low) : undefined;
+    // To its client it has failed, and so etcd counts it.
+    if (owner?.isOver === true) this.#failed++;
+    return owner;
   }
 
   /** Fails what has waited too long; called every `timeoutCheckMs`. */
   expire(): void {
     const { clock, requestTimeoutMs, timeoutCause = () => "timeout" as const } = this.#options;
-    this.#failed += this.#waiting.expire(clock.nowMs() - requestTimeoutMs);
+    this.#waiting.expire(clock.nowMs() - requestTimeoutMs);
     let neverAccepted = 0;
     this.#pending.expire(clock.nowMs() - requestTimeoutMs, (owner, accepted, startMs) => {
       this.#failed++;
