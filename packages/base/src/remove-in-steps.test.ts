@@ -149,3 +149,14 @@ test.each([
     rmSync(directory, { recursive: true });
   }
 });
+
+test("nothing is cut where the file system counts no names", async () => {
+  const fs = new MemoryFileSystem();
+  await fs.makeDirectory("/d");
+  await fileOf(fs, "/d", SIZE_BYTES);
+  const file = await fs.open("/d/large", "read-write");
+  const truncate = vi.spyOn(file, "truncate");
+  vi.spyOn(fs, "open").mockResolvedValue(Object.assign(file, { nameCount: async () => 0 }));
+  await removeInSteps({ fs, directory: "/d", name: "large" });
+  expect([await fs.list("/d"), truncate.mock.calls]).toEqual([[], []]);
+});

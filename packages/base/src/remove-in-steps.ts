@@ -44,8 +44,11 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   if (sizeBytes <= FREE_STEP_BYTES) return fs.remove(path);
   const file = await fs.open(path, "read-write");
   try {
+    // Some file systems of FUSE count no names, and so could not tell of another one.
+    const isCounted = (await file.nameCount?.()) !== 0;
     await fs.remove(path);
     await fs.syncDirectory(directory);
+    if (!isCounted) return;
     await freeInSteps(file, sizeBytes, options).catch((error: unknown) => {
       // Closing it frees all that is left.
       if (!NAMELESS_CODES.includes((error as { readonly code?: string }).code ?? "")) throw error;

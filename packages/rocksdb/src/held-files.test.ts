@@ -1,9 +1,12 @@
 import * as fs from "node:fs";
+import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { FREE_STEP_BYTES, HeldFiles } from "./held-files.js";
 import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "./test-files.js";
+
+vi.mock("node:fs/promises", { spy: true });
 
 const SIZE_BYTES = 4 * FREE_STEP_BYTES;
 
@@ -55,6 +58,12 @@ describe.skipIf(!isLinux)("held files", () => {
     cuts().mockClear();
     fs.rmSync(link);
     await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0]), PATIENCE);
+  });
+
+  test("none is held where the file system counts no names", async () => {
+    vi.mocked(stat).mockResolvedValueOnce({ nlink: 0 } as fs.Stats);
+    await holdNew("2.blob");
+    expect(openFilesIn(directory)).toEqual(["1.blob"]);
   });
 
   test("one that NFS hides instead of removing it is let go", async () => {

@@ -33,6 +33,8 @@ export class HeldFiles {
   /** One call at a time, and none after `close`. @throws the system's errors, ENOENT among them */
   async hold(path: string): Promise<void> {
     if (this.#handles.has(path)) return;
+    // Some file systems of FUSE count no names: a live file would be taken for removed.
+    if ((await stat(path)).nlink === 0) return;
     this.#handles.set(path, await open(path, "r+"));
     this.#looking ??= this.#lookWhileAny();
   }
