@@ -23,7 +23,18 @@ function describe(
   reason: unknown,
   { file, error }: { readonly file: string; readonly error: unknown },
 ): BackendError {
-  return new BackendError(code, `${file}: ${ADVICE[code]}: ${messageOf(reason)}`, { cause: error });
+  const text = `${file}: ${ADVICE[code]}: ${messageOf(reason)}`;
+  return new BackendError(code, isUnmapped(reason) ? `${text}; ${UNMAPPED}` : text, {
+    cause: error,
+  });
+}
+
+const UNMAPPED =
+  "this file system may be unable to map files into memory, as some shared folders are: use another one";
+
+/** ENODEV of mmap, which LMDB and LevelDB pass on as text. */
+function isUnmapped(reason: unknown): boolean {
+  return codeOf(reason) === "SQLITE_IOERR_SHMMAP" || /No such device(:|$)/.test(messageOf(reason));
 }
 
 const ADVICE: Readonly<Record<BackendErrorCode, string>> = {

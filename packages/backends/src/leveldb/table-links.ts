@@ -137,7 +137,7 @@ function linkIfThere(from: string, to: string): void {
   }
 }
 
-/** What systems say where there are none, or too many of one file. */
+/** What systems say where there are none, none between directories, or too many of one file. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   "EPERM",
   "EACCES",
@@ -146,4 +146,5 @@ const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   "ENOSYS",
   "EINVAL",
   "EMLINK",
+  "EXDEV",
 ]);

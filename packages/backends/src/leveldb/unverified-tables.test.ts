@@ -138,9 +138,9 @@ test("a defragmentation right after the start leaves no replaced table behind", 
   expect(readdirSync(copy).filter((name) => name.startsWith("unverified"))).toEqual([]);
 });
 
-test("without hard links a store is checked before it is opened", async () => {
+test.each(["EPERM", "EXDEV"])("without hard links (%s) a store is checked first", async (code) => {
   const refuse = (): void => {
-    throw Object.assign(new Error("operation not permitted"), { code: "EPERM" });
+    throw Object.assign(new Error("refused"), { code });
   };
   expect(await linkTables(directory, tables, refuse)).toBeUndefined();
   expect(linksLeft()).toEqual([]);

@@ -36,6 +36,7 @@ export class StorageError extends Error {
 
 /** What to do about the errors that a wrong place causes. */
 const ADVICE: Readonly<Record<string, string>> = {
+  EBUSY: "; if that is a mount point, name a directory inside it",
   EACCES: "; let the user of this process write there, or name another place",
   EPERM: "; let the user of this process write there, or name another place",
   ESTALE: "; the file is gone on the server of its file system (ESTALE)",
