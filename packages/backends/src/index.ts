@@ -1,3 +1,4 @@
+export { claimFile } from "./claim-file.js";
 export { REPLACE_MEMBER } from "./common/replace-member.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";

@@ -7,23 +7,25 @@ import { systemText } from "./system-text.js";
 /**
  * Writes `<path>.part`, and gives it its name once it is whole and on the disk. On failure it is removed.
  * @param pieces is called once that file is there, with its path
- * @throws CtlError "interrupted"; what the pieces throw
+ * @throws CtlError "interrupted", also while another process writes that file; what the pieces throw
  */
 export async function writeSnapshotFile(
   path: string,
   pieces: (partial: string) => AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const partial = `${path}.part`;
+  const { file, release } = await createPartial(partial);
   try {
-    await writePartial(partial, pieces);
+    await writePartial(file, pieces).finally(release);
     await nodeFileSystem.rename(partial, path).catch((cause: unknown) => {
       const why = `rename ${partial} ${path}: ${systemText(cause)}`;
       throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
     });
-    await syncPath(nodeFileSystem, path);
-  } finally {
+  } catch (error) {
     await nodeFileSystem.remove(partial).catch(() => undefined);
+    throw error;
   }
+  await syncPath(nodeFileSystem, path);
 }
 
 /** The snapshot would take the place of such a file. @throws CtlError "interrupted" */
@@ -33,15 +35,29 @@ export async function refuseSpecialFile(path: string): Promise<void> {
   throw new CtlError("interrupted", text);
 }
 
-async function writePartial(
-  partial: string,
-  pieces: (partial: string) => AsyncIterable<Uint8Array>,
-): Promise<void> {
+/** In the place of a leftover. That of a save under way is left: it would give this one the name. */
+async function createPartial(partial: string): Promise<{ file: File; release: () => void }> {
+  const { claimFile } = await import("@kvorum/backends");
+  const claim = (): (() => void) => {
+    const release = claimFile(partial);
+    if (release !== undefined) return release;
+    const text = `another process is saving to ${partial}: wait for its end, or name another file`;
+    throw new CtlError("interrupted", text);
+  };
+  claim()();
   await nodeFileSystem.remove(partial).catch(() => undefined);
   const file = await nodeFileSystem.open(partial, "create").catch((cause: unknown) => {
     const why = `open ${partial}: ${systemText(cause)}`;
     throw new CtlError("interrupted", `could not open ${partial} (${why})`, { cause });
   });
+  return { file, release: claim() };
+}
+
+async function writePartial(
+  file: File,
+  pieces: (partial: string) => AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const partial = file.path;
   try {
     const write: File["write"] = (bytes, position) =>
       file.write(bytes, position).catch(refuse("write", `write ${partial}`));
