@@ -45,10 +45,12 @@ export interface FileSystem {
   /** Undefined when nothing stands at `path`. */
   stat(path: string): Promise<FileStat | undefined>;
   /**
-   * Whether `path` is a symbolic link, or another file system is mounted there: somebody has chosen that
+   * Whether `path` is a symbolic link, or something is mounted there: somebody has chosen that
    * place, and may keep more in it. Absent: there is neither.
    */
   isElsewhere?(path: string): Promise<boolean>;
+  /** The path without links. Absent: there are none. @throws ENOENT */
+  realPath?(path: string): Promise<string>;
   /** What this process may still write to the medium of a directory. Absent or undefined: unknown. */
   freeBytes?(path: string): Promise<number | undefined>;
   /** Makes creations, renames and removals in the directory durable. */

@@ -6,6 +6,7 @@ import {
   open,
   readdir,
   readFile,
+  realpath,
   rename,
   rm,
   stat,
@@ -13,6 +14,7 @@ import {
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../file-system.js";
 import { freeBytesAt } from "./free-bytes.js";
+import { isMountPoint } from "./is-mount-point.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -139,12 +141,14 @@ export const nodeFileSystem: FileSystem = {
       const found = await lstat(path);
       if (found.isSymbolicLink()) return true;
       // Of an overlay's files, each has the device of its layer.
-      return found.isDirectory() && found.dev !== (await stat(dirname(path))).dev;
+      if (!found.isDirectory()) return false;
+      return found.dev !== (await stat(dirname(path))).dev || (await isMountPoint(path));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
       throw error;
     }
   },
+  realPath: (path) => realpath(path),
   freeBytes: (path) => freeBytesAt(path),
   async syncDirectory(path) {
     const handle = await open(path, constants.O_RDONLY);

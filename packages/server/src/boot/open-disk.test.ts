@@ -60,7 +60,13 @@ afterEach(() => files.rmSync(dataDir, { recursive: true }));
 
 describe("a store that engine.json does not name", () => {
   test("goes, with a line in the log, and what only has a similar name stays", async () => {
-    const similar = ["checkpoint-before-upgrade", "db-20261229", "db-backup"];
+    const similar = [
+      "checkpoint-before-upgrade",
+      "checkpoint-db-20261229.tar",
+      "db-1798588800000000000",
+      "db-20261229",
+      "db-backup",
+    ];
     for (const name of [...similar, OTHER]) fill(name);
     files.writeFileSync(at(`checkpoint-${OTHER}.index`), "");
     await start();
@@ -75,6 +81,13 @@ describe("a store that engine.json does not name", () => {
     if (state === "without one") files.rmSync(at("wal"), { recursive: true });
     await expect(start()).rejects.toThrow(`give it "directory":"${OTHER}"`);
     expect(files.readdirSync(at(OTHER))).toContain("data.000001.mdb");
+  });
+
+  test("stays when a link leads to it from the one that is named", async () => {
+    files.renameSync(at("db"), at(OTHER));
+    files.symlinkSync(OTHER, at("db"));
+    await start();
+    expect(await start()).toBe(POSITION.index);
   });
 
   test("stays beside one that is damaged", async () => {
@@ -149,4 +162,9 @@ test("who has made the engine's directory a link is told where a snapshot would 
   files.symlinkSync(at("../disk"), at("db"));
   expect(await start()).toBe(POSITION.index);
   expect(log).toContain("would be stored beside it");
+});
+
+test("a directory among the temporary files does not keep a member from starting", async () => {
+  fill("snap/tmp");
+  expect(await start()).toBe(POSITION.index);
 });

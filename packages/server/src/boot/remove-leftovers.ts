@@ -8,7 +8,9 @@ import { findLeftovers } from "../storage/unnamed-stores.js";
 /** Files of snapshots that were being made when the process ended. */
 export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {
   for (const name of await fs.list(snapDirectory)) {
-    if (name.startsWith("tmp")) await fs.remove(join(snapDirectory, name));
+    const path = join(snapDirectory, name);
+    // A directory is somebody else's.
+    if (name.startsWith("tmp") && !(await fs.stat(path))?.isDirectory) await fs.remove(path);
   }
 }
 

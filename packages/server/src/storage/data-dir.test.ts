@@ -31,6 +31,10 @@ describe("openDataDir", () => {
     locks = [];
   });
 
+  test("refuses a new log among the engine's files", async () => {
+    await expect(open("lmdb", "/data/member/db/wal")).rejects.toThrow("would be removed with");
+  });
+
   test("makes the directories, names the engine and holds the lock", async () => {
     const dataDir = await open("lmdb");
     expect(dataDir).toMatchObject({

@@ -7,7 +7,12 @@ import {
   lockDirectory,
 } from "@kvorum/backends";
 import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
-import { type DataDirPaths, dataDirPaths, FIRST_ENGINE_DIRECTORY } from "./data-dir-paths.js";
+import {
+  type DataDirPaths,
+  dataDirPaths,
+  FIRST_ENGINE_DIRECTORY,
+  pathWithin,
+} from "./data-dir-paths.js";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
@@ -58,8 +63,8 @@ const ENGINE_DIRECTORY = /^db(-[0-9a-f]+)?$/;
  * Takes the data directory for this process: makes the directories that are missing (0700), makes
  * sure that the data belong to `engine`, and holds the lock until `release`. The log is not created,
  * as its presence says that the member has started once.
- * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "NO_SPACE" | "IO"; no
- *   data were changed by the first four. What `lock` throws when another process holds the directory.
+ * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "INVALID", by which no
+ *   data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the directory.
  */
 export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir> {
   const { fs, dataDir, walDir, engine, lock = lockDirectory } = options;
@@ -162,6 +167,7 @@ async function prepare(
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);
   const engineDirectory = join(paths.memberDirectory, directory);
+  if (!isRestart) refuseRemovedLog({ directory: engineDirectory, path: paths.walDirectory });
   // With a log, a start can tell more: the member may be a new one that was getting its first snapshot.
   const isLost = isRestart
     ? (await fs.stat(engineDirectory)) === undefined
@@ -178,6 +184,14 @@ async function prepare(
     await writeEngineFile(fs, paths, { engine, version, directory });
   await syncNames(fs, paths.memberDirectory);
   return { isRestart, engine, version, directory };
+}
+
+/** A leader's snapshot removes the engine's directory. */
+function refuseRemovedLog(place: Readonly<Record<"directory" | "path", string>>): void {
+  if (pathWithin(place) === undefined) return;
+  const { directory, path } = place;
+  const message = `--wal-dir ${path} would be removed with ${directory}: name a place outside it`;
+  throw new StorageError("INVALID", message, { path });
 }
 
 /** What engine.json says: whose files, and where they stand. */

@@ -1,14 +1,17 @@
 // Directories of engines that engine.json does not name. Most are leftovers of a leader's snapshot. But
 // people write that file again and move stores about, and then one may be all that a member has.
-import { basename, join } from "node:path";
+import { basename, join, sep } from "node:path";
 import type { FileSystem } from "@kvorum/base";
-import type { DataDirPaths } from "./data-dir-paths.js";
+import { type DataDirPaths, pathWithin } from "./data-dir-paths.js";
 import { readReceivedMarks } from "./received-marks.js";
 import { StorageError } from "./storage-error.js";
 
-/** The names that a member gives. Others, such as "db-backup", are somebody's copies. */
-const STORE = /^db(-[0-9a-f]{16,})?$/;
-const CHECKPOINT = /^checkpoint-(db(?:-[0-9a-f]+)?)\./;
+/**
+ * The names that a member gives; an index is below 2^53. Others, such as "db-backup" or one with a time
+ * in nanoseconds, are somebody's copies.
+ */
+const STORE = /^db(-00[0-9a-f]{14,})?$/;
+const CHECKPOINT = /^checkpoint-(db(?:-00[0-9a-f]{14,})?)\./;
 
 /** What a new file system holds. */
 const LOST_AND_FOUND = "lost+found";
@@ -48,10 +51,24 @@ export async function findLeftovers(
   const { memberDirectory } = place.dataDir;
   const received = await readReceivedMarks(place);
   const kept = [...used.map((path) => basename(path)), ...received.map(({ name }) => name)];
+  for (const path of [...used, place.dataDir.walDirectory]) {
+    const holder = await holderOf(place, path);
+    if (holder !== undefined) kept.push(holder);
+  }
   const isLeftover = (name: string): boolean => {
     const store = STORE.test(name) ? name : CHECKPOINT.exec(name)?.[1];
     return store !== undefined && !kept.includes(store);
   };
   const names = await place.fs.list(memberDirectory);
   return names.filter(isLeftover).map((name) => join(memberDirectory, name));
+}
+
+/** The name in the member's directory under which `path` really stands, whatever links lead there. */
+async function holderOf(
+  { fs, dataDir }: { readonly fs: FileSystem; readonly dataDir: DataDirPaths },
+  path: string,
+): Promise<string | undefined> {
+  if (fs.realPath === undefined || (await fs.stat(path)) === undefined) return undefined;
+  const directory = await fs.realPath(dataDir.memberDirectory);
+  return pathWithin({ directory, path: await fs.realPath(path) })?.split(sep)[0];
 }
