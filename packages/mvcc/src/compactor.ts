@@ -137,6 +137,7 @@ export class Compactor {
     await this.#options.checkpoints?.compactionBegins();
     await records.flush();
     await pins.released(job.revision);
+    this.#checkRunning();
     const pace = new CompactionPace(this.#state, job.revision);
     const hash = await this.#hash(job, pace);
     const dead = await this.#compactIndex(job.revision, pace);

@@ -52,6 +52,18 @@ test("nor when a compaction waits for that hash", async () => {
   await Promise.all([store.close(), hashed]);
 });
 
+test("a compaction that is hurried ends the hashes that it waits for, and no others", async () => {
+  const { store } = opened;
+  for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
+  const hashes = Promise.allSettled([store.hashKv(3), store.hashKv(5)]);
+  const { done } = store.compact(5);
+  store.hurryCompaction();
+  const [older, needed] = await hashes;
+  expect(older).toMatchObject({ reason: { message: expect.stringContaining("compacted") } });
+  expect(needed.status).toBe("fulfilled");
+  await done;
+});
+
 test("CRC-32C of etcd's check text", () => {
   const gather = new CrcGatherer();
   for (const digit of "123456789") gather.add(Buffer.from(digit));

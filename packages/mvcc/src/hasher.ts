@@ -39,9 +39,16 @@ export class Hasher {
   readonly #state: StoreState;
   /** By ascending revision. */
   #compactionHashes: RevisionHash[] = [];
+  /** Hashes under way of lower revisions end. */
+  #wantedFrom = 0;
 
   constructor(state: StoreState) {
     this.#state = state;
+  }
+
+  /** Ends the hashes that the compactions so far wait for, with "compacted". */
+  giveWay(): void {
+    this.#wantedFrom = this.#state.compactRevision;
   }
 
   async hashKv(requested: MainRevision, caller?: HashCaller): Promise<Hashes> {
@@ -126,6 +133,7 @@ export class Hasher {
         let readBytes = 0;
         for await (const batch of view.scan("key")) {
           this.#checkWanted(caller);
+          if (revision >= 0 && revision < this.#wantedFrom) throw apiError("compacted");
           caller?.onProgress?.(readBytes, totalBytes);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {

@@ -354,6 +354,11 @@ export class Store implements WatchSource {
     this.#state.records.releaseSpareMemory();
   }
 
+  /** Writes wait for the compaction: hashes that hold it up end, with "compacted". */
+  hurryCompaction(): void {
+    this.#hasher.giveWay();
+  }
+
   /**
    * Before an orderly stop, when nobody writes any more: writes the index of a large store, if that
    * makes the next start quicker by more than it takes, some seconds at most.

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { OpenedStore } from "../state/open-store.js";
 import { outrunsCompactions } from "./outruns-compactions.js";
 
@@ -7,10 +7,12 @@ test.each([
   ["a follower that is up to date goes on", { queued: 1 }, false],
   ["nothing waits without a compaction", { queued: 20, isCompacting: false }, false],
   ["nothing waits in a store that is full already", { queued: 20, quota: 70 }, false],
-  ["nothing waits without a quota", { queued: 20, quota: 0 }, false],
+  ["nothing waits without a quota", { queued: 20, quota: -1 }, false],
 ])("%s", (_, given, waits) => {
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
   const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1 };
-  const opened = { store: { isCompacting }, buffered } as OpenedStore;
+  const hurryCompaction: () => void = vi.fn();
+  const opened = { store: { isCompacting, hurryCompaction }, buffered } as OpenedStore;
   expect(outrunsCompactions(opened, quota, queued)).toBe(waits);
+  expect(hurryCompaction).toHaveBeenCalledTimes(waits ? 1 : 0);
 });
