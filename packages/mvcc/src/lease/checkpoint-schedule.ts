@@ -51,7 +51,7 @@ export class CheckpointSchedule {
     this.#dead = 0;
   }
 
-  /** Each lease is scheduled anew when its checkpoint is applied. */
+  /** Each lease is scheduled anew at once, since the proposal of its checkpoint may fail. */
   takeDue(nowMs: number, limit: number): DueCheckpoint[] {
     const due: DueCheckpoint[] = [];
     while (due.length < limit && this.#heap.firstMs <= nowMs) {
@@ -61,8 +61,8 @@ export class CheckpointSchedule {
       if (lease.isRevoked || lease.expiryMs <= nowMs) continue;
       const remainingSeconds = Math.ceil((lease.expiryMs - nowMs) / MS_PER_SECOND);
       // Just renewed: there is nothing to note, but there may be next time.
-      if (remainingSeconds >= lease.ttlSeconds) this.add(lease, nowMs);
-      else due.push({ id: lease.id, remainingSeconds });
+      if (remainingSeconds < lease.ttlSeconds) due.push({ id: lease.id, remainingSeconds });
+      this.add(lease, nowMs);
     }
     return due;
   }

@@ -206,6 +206,15 @@ describe("checkpoints", () => {
     expect(lessor.dueCheckpoints()).toEqual([{ id: 1n, remainingSeconds: 400 }]);
   });
 
+  it("are due again when their proposal has failed", () => {
+    lessor.promote(0);
+    lessor.grant(1n, 1_000);
+    for (const remainingSeconds of [700, 400]) {
+      clock.advance(5 * MINUTE_MS);
+      expect(lessor.dueCheckpoints()).toEqual([{ id: 1n, remainingSeconds }]);
+    }
+  });
+
   it("skip a lease that was just renewed, until the next interval", () => {
     lessor.promote(0);
     lessor.grant(1n, 1_000);
