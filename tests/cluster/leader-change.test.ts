@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { connect } from "node:http2";
 import { describe, expect, test } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
 import type { ClusterMember, Program } from "../support/cluster-member.js";
@@ -72,6 +74,24 @@ describe.each([
     180_000,
   );
 });
+
+test("a leader that stops hands over also behind a call that does not end", async () => {
+  const cluster = await TestCluster.start({ programs: [lmdb, lmdb] });
+  try {
+    const leader = await cluster.leader();
+    const session = connect(leader.clientUrl).on("error", () => {});
+    const path = "/etcdserverpb.KV/Put";
+    const head = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
+    // Its message never comes.
+    session.request(head).on("error", () => {});
+    await once(session, "connect");
+    await new Promise((resolve) => session.ping(resolve));
+    await leader.stop();
+    expect(leader.log).toContain("MsgTimeoutNow");
+  } finally {
+    await cluster.stop("SIGKILL");
+  }
+}, 180_000);
 
 test("no write at any member fails or doubles while the leadership is moved", async () => {
   const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });

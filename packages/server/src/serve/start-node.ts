@@ -53,6 +53,8 @@ export interface NodeOptions {
 
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
 const DRAIN_MAX_MS = 5_000;
+/** The same for the other members, which a leader needs behind that to hand over. */
+const PEERS_MAX_MS = 15_000;
 
 /**
  * Binds the listeners, starts the member, and serves.
@@ -163,13 +165,19 @@ function running(
       .map(({ listener }) => listener.address),
     async stop() {
       for (const { listener } of listening) listener.stopAccepting();
-      const timer = nodeClock.after(DRAIN_MAX_MS, close);
+      const closeClients = () => {
+        for (const { listener } of listening) listener.close();
+      };
+      const timers = [
+        nodeClock.after(DRAIN_MAX_MS, closeClients),
+        nodeClock.after(PEERS_MAX_MS, close),
+      ];
       try {
         v2?.stop();
         ui?.stop();
         await member.stop();
       } finally {
-        timer.clear();
+        for (const timer of timers) timer.clear();
         close();
       }
     },
