@@ -118,6 +118,8 @@ export class Connection implements Reader {
     this.#isScheduled = false;
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     const { sender } = this;
+    // Else queued replies that block the socket each time would never let these streams go on.
+    if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
     this.#room.look(bytes);
     if (sender.queuedBytes > 0) this.pings.release();

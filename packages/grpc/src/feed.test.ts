@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { afterEach, expect, it } from "vitest";
 import { Setting } from "./http2/frame.js";
 import { defaultLimits } from "./limits.js";
@@ -77,4 +78,41 @@ it.each([
 ])("a stream that %s waits early", async (_, asked) => {
   const { sentBytes } = await firstTurn({ write: WRITES.mixed, ...asked });
   expect(sentBytes).toBeLessThan(streamHighBytes + 2 * large.length);
+});
+
+it("a stream that waits for the output goes on beside a download that keeps the socket full", async () => {
+  const DOWNLOAD_BYTES = 16 << 20;
+  let leftAtDrain: number | undefined;
+  let download: StreamCall;
+  const watch = (call: StreamCall): void => {
+    while (WRITES.small(call));
+    call.onDrain = () => {
+      leftAtDrain ??= download.queuedBytes;
+      call.end();
+    };
+  };
+  const open = (call: StreamCall): void => {
+    download = call;
+    call.write(Buffer.alloc(DOWNLOAD_BYTES));
+    call.end();
+  };
+  const methods = new Map<string, Method>([
+    ["/a.B/Watch", { kind: "stream", open: watch }],
+    ["/a.B/Download", { kind: "stream", open }],
+  ]);
+  harness = await startHarness({ methods });
+  // A slow link: each write ends in a later turn.
+  harness.listener.prependListener("connection", (socket: Socket) => {
+    const writev = socket._writev!.bind(socket);
+    socket._writev = (chunks, done) => writev(chunks, () => setImmediate(done));
+    socket._write = (chunk, encoding, done) => socket._writev!([{ chunk, encoding }], done);
+  });
+  client = await RawClient.handshake(harness.port, [Setting.INITIAL_WINDOW_SIZE, WIDE_BYTES]);
+  client.send(
+    windowUpdate(0, WIDE_BYTES),
+    headersFrame(1, requestFields("/a.B/Watch")),
+    headersFrame(3, requestFields("/a.B/Download")),
+  );
+  await Promise.all([client.trailers(1), client.trailers(3)]);
+  expect(leftAtDrain).toBeGreaterThan(DOWNLOAD_BYTES / 2);
 });
