@@ -16,3 +16,7 @@ test.each([
 ])("%s is reached at %s, TLS %s", (text, target, tls) => {
   expect(parseEndpoint(text)).toMatchObject({ text, target, tls });
 });
+
+test("the certificate of a socket names its host without the port", () => {
+  expect(parseEndpoint("unixs:///run/localhost:2379").serverName).toBe("localhost");
+});

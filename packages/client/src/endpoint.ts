@@ -21,7 +21,9 @@ export function parseEndpoint(text: string): Endpoint {
   if (unix) {
     const path = unix[2]!;
     const tls = unix[1] === "unixs" ? "require" : "if-configured";
-    return { text, target: `unix:${path}`, tls, serverName: basename(path) };
+    // etcd's sockets are called "host:port".
+    const serverName = basename(path).replace(/:\d+$/, "");
+    return { text, target: `unix:${path}`, tls, serverName };
   }
   const url = /^(https?):\/\/(?:[^/?#]*@)?([^/?#]*)/i.exec(text);
   if (url) {
