@@ -1,4 +1,8 @@
+import { nodeClock } from "@kvorum/base/node";
 import type { Client, GetResponse, Leadership, Lock } from "@kvorum/client";
+
+/** As long as a call dials by default. */
+const RELEASE_MS_MAX = 2_000;
 
 /**
  * Reads the key of a lock or a leader, to show it. It waits for the cluster as long as the key is held.
@@ -13,8 +17,13 @@ export async function readHeld(
   try {
     return await client.kv.get(held.key, { signal, timeoutMs: Number.POSITIVE_INFINITY });
   } catch (error) {
-    // Where that fails, too, its lease runs out.
-    if (!held.lost.aborted) await held[Symbol.asyncDispose]().catch(() => undefined);
+    // Where that fails, too, or takes long, its lease runs out.
+    await new Promise<unknown>((resolve) => {
+      const timer = nodeClock.after(RELEASE_MS_MAX, () => resolve(undefined));
+      held[Symbol.asyncDispose]()
+        .then(resolve, resolve)
+        .finally(() => timer.clear());
+    });
     throw error;
   }
 }
