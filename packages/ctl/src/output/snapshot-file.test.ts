@@ -1,7 +1,8 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { nodeFileSystem } from "@kvorum/base/node";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { writeSnapshotFile } from "./snapshot-file.js";
 
 test("a save takes the place of a leftover, and not of one that is under way", async () => {
@@ -9,14 +10,35 @@ test("a save takes the place of a leftover, and not of one that is under way", a
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, "backup.db");
   writeFileSync(`${path}.part`, "left by a kill");
-  await writeSnapshotFile(path, async function* () {
-    yield Buffer.from("first ");
+  const refuseSecond = async () => {
     const second = writeSnapshotFile(path, async function* () {
       yield Buffer.from("second");
     });
     await expect(second).rejects.toThrow("another process is saving to");
+  };
+  const { rename } = nodeFileSystem;
+  const renaming = vi.spyOn(nodeFileSystem, "rename");
+  onTestFinished(() => renaming.mockRestore());
+  renaming.mockImplementationOnce((from, to) => refuseSecond().then(() => rename(from, to)));
+  await writeSnapshotFile(path, async function* () {
+    yield Buffer.from("first ");
+    await refuseSecond();
     yield Buffer.from("whole");
   });
   expect(readFileSync(path, "utf8")).toBe("first whole");
   expect(readdirSync(directory)).toEqual(["backup.db"]);
+});
+
+test("a file that has taken its place does not become the backup", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "backup.db");
+  writeFileSync(path, "older");
+  const saving = writeSnapshotFile(path, async function* (partial) {
+    yield Buffer.from("newer");
+    rmSync(partial);
+    writeFileSync(partial, "");
+  });
+  await expect(saving).rejects.toThrow("another process has replaced");
+  expect(readFileSync(path, "utf8")).toBe("older");
 });

@@ -16,7 +16,7 @@ export async function writeSnapshotFile(
   const partial = `${path}.part`;
   const { file, release } = await createPartial(partial);
   try {
-    await writePartial(file, pieces).finally(release);
+    await writePartial(file, pieces);
     await nodeFileSystem.rename(partial, path).catch((cause: unknown) => {
       const why = `rename ${partial} ${path}: ${systemText(cause)}`;
       throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
@@ -24,6 +24,8 @@ export async function writeSnapshotFile(
   } catch (error) {
     await nodeFileSystem.remove(partial).catch(() => undefined);
     throw error;
+  } finally {
+    release();
   }
   await syncPath(nodeFileSystem, path);
 }
@@ -44,8 +46,12 @@ async function createPartial(partial: string): Promise<{ file: File; release: ()
     const text = `another process is saving to ${partial}: wait for its end, or name another file`;
     throw new CtlError("interrupted", text);
   };
-  claim()();
-  await nodeFileSystem.remove(partial).catch(() => undefined);
+  // What is wrong with the path is told below.
+  if ((await nodeFileSystem.stat(partial).catch(() => undefined)) !== undefined) {
+    const release = claim();
+    await nodeFileSystem.remove(partial).catch(() => undefined);
+    release();
+  }
   const file = await nodeFileSystem.open(partial, "create").catch((cause: unknown) => {
     const why = `open ${partial}: ${systemText(cause)}`;
     throw new CtlError("interrupted", `could not open ${partial} (${why})`, { cause });
@@ -63,6 +69,10 @@ async function writePartial(
       file.write(bytes, position).catch(refuse("write", `write ${partial}`));
     await writeGathered({ write }, pieces(partial));
     await file.sync().catch(refuse("fsync", `sync ${partial}`));
+    // A lock keeps out neither etcdctl, nor a save that began in the same instant.
+    if ((await nodeFileSystem.stat(partial))?.sizeBytes !== (await file.sizeBytes())) {
+      throw new CtlError("interrupted", `another process has replaced ${partial}: save again`);
+    }
   } finally {
     await file.close();
   }
