@@ -34,3 +34,12 @@ test("a link to a directory is not followed", async () => {
   await removeStore({ fs: nodeFileSystem, directory: join(parent, "db") });
   expect(readdirSync(join(parent, "disk"))).toEqual(["notes"]);
 });
+
+test("a store with a log in it stays", async () => {
+  const fs = new MemoryFileSystem();
+  const segment = "/member/db/logs/wal/0000000000000000-0000000000000000.wal";
+  await fs.makeDirectory("/member/db/logs/wal");
+  await fs.writeFile(segment, Buffer.alloc(10));
+  await removeStore({ fs, directory: "/member/db" });
+  expect(await fs.stat(segment)).toBeDefined();
+});

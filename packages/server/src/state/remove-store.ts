@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import { type Clock, type FileSystem, removeInSteps } from "@kvorum/base";
 import { checkpointPath } from "../storage/data-dir-paths.js";
+import { hasWal } from "../storage/wal/read-wal.js";
 
 export interface RemoveStoreOptions {
   readonly fs: FileSystem;
@@ -16,11 +17,12 @@ export interface RemoveStoreOptions {
  * Removes the files of an engine that is not in use any more, or never was, and the checkpoint of
  * their index: large ones in steps, so that the log's writes don't wait. After a crash the next start
  * removes the rest, because engine.json names another directory. A directory that is a link or a mount
- * is left as it is, since it may hold more than the engine's files.
+ * is left as it is, since it may hold more than the engine's files; so is one into which --wal-dir leads.
  */
 export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   const { fs, directory } = options;
-  if ((await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory))) {
+  const isOwn = (await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory));
+  if (isOwn && !(await holdsLog(fs, directory))) {
     for (const name of await fs.list(directory)) {
       const isDirectory = (await fs.stat(join(directory, name)))?.isDirectory;
       if (!isDirectory) await removeInSteps({ ...options, name });
@@ -32,4 +34,13 @@ export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   for (const name of await fs.list(parent)) {
     if (name.startsWith(checkpoint)) await fs.remove(join(parent, name));
   }
+}
+
+async function holdsLog(fs: FileSystem, directory: string): Promise<boolean> {
+  for (const name of await fs.list(directory)) {
+    const path = join(directory, name);
+    if (!(await fs.stat(path))?.isDirectory || (await fs.isElsewhere?.(path))) continue;
+    if ((await hasWal(fs, path)) || (await holdsLog(fs, path))) return true;
+  }
+  return false;
 }

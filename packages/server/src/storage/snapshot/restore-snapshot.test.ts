@@ -1,5 +1,5 @@
 import type { Engine } from "@kvorum/backends";
-import { createMemoryEngine } from "@kvorum/backends";
+import { BackendError, createMemoryEngine } from "@kvorum/backends";
 import { createPrng, hexId, MemoryFileSystem } from "@kvorum/base";
 import { decodeConfChange } from "@kvorum/raft";
 import { beforeEach, describe, expect, test, vi } from "vitest";
@@ -294,6 +294,12 @@ describe("a restore that fails half-way", () => {
       await restoreSnapshot({ ...options, walDir: "/log" });
     },
   );
+
+  test("leaves what another restore holds", async () => {
+    const lock = () => Promise.reject(new BackendError("LOCKED", "in use"));
+    await expect(restoreSnapshot({ ...options, lock })).rejects.toThrow("in use");
+    expect(await fs.list("/data")).toEqual(["restoring"]);
+  });
 
   test("leaves the log with a store that is in its place", async () => {
     const remove = fs.remove.bind(fs);

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { Op } from "@kvorum/backends";
+import { BackendError } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { bigintToBytes, type File, hexId, type LogIndex, syncNames, utf8 } from "@kvorum/base";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
@@ -95,6 +96,8 @@ async function restoreVerified(
     await syncNames(fs, dataDir);
     return report;
   } catch (cause) {
+    // Another restore has come first, and the directory is that one's.
+    if (cause instanceof BackendError && cause.code === "LOCKED") made.length = 0;
     for (const path of made) await fs.remove(path, { recursive: true }).catch(() => undefined);
     throw asStorageError(cause, "restore into", dataDir);
   }
