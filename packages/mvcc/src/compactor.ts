@@ -125,7 +125,8 @@ export class Compactor {
       },
       (error: unknown) => {
         this.#unfinished--;
-        this.#options.log?.("Failed compaction", { error: String(error) });
+        const fields = this.#isStopped ? { reason: String(error) } : { error: String(error) };
+        this.#options.log?.("Failed compaction", fields);
       },
     );
     return this.#waiting;
@@ -164,8 +165,15 @@ export class Compactor {
       this.#checkRunning();
       return pace.pause(workMs * limits.compactionScanFactor);
     };
-    const hash = await hashCompaction(this.#state, { revision, previousRevision, pause });
-    return { hash, revision, compactRevision: previousRevision };
+    try {
+      const hash = await hashCompaction(this.#state, { revision, previousRevision, pause });
+      return { hash, revision, compactRevision: previousRevision };
+    } catch (error) {
+      // As for want of a descriptor. Nobody could ask for this revision again, so it goes on without.
+      if ((error as { readonly code?: unknown }).code !== "IO") throw error;
+      this.#options.log?.("failed to hash a compaction", { error: String(error) });
+      return undefined;
+    }
   }
 
   async #compactIndex(revision: number, pace: CompactionPace): Promise<DeadRevisions> {

@@ -64,6 +64,16 @@ test("a compaction that is hurried ends the hashes that it waits for, and no oth
   await done;
 });
 
+test("a compaction whose hash can't be read for a moment goes on without", async () => {
+  const { store, backend } = opened;
+  for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
+  await opened.buffered.flush();
+  const failure = Object.assign(new Error("EMFILE"), { code: "IO" });
+  vi.spyOn(backend, "view").mockRejectedValueOnce(failure);
+  await store.compact(7).done;
+  expect([store.counters.compactedRecords, store.compactionHashes()]).toEqual([5, []]);
+});
+
 test("CRC-32C of etcd's check text", () => {
   const gather = new CrcGatherer();
   for (const digit of "123456789") gather.add(Buffer.from(digit));

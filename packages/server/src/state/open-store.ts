@@ -229,7 +229,7 @@ async function openContent(
       checkpoints: checkpointsOf(options, engineDirectory),
       counters: counters?.store,
       timings: storeTimings(metrics.histograms),
-      log: (message, fields) => logger.info(message, fields),
+      log: (message, fields) => logger["error" in fields ? "warn" : "info"](message, fields),
       // Not refused: etcd serves such a store too, and hands it over in its snapshots.
       onGap: ({ first, last }) => logger.error(LOST_REVISIONS, { first, last }),
     });
