@@ -62,7 +62,7 @@ test("what a snapshot may have taken the place of is proposed again at once", as
 
 test("a refusal on the spot is tried again too", async () => {
   refusal = apiError("tooManyRequests");
-  const published = publisher.setClusterVersion("3.7.0");
+  const published = publisher.setClusterVersion("3.7.0", () => true);
   refusal = undefined;
   clock.advance(LATER_MS);
   expect(decodeProposal(attempts[0]!.data).other?.clusterVersionSet).toEqual({ ver: "3.7.0" });
@@ -72,11 +72,11 @@ test("a refusal on the spot is tried again too", async () => {
 
 test("a broken invariant is not tried again", async () => {
   refusal = new InvariantError("a broken core");
-  await expect(publisher.setClusterVersion("3.7.0")).rejects.toThrow(refusal);
+  await expect(publisher.setClusterVersion("3.7.0", () => true)).rejects.toThrow(refusal);
 });
 
 test("a stopped publisher tries no more", () => {
-  publisher.setClusterVersion("3.7.0").catch(() => {});
+  publisher.setClusterVersion("3.7.0", () => true).catch(() => {});
   attempts[0]!.owner.failed(apiError("stopped"));
   publisher.stop();
   clock.advance(LATER_MS);
@@ -98,4 +98,13 @@ test("what was lost with a leader goes to the next one at once", async () => {
   expect(node.proposed.length).toBe(2);
   proposer.take(ids.high, ids.nextLow() - 1)?.applied({ kind: "none" });
   await published;
+});
+
+test("a leader that was deposed does not propose its version again", async () => {
+  let isLeader = true;
+  const published = publisher.setClusterVersion("3.0.0", () => isLeader);
+  isLeader = false;
+  attempts[0]!.owner.failed(apiError("leaderChanged"));
+  expect(attempts).toHaveLength(1);
+  await expect(published).rejects.toThrow("not leader");
 });

@@ -1,4 +1,4 @@
-import { ApiError, apiErrorText, raftinternalpb } from "@kvorum/api";
+import { ApiError, apiError, apiErrorText, raftinternalpb } from "@kvorum/api";
 import type { Clock, MemberId } from "@kvorum/base";
 import type { ProposalIds } from "../consensus/proposal-ids.js";
 import type { Proposer } from "../consensus/proposer.js";
@@ -44,9 +44,13 @@ export class Publisher {
     });
   }
 
-  /** Resolves once the cluster has the version. @param version "X.Y.0" */
-  setClusterVersion(version: string): Promise<void> {
-    return this.#untilApplied({ clusterVersionSet: { ver: version } });
+  /**
+   * Resolves once the cluster has the version.
+   * @param version "X.Y.0"
+   * @throws ApiError "notLeader" when this member leads no more: the next leader may know better
+   */
+  setClusterVersion(version: string, isLeader: () => boolean): Promise<void> {
+    return this.#untilApplied({ clusterVersionSet: { ver: version } }, isLeader);
   }
 
   /**
@@ -61,10 +65,18 @@ export class Publisher {
     this.#stopped = true;
   }
 
-  #untilApplied(request: Partial<raftinternalpb.InternalRaftRequest>): Promise<void> {
-    return new Promise((resolve) => {
+  #untilApplied(
+    request: Partial<raftinternalpb.InternalRaftRequest>,
+    isWanted = () => true,
+  ): Promise<void> {
+    return new Promise((resolve, reject) => {
       const attempt = () => {
         if (this.#stopped || !this.#unsettled.has(attempt)) return;
+        if (!isWanted()) {
+          this.#unsettled.delete(attempt);
+          reject(apiError("notLeader"));
+          return;
+        }
         const id = this.#ids.next();
         const data = InternalRaftRequest.encode({
           ...InternalRaftRequest.decode(new Uint8Array()),
@@ -83,6 +95,9 @@ export class Publisher {
             },
             failed: (error) => (isLostWithLeader(error) ? attempt() : retry()),
             endsWithTerm: true,
+            get isWithdrawn() {
+              return !isWanted();
+            },
           });
         } catch (error) {
           if (!(error instanceof ApiError)) throw error;

@@ -92,7 +92,7 @@ export function wireMembership(wiring: MembershipWiring): MembershipParts {
   });
   const versions = new VersionMonitor({
     ...shared,
-    setClusterVersion: (version) => publisher.setClusterVersion(version),
+    setClusterVersion: (version) => publisher.setClusterVersion(version, shared.isLeader),
     storageVersion: wiring.storageVersion,
     setStorageVersion: wiring.setStorageVersion,
   });
