@@ -252,9 +252,10 @@ export class Connection implements Reader {
     this.#phase = "draining";
     this.#goAway(STREAM_ID_MAX, ErrorCode.NO_ERROR, "graceful_stop");
     this.#ping(DRAIN_PING);
-    const { drainPingTimeoutMs, drainBehindRepliesMs, outputChunkBytes } = this.context.limits;
-    const mayLag = this.#socket.bytesWritten > outputChunkBytes;
-    this.#setTimer(mayLag ? drainBehindRepliesMs : drainPingTimeoutMs, () => this.#refuseNew());
+    const { drainPingTimeoutMs, drainBehindRepliesMs } = this.context.limits;
+    this.#setTimer(this.#mayLag ? drainBehindRepliesMs : drainPingTimeoutMs, () =>
+      this.#refuseNew(),
+    );
   }
 
   /** Ends the connection for `error`. */
@@ -264,6 +265,7 @@ export class Connection implements Reader {
     this.#goAway(this.#requests.lastStreamId, error.errorCode, error.message);
     this.#cancelAll();
     this.#linger();
+    this.#setTimer(this.context.limits.lingerMs, () => this.destroy());
   }
 
   /** Ends the connection at once. */
@@ -329,7 +331,13 @@ export class Connection implements Reader {
     // What the socket holds back goes out before its end, or the linger time cuts it off.
     this.sender.output.flushTo(this.#socket);
     this.#socket.end();
-    this.#setTimer(this.context.limits.lingerMs, () => this.destroy());
+    const { lingerMs, drainBehindRepliesMs } = this.context.limits;
+    this.#setTimer(this.#mayLag ? drainBehindRepliesMs : lingerMs, () => this.destroy());
+  }
+
+  /** Replies may be on their way for seconds yet. */
+  get #mayLag(): boolean {
+    return this.#socket.bytesWritten > this.context.limits.outputChunkBytes;
   }
 
   #cancelAll(): void {

@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { createServer as createHttpServer, request } from "node:http";
+import type { Socket } from "node:net";
 import { createServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { GrpcServer } from "./grpc-server.js";
 import { CLIENT_PREFACE, Flag, FrameType, Setting, STREAM_ID_MAX } from "./http2/frame.js";
 import { sniffProtocol } from "./sniff.js";
@@ -96,6 +97,26 @@ describe("drain", () => {
     clock.advance(2_001);
     await client.closed();
     await drained;
+  });
+
+  it("gives the end of a long reply some seconds to arrive", async () => {
+    const clock = new FakeClock();
+    const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
+    const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
+    harness = await startHarness({ clock, methods });
+    const accepted = once(harness.listener, "connection");
+    const client = await RawClient.handshake(harness.port, [Setting.INITIAL_WINDOW_SIZE, 1 << 20]);
+    const [socket] = (await accepted) as [Socket];
+    // On a slow link the end comes late, and so does the client's.
+    const end = vi.spyOn(socket, "end").mockReturnValue(socket);
+    client.send(windowUpdate(0, 1 << 20), unaryRequest(1, "/test.Echo/Long", Buffer.from("x")));
+    await client.trailers(1);
+    client.send(frame(FrameType.GOAWAY, 0, 0, Buffer.alloc(8)));
+    await expect.poll(() => end).toHaveBeenCalled();
+    clock.advance(3_000);
+    expect(socket.destroyed).toBe(false);
+    clock.advance(2_001);
+    await client.closed();
   });
 
   it("resolves at once without connections", async () => {

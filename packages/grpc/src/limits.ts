@@ -89,7 +89,7 @@ export interface TransportLimits {
   readonly lingerMs: number;
   /** How long `drain` waits for the PING that proves the first GOAWAY arrived (RFC 9113 6.8). */
   readonly drainPingTimeoutMs: number;
-  /** The same where a long reply may stand before the PING, in the kernel. Source: grpc-go. */
+  /** For that and for `lingerMs` where a long reply may still be in the kernel. Source: grpc-go. */
   readonly drainBehindRepliesMs: number;
   /** Width of one slot of the deadline wheel. */
   readonly deadlineSlotMs: number;
