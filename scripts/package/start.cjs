@@ -145,7 +145,8 @@ function keepCode(script, file, run) {
   const keep = () => {
     process.off("exit", keep);
     clearTimeout(timer);
-    const begun = `${file}.${process.pid}`;
+    // Containers that share the package may all be process 1.
+    const begun = `${file}.${process.pid}-${Math.random().toString(36).slice(2)}`;
     try {
       mkdirSync(dirname(file), { recursive: true });
       // V8 takes the code unchecked: a part that a power loss left out would crash every start.
