@@ -114,6 +114,7 @@ describe("drain", () => {
     client.send(frame(FrameType.GOAWAY, 0, 0, Buffer.alloc(8)));
     await expect.poll(() => end).toHaveBeenCalled();
     clock.advance(3_000);
+    await new Promise((resolve) => setTimeout(resolve, 20));
     expect(socket.destroyed).toBe(false);
     clock.advance(2_001);
     await client.closed();
