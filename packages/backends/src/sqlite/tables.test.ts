@@ -38,6 +38,7 @@ test("no large value is left behind, whoever replaces or deletes it", () => {
     );
     expect(store.scan("key"), `seed ${seed}`).toBe(store.select("key"));
   }
+  store.put("key", [[revisionKey(60, 0), noise(Math.max(...SIZES), 0)]]);
   expect(count("SELECT count(*) FROM key_values")).toBeGreaterThan(0);
   store.delete("key", store.keys("key"));
   expect(count("SELECT count(*) FROM key_values")).toBe(0);

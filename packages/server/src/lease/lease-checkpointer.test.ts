@@ -88,7 +88,8 @@ test("one proposal at a time; one that fails is no end of it", () => {
   lessor.grant(2n, 3_600);
   clock.advance(INTERVAL_MS + 500);
   expect(commit()).toEqual(["1: 3300"]);
-  expect(commit()).toEqual(["2: 3300"]);
+  // The first has waited for a whole interval, and is due again.
+  expect(commit()).toEqual(["1: 2999", "2: 3300"]);
 });
 
 test("a stopped one, or a member that doesn't lead, notes nothing", () => {
