@@ -7,6 +7,7 @@ import type { ReadLog } from "./verify-logs.js";
  * on with the next, and then removes both: the newest commit would hide the hole. Of a single log it
  * loses the end, which is an earlier state.
  * @param logs as they were before the store was opened
+ * @throws the library's errors; the logs are gone by then, so a later start can't try again
  */
 export async function redoLogs(store: LeveldbStore, logs: readonly ReadLog[]): Promise<void> {
   const cursor = new LogCursor(readLogs(logs));

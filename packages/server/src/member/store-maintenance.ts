@@ -46,6 +46,7 @@ export class StoreMaintenance {
   /**
    * Gives unused space back; where the engine allows it, requests are served meanwhile. Those who ask
    * while one runs share the next, since this one may have begun before their compaction.
+   * @throws BackendError of the engine; ApiError "stopped"
    */
   defragment(): Promise<void> {
     if (this.#next !== undefined) return this.#next;

@@ -10,7 +10,7 @@ const RETRY_MS = 100;
 
 /**
  * Proposals that a member makes on its own behalf: its name and client URLs, and the cluster
- * version. Each is repeated until it is applied.
+ * version. Each is repeated until it is applied; the version only while this member leads.
  */
 export class Publisher {
   readonly #proposer: Proposer;

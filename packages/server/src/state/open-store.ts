@@ -229,6 +229,7 @@ async function openContent(
       checkpoints: checkpointsOf(options, engineDirectory),
       counters: counters?.store,
       timings: storeTimings(metrics.histograms),
+      // The store tells of a failure by this field.
       log: (message, fields) => logger["error" in fields ? "warn" : "info"](message, fields),
       // Not refused: etcd serves such a store too, and hands it over in its snapshots.
       onGap: ({ first, last }) => logger.error(LOST_REVISIONS, { first, last }),
