@@ -160,6 +160,18 @@ describe("gRPC", () => {
     expect(answer.grpcMessage).toMatch(message);
   });
 
+  test.each([
+    "/etcdserverpb.KV/RangeStream",
+    "/etcdserverpb.Maintenance/Snapshot",
+    "/v3electionpb.Election/Observe",
+    "/grpc.health.v1.Health/Watch",
+  ])("%s without its request is refused, not left open", async (path) => {
+    expect(await rawCall(node.endpoint, path, Buffer.alloc(0))).toMatchObject({
+      grpcStatus: 13,
+      grpcMessage: expect.stringContaining("received no request message"),
+    });
+  });
+
   test("no message, two messages, half a message and an odd flag are errors of their call", async () => {
     const empty = grpcFrame(Buffer.alloc(0));
     const oddFlag = Buffer.from([7, 0, 0, 0, 0]);

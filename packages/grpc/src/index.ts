@@ -2,6 +2,7 @@ export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { KeepaliveOptions } from "./keepalive.js";
 export type { TransportLimits } from "./limits.js";
+export { NO_REQUEST_MESSAGE } from "./message-receiver.js";
 export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export {
   type CallObserver,

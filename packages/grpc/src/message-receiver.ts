@@ -234,8 +234,8 @@ function tellHalfClose(stream: Stream): void {
   stream.onHalfClose?.();
 }
 
-/** grpc-go's texts for a unary call without exactly one message. */
-const NO_REQUEST_MESSAGE =
+/** grpc-go's texts for a call that takes one message and gets another number. */
+export const NO_REQUEST_MESSAGE =
   "cardinality violation: received no request message from non-client-streaming RPC";
 const SECOND_REQUEST_MESSAGE =
   "cardinality violation: received multiple request messages for non-client-streaming RPC";

@@ -4,8 +4,8 @@ import { refuse } from "../auth/auth-applier.js";
 import type { AuthInfo } from "../auth/auth-info.js";
 import type { AuthStore } from "../auth/auth-store.js";
 import { parseListenUrls } from "../config/listen-url.js";
-import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
+import { onRequest } from "./on-request.js";
 
 /** Who may make a call whose rights don't depend on keys: any user, or those with the role "root". */
 type Rule = "user" | "admin";
@@ -103,8 +103,7 @@ function openAtRequest(
   },
 ): void {
   const { identities, check, open } = options;
-  call.onMessage = (borrowed) => {
-    call.onMessage = undefined;
+  onRequest(call, (borrowed) => {
     const message = Buffer.from(borrowed);
     // A stop, or the loss of the leader, may end the stream while a login is waited for.
     let isEnded = false;
@@ -117,10 +116,6 @@ function openAtRequest(
       open(call);
       call.onMessage?.(message);
     };
-    try {
-      identities.identify(call, serve);
-    } catch (error) {
-      failWith(call, error);
-    }
-  };
+    identities.identify(call, serve);
+  });
 }

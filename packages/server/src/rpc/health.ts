@@ -1,6 +1,6 @@
 import { decodeMessage, healthpb } from "@kvorum/api";
 import { type Method, Status } from "@kvorum/grpc";
-import { failWith } from "./guard.js";
+import { onRequest } from "./on-request.js";
 
 const { HealthCheckRequest, HealthCheckResponse, HealthCheckResponse_ServingStatus } = healthpb;
 const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = HealthCheckResponse_ServingStatus;
@@ -27,16 +27,11 @@ export function healthMethods(isServing: () => boolean): [string, Method][] {
       "/grpc.health.v1.Health/Watch",
       {
         kind: "stream",
-        open: (call) => {
-          call.onMessage = (message) => {
-            try {
-              const { service } = decodeMessage(HealthCheckRequest, message);
-              call.write(service === "" ? encode() : encodeStatus(SERVICE_UNKNOWN));
-            } catch (error) {
-              failWith(call, error);
-            }
-          };
-        },
+        open: (call) =>
+          onRequest(call, (message) => {
+            const { service } = decodeMessage(HealthCheckRequest, message);
+            call.write(service === "" ? encode() : encodeStatus(SERVICE_UNKNOWN));
+          }),
       },
     ],
   ];

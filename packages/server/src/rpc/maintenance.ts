@@ -6,6 +6,7 @@ import type { Proposer } from "../consensus/proposer.js";
 import type { Downgrades } from "../membership/downgrades.js";
 import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
+import { onRequest } from "./on-request.js";
 import { ownerOfCall } from "./owner-of-call.js";
 import { fail, type Replier } from "./reply.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
@@ -159,12 +160,11 @@ export class MaintenanceService {
   }
 
   #snapshot(call: StreamCall): void {
-    call.onMessage = () => {
-      call.onMessage = undefined;
+    onRequest(call, () => {
       sendSnapshot(call, this.#options.snapshots).catch((error: unknown) =>
         this.#failLate(call, error),
       );
-    };
+    });
   }
 
   /** Ends a call with what went wrong in the background: an engine's error is the client's to know. */

@@ -4,6 +4,7 @@ import type { StreamCall } from "@kvorum/grpc";
 import { failWith } from "./guard.js";
 import { KeyQueue, type QueueServiceOptions } from "./key-queue.js";
 import { type LastingCaller, lastingCaller } from "./lasting-call.js";
+import { onRequest } from "./on-request.js";
 import { watchKeys } from "./watch-keys.js";
 
 const { LeaderRequest, LeaderResponse } = v3electionpb;
@@ -32,20 +33,15 @@ interface ObserveContext extends QueueServiceOptions {
  */
 export function openObserve(call: StreamCall, options: QueueServiceOptions): void {
   const caller = lastingCaller(call);
-  call.onMessage = (message) => {
-    try {
-      const { name } = decodeMessage(LeaderRequest, lastingCopy(message));
-      call.onMessage = undefined;
-      const queue = new KeyQueue(name, options);
-      observe(call, caller, { ...options, queue }).catch((error: unknown) => {
-        // etcd ends the stream in good order, whatever kept it from going on.
-        if (error instanceof ApiError) call.end();
-        else failWith(call, error);
-      });
-    } catch (error) {
-      failWith(call, error);
-    }
-  };
+  onRequest(call, (message) => {
+    const { name } = decodeMessage(LeaderRequest, lastingCopy(message));
+    const queue = new KeyQueue(name, options);
+    observe(call, caller, { ...options, queue }).catch((error: unknown) => {
+      // etcd ends the stream in good order, whatever kept it from going on.
+      if (error instanceof ApiError) call.end();
+      else failWith(call, error);
+    });
+  });
 }
 
 async function observe(

@@ -9,6 +9,7 @@ import type { ReadIndexQueue } from "../consensus/read-index.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
+import { onRequest } from "./on-request.js";
 import { Pace } from "./pace.js";
 import { fail, type Replier } from "./reply.js";
 import { validateRange } from "./txn-validation.js";
@@ -30,32 +31,27 @@ export interface RangeStreamOptions {
  */
 export function openRangeStream(call: StreamCall, options: RangeStreamOptions): void {
   const pace = new Pace(call);
-  call.onMessage = (message) => {
-    try {
-      const request = decodeRangeRequest(message);
-      call.onMessage = undefined;
-      validateRange(request);
-      const { identities, refusals, opened, requestBytesMax } = options;
-      const sendFor = (who: AuthInfo) => {
-        refuse(refusals.range(who, request));
-        const chunks = opened.store.rangeChunks(request, requestBytesMax);
-        send(call, { ...options, who, pace }, chunks).catch((error: unknown) =>
-          failWith(call, error),
-        );
-      };
-      const begin = () => {
-        try {
-          identities.identify(call, (who = NOBODY) => sendFor(who));
-        } catch (error) {
-          failWith(call, error);
-        }
-      };
-      if (request.serializable) begin();
-      else options.reads.wait({ ready: begin, failed: (error) => fail(call, error) });
-    } catch (error) {
-      failWith(call, error);
-    }
-  };
+  onRequest(call, (message) => {
+    const request = decodeRangeRequest(message);
+    validateRange(request);
+    const { identities, refusals, opened, requestBytesMax } = options;
+    const sendFor = (who: AuthInfo) => {
+      refuse(refusals.range(who, request));
+      const chunks = opened.store.rangeChunks(request, requestBytesMax);
+      send(call, { ...options, who, pace }, chunks).catch((error: unknown) =>
+        failWith(call, error),
+      );
+    };
+    const begin = () => {
+      try {
+        identities.identify(call, (who = NOBODY) => sendFor(who));
+      } catch (error) {
+        failWith(call, error);
+      }
+    };
+    if (request.serializable) begin();
+    else options.reads.wait({ ready: begin, failed: (error) => fail(call, error) });
+  });
 }
 
 async function send(
