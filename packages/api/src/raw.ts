@@ -12,16 +12,17 @@ export type RawKeyValue = Uint8Array;
 /** The later records of a long reply, which are still in the store and read while it is sent. */
 export interface UnreadList {
   readonly count: number;
-  /** Of all of them in a message, each behind a tag of one byte and its length. */
+  /** Their total size in a message, including each one's one-byte tag and length. */
   readonly listBytes: number;
   /**
-   * Makes a compaction and the store's closing wait for them, a few seconds at most.
-   * @returns gives them free; it must be called
+   * Makes compaction and the closing of the store wait for these records, for a few seconds at
+   * most.
+   * @returns a function that releases them; it must be called
    */
   keep(): () => void;
   /**
-   * The records in their order, about a mebibyte at a time.
-   * @throws ApiError compacted when a record has gone since; timeout when the store has
+   * The records in order, about a mebibyte at a time.
+   * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
   batches(): Generator<RawKeyValue[], void, void>;
 }
@@ -59,7 +60,7 @@ export interface RawTxnResponse {
   /** For the outer header; a nested transaction's header is an empty message. */
   readonly revision: MainRevision;
   readonly succeeded: boolean;
-  /** Parallel to the requests of the taken branch, unless it is cut or answered to nobody. */
+  /** Parallel to the requests of the branch taken, unless the reply is cut or has no recipient. */
   readonly responses: readonly RawResponse[];
   /** Ranges are missing, since they would list too much: this must not be sent. The writes stand. */
   readonly isCut?: true;

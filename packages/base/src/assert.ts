@@ -13,16 +13,16 @@ export function assert(condition: unknown, message: string): asserts condition {
 }
 
 /**
- * For a check that runs once an entry or once a request: `assert` would put its message together
- * each time, and numbers make that dearer than the check.
+ * For checks that run for every entry or request. `assert` would build its message every time, and
+ * formatting numbers costs more than the check.
  */
 export function violated(message: string): never {
   throw new InvariantError(message);
 }
 
 /**
- * For whoever catches all that may go wrong in a piece of work, to log or answer it: throws a broken
- * invariant on, which is nobody's to handle.
+ * For catch-all handlers that log an error or answer with it: rethrows a broken invariant, which
+ * nobody may handle.
  */
 export function rethrowInvariant(error: unknown): void {
   if (error instanceof InvariantError) throw error;

@@ -23,8 +23,8 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 }
 
 /**
- * The parts one behind the other, in a copy that is meant to be kept. A short one by `Buffer.from` or
- * `Buffer.concat` keeps all of Node's pool from being freed: 64 KiB in Node 24.
+ * Concatenates the parts into a copy that is meant to be kept. A short copy made by `Buffer.from`
+ * or `Buffer.concat` keeps Node's whole pool from being freed: 64 KiB in Node 24.
  */
 export function lastingCopy(...parts: readonly Uint8Array[]): Buffer {
   const copy = Buffer.alloc(parts.reduce((length, part) => length + part.length, 0));

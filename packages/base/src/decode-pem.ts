@@ -3,7 +3,7 @@ import { decodeText, markOf } from "./decode-text.js";
 
 export type PemContent = "certificate" | "private key" | "public key" | "revocation list";
 
-/** `message` goes on behind the name of the file: "is a certificate in DER: …". */
+/** `message` is worded to follow the file name: "is a certificate in DER: …". */
 export type DecodedPem =
   | { readonly kind: "pem"; readonly bytes: Buffer }
   /** Nothing in it reminds of PEM. */
@@ -11,10 +11,10 @@ export type DecodedPem =
   | { readonly kind: "error"; readonly message: string };
 
 /**
- * A PEM file as OpenSSL reads it, whatever people's programs made of it: a byte order mark goes,
- * UTF-16 that says so becomes ASCII, and spaces before its lines go. What stands around the blocks may
- * be in any encoding, as OpenSSL passes over it. A file that can't be used says why.
- * @param wanted of which at least one must be there
+ * Normalizes a PEM file for OpenSSL, whatever program saved it: drops a byte order mark, converts
+ * UTF-16 that has one to ASCII, and removes indentation. Text around the blocks may be in any
+ * encoding, since OpenSSL skips it. For an unusable file, the result says why.
+ * @param wanted the file must have at least one block of this kind
  */
 export function decodePem(bytes: Uint8Array, wanted: PemContent): DecodedPem {
   const buffer = asBuffer(bytes);

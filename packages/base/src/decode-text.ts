@@ -2,15 +2,15 @@ import { isUtf8 } from "node:buffer";
 import { asBuffer } from "./bytes.js";
 import { runeSize } from "./go-quote.js";
 
-/** `message` goes on behind the name of the file or input: "is UTF-32: save it as UTF-8". */
+/** `message` is worded to follow the name of the file or input: "is UTF-32: save it as UTF-8". */
 export type DecodedText =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "error"; readonly message: string };
 
 /**
- * The text of a file or an input that people wrote, as editors, shells and Windows save it: UTF-8, or
- * UTF-16 that says so by a byte order mark. Lines end with "\n" afterwards, whatever they ended with,
- * and a final Ctrl-Z, DOS's end of a file, is left out. Anything else is refused rather than guessed.
+ * Decodes a file or input written by a person, as editors, shells and Windows save it: UTF-8, or
+ * UTF-16 with a byte order mark. All line endings become "\n", and a final Ctrl-Z (DOS's
+ * end-of-file mark) is dropped. Anything else is refused rather than guessed.
  */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const buffer = asBuffer(bytes);

@@ -45,8 +45,8 @@ export interface FileSystem {
   /** Undefined when nothing stands at `path`. */
   stat(path: string): Promise<FileStat | undefined>;
   /**
-   * Whether `path` is a symbolic link, or something is mounted there: somebody has chosen that
-   * place, and may keep more in it. Absent: there is neither.
+   * Whether `path` is a symbolic link or a mount point: somebody chose that location and may keep
+   * other things there. Absent if the file system has neither.
    */
   isElsewhere?(path: string): Promise<boolean>;
   /** The path without links. Absent: there are none. @throws ENOENT */

@@ -1,6 +1,6 @@
 /**
- * Bytes that come in pieces, in at most twice their memory however small the pieces are: a list of
- * single bytes would take 400 times as much. A piece that stays alone is not copied.
+ * Collects bytes that arrive in pieces, using at most twice their size however small the pieces
+ * are: a list of single bytes would take 400 times as much. A lone piece is not copied.
  */
 export class GatheredBytes {
   #bytes: Buffer = NO_BYTES;

@@ -4,9 +4,9 @@ const OF_SOCKET =
   /^unixs?:(?:\/\/[\w.~-]*(?::\d*)?(?=\/|$)|(?!\/\/))(?:[^\p{Cc}%]|%[\da-f]{2})*$/iu;
 
 /**
- * Whether etcd takes this for a member's peer URL: scheme, host and port, or a Unix socket. Its members
- * end, and at each start again, at one in their log that they can't parse. Rare forms that it takes, as
- * with a query, are refused too. Source: etcd types.NewURLs.
+ * Whether etcd accepts this as a member's peer URL: scheme, host and port, or a Unix socket. An
+ * etcd member crashes on a URL in its log that it can't parse, and again at every restart. Rare
+ * forms that etcd accepts, such as a URL with a query, are refused too. Source: etcd types.NewURLs.
  */
 export function isPeerUrl(text: string): boolean {
   // `trim` would take a byte order mark away, and Go does not.

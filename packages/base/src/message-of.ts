@@ -1,6 +1,7 @@
 /**
- * What was thrown, in words: the message of an Error, and anything else as text. Where all addresses of a
- * name refuse, Node throws an error without a message: then those of its parts.
+ * The message of a thrown Error, or any other thrown value as text. When all addresses of a host
+ * name refuse, Node throws an error with no message; the messages of its inner errors are used
+ * then.
  */
 export function messageOf(error: unknown): string {
   if (!isError(error)) return String(error);

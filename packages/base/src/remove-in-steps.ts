@@ -2,16 +2,19 @@ import type { Clock } from "./clock.js";
 import type { File, FileSystem } from "./file-system.js";
 
 /**
- * What is freed in one step, in bytes. Source: measured on ext4. The longest synced write of another
- * file, while 64 MB went, took 14.9 ms when they were freed at once, 8.3 in steps of 8 MiB, 4.8 in
- * steps of 2 MiB, and 4.9 when nothing went.
+ * Bytes freed in one step. Source: measured on ext4. While 64 MB were being freed, the slowest
+ * synced write to another file took 14.9 ms if they were freed at once, 8.3 in steps of 8 MiB, and
+ * 4.8 in steps of 2 MiB. With nothing being freed it took 4.9.
  */
 export const FREE_STEP_BYTES = 2 << 20;
 
 /** The rest after each step, as a multiple of the time that it took. */
 const REST_RATIO = 2;
 
-/** How some file systems of FUSE refuse a file whose name is gone. Node 20 has no name for ESTALE. */
+/**
+ * The errors with which some FUSE file systems refuse an unlinked file. Node 20 has no name for
+ * ESTALE.
+ */
 const NAMELESS_CODES = ["ENOENT", "ESTALE", "Unknown system error -116"];
 
 export interface RemoveInStepsOptions {
@@ -44,7 +47,7 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   if (sizeBytes <= FREE_STEP_BYTES) return fs.remove(path);
   const file = await fs.open(path, "read-write");
   try {
-    // Some file systems of FUSE count no names, and so could not tell of another one.
+    // Some FUSE file systems don't count hard links, so they could not report another one.
     const isCounted = (await file.nameCount?.()) !== 0;
     await fs.remove(path);
     await fs.syncDirectory(directory);

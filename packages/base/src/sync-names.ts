@@ -18,7 +18,7 @@ export async function syncPath(fs: FileSystem, path: string): Promise<void> {
     try {
       await fs.syncDirectory(dirname(at));
     } catch (error) {
-      // What this user can't read, or its file system can't sync, was there before.
+      // A directory that this user can't read, or its file system can't sync, already existed.
       if (!isForeign(error)) throw error;
       return;
     }

@@ -1,6 +1,6 @@
 /**
- * A binary min-heap of items by time in ms. Nothing is ever removed from its middle: an owner whose
- * item has a later time by now notices when it comes to the top and puts it back.
+ * A binary min-heap of items by time in ms. Nothing is ever removed from the middle. If an item's
+ * time has moved later, its owner notices when the item reaches the top, and puts it back.
  */
 export class TimeHeap<Item> {
   /** Parallel arrays; numbers by themselves stay unboxed. */

@@ -81,7 +81,7 @@ export function varintValue(bytes: Uint8Array, start: number, end: number): numb
 
 /** As `varintValue`, in full: the number's 64 bits, unsigned. */
 export function varintValue64(bytes: Uint8Array, start: number, end: number): bigint {
-  // Of bigints only the result is made: its halves of 32 bits are put together as numbers.
+  // Only the result is a bigint: its two 32-bit halves are assembled as numbers.
   let low = 0;
   let high = 0;
   for (let at = start, shift = 0; at < end; at++, shift += 7) {

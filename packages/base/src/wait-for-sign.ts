@@ -4,11 +4,11 @@ import type { Clock, Timer } from "./clock.js";
 const PARTS = 4;
 
 /**
- * Runs `onSilence` when somebody has had `delayMs` to give a sign; clear the timer once it comes.
+ * Runs `onSilence` if the other side gives no sign within `delayMs`; clear the timer when it does.
  *
- * For time-outs that punish silence. A process may stand still, as in a virtual machine that is
- * paused: then timers are overdue before the sockets are read, which may hold the sign for long. So
- * time counts only while the process runs, and what has arrived is read before anybody is judged.
+ * For time-outs that punish silence. A process may be suspended, as in a paused virtual machine.
+ * Overdue timers then fire before the sockets are read, where the sign may have long been waiting.
+ * So time counts only while the process runs, and pending input is read before the verdict.
  */
 export function waitForSign(clock: Clock, delayMs: number, onSilence: () => void): Timer {
   let partsLeft = PARTS;

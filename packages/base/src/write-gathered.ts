@@ -5,10 +5,11 @@ import type { File } from "./file-system.js";
 export const GATHERED_WRITE_BYTES = 1024 * 1024;
 
 /**
- * Writes pieces of any size from the file's beginning on, by few writes: each takes a turn of the event
- * loop. One is under way while the next is gathered, and none any more when this settles.
- * @param pieces each is copied before the next is asked for
- * @throws errors of the file and of `pieces`; a part is written then
+ * Writes pieces of any size from the start of the file, in few writes, since each write takes a
+ * turn of the event loop. One write runs while the next is gathered; none is running once this
+ * settles.
+ * @param pieces each is copied before the next is requested
+ * @throws errors of the file and of `pieces`; the file is then partly written
  */
 export async function writeGathered(
   file: Pick<File, "write">,

@@ -14,10 +14,10 @@ export interface EncodableType<Message> {
 }
 
 /**
- * Reads a message that came from outside by its generated decoder. Texts must be UTF-8; what stands
- * in the log or comes from a peer is read by the decoder alone, which replaces other bytes: older
- * members of etcd let them in.
- * @throws WireError for bytes that are no such message, whatever the decoder throws
+ * Decodes a message from outside with its generated decoder. Strings must be valid UTF-8. Log
+ * entries and peer messages use the bare decoder, which replaces invalid bytes, because older etcd
+ * members accepted them.
+ * @throws WireError if the bytes are not such a message, whatever the decoder throws
  */
 export function decodeMessage<Message>(type: DecodableType<Message>, bytes: Uint8Array): Message {
   try {

@@ -1,7 +1,7 @@
 /**
- * Where the length-delimited field ends whose one-byte tag stands at `at`: tag, length, content.
- * @returns -1 when it is empty, reaches beyond `end`, or its length is no varint of one or two bytes
- *   in its shortest form
+ * Finds the end of the length-delimited field (tag, length, content) whose one-byte tag is at `at`.
+ * @returns -1 if the field is empty, extends past `end`, or its length is not a minimal varint of
+ *   one or two bytes
  */
 export function fieldEnd(message: Uint8Array, at: number, end: number): number {
   if (at + 2 >= end) return -1;

@@ -47,7 +47,7 @@ export interface ProposalUser {
   readonly revision: number;
 }
 
-/** Where an encoded proposal is put, which its entry keeps for long. */
+/** Provides the memory for an encoded proposal, which its log entry holds for a long time. */
 export interface ProposalMemory {
   /** Memory of undefined content, the caller's to keep. */
   take(bytes: number): Buffer;
@@ -146,7 +146,10 @@ export interface DecodedProposal {
   other: InternalRaftRequest | undefined;
 }
 
-/** @throws WireError or Error when `data` is no InternalRaftRequest, nor one of v2 that stands for one */
+/**
+ * @throws WireError or Error if `data` is neither an InternalRaftRequest nor a v2 request that
+ *   converts to one
+ */
 export function decodeProposal(data: Uint8Array): DecodedProposal {
   const reader = new WireReader(data);
   const decoded: DecodedProposal = {

@@ -37,8 +37,8 @@ export function readRequest<Request>(
 /** A nested transaction deeper than this is refused, as the generated decoder does. */
 const DEPTH_MAX = 100;
 /**
- * The depth that an entry of the log may have: etcd proposes as many levels as its --max-txn-ops, 128
- * by default. Source: what the stack bears with room to spare.
+ * The maximum nesting depth in a log entry: etcd proposes as many levels as its --max-txn-ops, 128
+ * by default. Source: what fits on the stack with room to spare.
  */
 const ENTRY_DEPTH_MAX = 1_000;
 

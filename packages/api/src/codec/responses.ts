@@ -63,10 +63,13 @@ export interface Gap {
   readonly unread: UnreadList;
 }
 
-/** Of the reply that is being written; nearly always there are none. */
+/** The gaps in the reply being written; there are nearly always none. */
 let gaps: Gap[] | undefined;
 
-/** Room that is made for a reply at once. Unread records need none, and the writer grows by itself. */
+/**
+ * The most bytes reserved up front for a reply. Unread records need none, and the writer grows on
+ * demand.
+ */
 const RESERVED_BYTES_MAX = 1024 ** 2;
 
 /**

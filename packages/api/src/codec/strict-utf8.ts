@@ -2,8 +2,8 @@ import { isUtf8 } from "node:buffer";
 import { utf8, utf8Text } from "@kvorum/base";
 
 /**
- * Texts of messages as Go's protobuf takes them: nothing but whole UTF-8. Replacing what is none, as
- * JavaScript does, would make two names of users one.
+ * Message strings as Go's protobuf accepts them: valid UTF-8 only. Replacing invalid bytes, as
+ * JavaScript does, could turn two different user names into the same one.
  */
 
 /** Go's words, which clients of etcd see. */

@@ -23,11 +23,15 @@ export class WireReader {
   position: number;
   readonly end: number;
   /**
-   * Why a client's message is refused, though it could be read so far. Mostly Go's decoder refuses it:
-   * a client's bytes may go into the log as they are, and a member of etcd ends at such an entry.
+   * Why a client's message is refused even though it was readable so far. Usually because Go's
+   * decoder refuses it: a client's bytes may enter the log unchanged, and such an entry would crash
+   * an etcd member.
    */
   flaw: string | undefined = undefined;
-  /** False once it has met what etcd's encoder never writes, and its releases may read otherwise. */
+  /**
+   * False once the reader has seen something that etcd's encoder never writes, and that etcd's
+   * releases may read differently.
+   */
   isCanonical = true;
 
   constructor(bytes: Uint8Array, position = 0, end = bytes.length) {
@@ -154,7 +158,7 @@ export class WireReader {
     this.#inside(0);
   }
 
-  /** The fields of a message within a larger one were read, which ends at `end`. */
+  /** Call after reading the fields of a nested message that ends at `end`. */
   leave(end: number): void {
     if (this.position !== end)
       this.flaw = `a field reaches beyond its message's end at byte ${end}`;

@@ -6,8 +6,8 @@ import { WireReader } from "./wire-reader.js";
 export interface Write<Request> {
   readonly request: Request;
   /**
-   * What every member reads as `request`: the client's own bytes, or else the request encoded anew. An
-   * empty `range_end` that is written out, as some clients do, is "all keys from here" to etcd 3.6.
+   * Bytes that every member decodes as `request`: the client's own, or else the request re-encoded.
+   * Some clients write out an empty `range_end`, which etcd 3.6 reads as "all keys from here".
    */
   entryBytes(): Uint8Array;
 }

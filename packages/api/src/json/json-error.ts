@@ -1,4 +1,4 @@
-/** A text is no JSON, or none of the message that it should be; the wording is Go's. */
+/** The text is not JSON, or not the JSON of the expected message. The wording is Go's. */
 export class JsonError extends Error {
   override readonly name = "JsonError";
 }

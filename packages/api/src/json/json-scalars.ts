@@ -28,7 +28,7 @@ export function parseInteger(text: string, { min, max }: IntegerRange): bigint |
   return value < min || value > max ? undefined : value;
 }
 
-/** An expression would try each zero as the first of the end, in quadratic time. */
+/** A regular expression would retry from every zero, which takes quadratic time. */
 function withoutEndZeros(digits: string): string {
   let end = digits.length;
   while (digits[end - 1] === "0") end--;

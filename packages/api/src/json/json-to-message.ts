@@ -19,11 +19,12 @@ import {
 import { type JsonToken, JsonTokens } from "./json-tokens.js";
 
 /**
- * The bytes of the message that a JSON value stands for, by the rules of Go's protojson with unknown
- * fields ignored: names of fields as in the .proto file or in lower camel case, integers as numbers
- * or strings, enums by name or number, an unknown name of one left out.
- * The library's own reading isn't used: it works on parsed values, in which a number above 2^53 has
- * lost its last digits, and says errors in words that clients of etcd don't know.
+ * Encodes a JSON value as a protobuf message, by the rules of Go's protojson with unknown fields
+ * ignored. Field names are as in the .proto file or in lower camel case, integers are numbers or
+ * strings, and enums are names or numbers; an unknown enum name is left out.
+ *
+ * The library's own reader isn't used: it works on parsed values, where a number above 2^53 has
+ * lost its last digits, and its error messages are not the ones etcd's clients know.
  * @param text a well-formed JSON value, as `JsonValues` gives it
  * @throws JsonError in protojson's words
  */

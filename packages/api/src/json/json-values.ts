@@ -60,8 +60,8 @@ export interface JsonValuesOptions {
 }
 
 /**
- * Finds the JSON values that stand one behind the other in a stream of bytes, and refuses what is
- * none with the words of Go's encoding/json. After an error it takes no more.
+ * Splits a byte stream into consecutive JSON values. Invalid JSON is refused with the messages of
+ * Go's encoding/json. After an error it accepts no more input.
  */
 export class JsonValues {
   readonly #options: JsonValuesOptions;
@@ -141,7 +141,7 @@ export class JsonValues {
     return this.#state === "exponentDigits" || !goesOn.includes(String.fromCharCode(byte));
   }
 
-  /** @returns whether the byte ends a value that stands in no other */
+  /** @returns whether the byte ends a top-level value */
   #step(byte: number): boolean {
     const character = String.fromCharCode(byte);
     switch (this.#state) {
@@ -284,7 +284,7 @@ export class JsonValues {
     return this.#afterValue();
   }
 
-  /** @returns whether it was a value that stands in no other */
+  /** @returns whether it was a top-level value */
   #afterValue(): boolean {
     const around = this.#open.at(-1);
     this.#state = around === "{" ? "afterMember" : around === "[" ? "afterElement" : "value";

@@ -171,7 +171,7 @@ const SCALARS: Readonly<Record<number, ScalarWriter>> = {
   },
 };
 
-/** A number where its digits fit into one, which most do: it is the quicker way. */
+/** Returns a number if the value fits into one, as most do: that is faster than a bigint. */
 function integer(reader: WireReader, isUnsigned: boolean): number | bigint {
   const { position } = reader;
   const value = reader.int64();

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "../clock.js";
 
 /**
- * The longest delay of Node's timers, 24.8 days: they make 1 ms of a longer one. The clock's own
- * delays have no limit; this is for libraries that are given a time and set a timer themselves.
+ * The longest delay that Node's timers support, 24.8 days; a longer one becomes 1 ms. The clock's
+ * own delays have no limit: this is for libraries that take a duration and set their own timer.
  */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 

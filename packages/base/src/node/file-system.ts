@@ -140,7 +140,7 @@ export const nodeFileSystem: FileSystem = {
     try {
       const found = await lstat(path);
       if (found.isSymbolicLink()) return true;
-      // Of an overlay's files, each has the device of its layer.
+      // On an overlay file system, each file reports the device of its layer.
       if (!found.isDirectory()) return false;
       return found.dev !== (await stat(dirname(path))).dev || (await isMountPoint(path));
     } catch (error) {

@@ -24,7 +24,7 @@ export function startThread(script: URL, options: WorkerOptions = {}): Worker {
 const OUT_OF_THREADS =
   "no thread can be started (EAGAIN): raise the limit of processes (ulimit -u, TasksMax, pids.max)";
 
-/** Whether `startThread` has failed for a want that may pass. */
+/** Whether `startThread` failed for lack of threads, which may be temporary. */
 export function isOutOfThreads(error: unknown): boolean {
   return error instanceof Error && error.message === OUT_OF_THREADS;
 }

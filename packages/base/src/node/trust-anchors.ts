@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 
-/** At the start of a line, or of a file that was appended: others are commented out. */
+/** Matches at the start of a line or of an appended file; anywhere else it is commented out. */
 const CERTIFICATE =
   /^(?:\xef\xbb\xbf)?-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/gm;
 
@@ -11,18 +11,18 @@ const PURPOSES = [
 ] as const;
 
 /**
- * Makes each certificate of a CA file an end of chains, as it is for Go. OpenSSL ends a chain only at a
- * root, or at a certificate that is marked as trusted (`openssl x509 -addtrust`).
+ * Makes every certificate in a CA file a trust anchor, as it is in Go. OpenSSL ends a chain only at
+ * a root, or at a certificate that is marked as trusted (`openssl x509 -addtrust`).
  *
- * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers pass over.
+ * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers ignore.
  * @param pem as `decodePem` gives it
- * @throws Error whose message goes on from the name of the file, for a certificate that can't be read
+ * @throws Error for an unreadable certificate; the message is worded to follow the file name
  */
 export function asTrustAnchors(pem: Buffer): Buffer {
   let count = 0;
   const text = pem.toString("latin1").replace(CERTIFICATE, (one, end?: string) => {
     count++;
-    // Go passes over one that is cut off; OpenSSL would lose the next with it.
+    // Go skips a truncated certificate; OpenSSL would lose the next one as well.
     return end === undefined ? "" : marked(one.slice(one.indexOf("-")), count);
   });
   return Buffer.from(text, "latin1");

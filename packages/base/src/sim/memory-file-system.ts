@@ -16,10 +16,10 @@ import {
 } from "./memory-tree.js";
 
 /**
- * An error to inject: the next matching operation fails, `times` times (1 when absent). What a
- * failed write or sync should have brought to the disk reads back as if it had, until the power is
- * lost. Neither a later sync nor writing the same place again makes up for it, as on ext4: only
- * another file does, or the same one cut off before that place.
+ * An error to inject: the next matching operation fails, `times` times (1 when absent). The data of
+ * a failed write or sync still reads back until the power is lost. As on ext4, neither a later sync
+ * nor rewriting the same range makes it durable: it must go to another file, or the file must first
+ * be truncated to before that range.
  */
 export interface Fault {
   readonly operation: FileOperation;
@@ -41,8 +41,8 @@ export interface MemoryFileSystemOptions {
   /** Size of the medium; writes beyond it fail with ENOSPC after writing what fits. */
   readonly capacityBytes?: number;
   /**
-   * False: a synced directory makes its own names durable and no others, as POSIX promises no more.
-   * True when absent: earlier changes of names come along, as with a journal.
+   * False: syncing a directory makes only its own names durable, which is all that POSIX promises.
+   * True (the default): earlier name changes become durable too, as with a journal.
    */
   readonly hasJournal?: boolean;
 }

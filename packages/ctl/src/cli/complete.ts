@@ -8,7 +8,7 @@ interface Tool<Context> {
 
 /** What a shell may offer for the word at its cursor. */
 export interface Completion {
-  /** Each with what it means behind a tab, where there is something to say. */
+  /** Each candidate is followed by a tab and its description, if it has one. */
   readonly candidates: readonly string[];
   /** Whether file names fit there, too. */
   readonly takesFiles: boolean;

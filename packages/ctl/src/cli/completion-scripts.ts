@@ -1,7 +1,7 @@
 /**
- * What makes a shell ask the tool itself: `TOOL __complete WORDS…` prints a candidate a line, with
- * its meaning behind a tab, and at last ":4", or ":0" where file names fit, too. Those are cobra's
- * form and numbers.
+ * Scripts that make a shell ask the tool itself. `TOOL __complete WORDS…` prints one candidate per
+ * line, with its description after a tab, and finally ":4", or ":0" if file names fit too. The
+ * format and the numbers are cobra's.
  */
 export const completionScripts: Readonly<Record<string, (tool: string) => string>> = {
   bash: (tool) => `# bash completion for ${tool}

@@ -11,8 +11,8 @@ const QUOTED = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
 
 /**
- * Refuses quotation marks that a web page or a word processor made of plain ones: they hold no words
- * together and would be a part of them. Between plain ones they may stand.
+ * Refuses typographic quotation marks, as pasted from a web page or a word processor: they don't
+ * group words and would become part of them. They are allowed inside plain quotes.
  * @throws CtlError "invalidInput"
  */
 export function refusePastedQuotes(line: string): void {

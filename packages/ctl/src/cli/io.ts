@@ -23,7 +23,7 @@ export interface Io {
   takeLine?(): Promise<Uint8Array>;
   /** No SIGINT or SIGTERM ends the process until `work` has settled. */
   outlast?<Result>(work: Promise<Result>): Promise<Result>;
-  /** Fires at SIGINT and SIGTERM, which end the process when nobody asks for this. */
+  /** Fires on SIGINT and SIGTERM. If nobody reads this property, those signals end the process. */
   readonly interrupted: AbortSignal;
 }
 
@@ -45,8 +45,9 @@ export function inputText(bytes: Uint8Array): string {
 }
 
 /**
- * Lines without their end; the last one only when it has an end, as Go's ReadString tells. Bytes that
- * are no UTF-8 stay as they are, but for a byte order mark and the UTF-16 that it tells of.
+ * Yields lines without their endings. An unterminated last line is dropped (Go's ReadString reports
+ * it as an error). Bytes that are not UTF-8 stay as they are, except for a byte order mark and the
+ * UTF-16 that it announces.
  */
 export async function* readLines(
   stdin: AsyncIterable<Uint8Array>,

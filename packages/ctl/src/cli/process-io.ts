@@ -13,7 +13,7 @@ const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
 export function processIo(): Io & { leaveInput(): void } {
   let input: NodeJS.ReadStream | undefined;
   process.stdout.on("error", endWithOutput);
-  // Set by the executables when SIGHUP was ignored at the start, as nohup has it: so it stays.
+  // Set by the executables if SIGHUP was ignored at startup, as under nohup: keep ignoring it.
   if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
   return {
     stdout: sink(process.stdout),

@@ -80,14 +80,14 @@ function report(error: unknown, io: Io, context: Called): number {
   return error.exitCode;
 }
 
-/** With the flag that was meant, where only the case or an underscore is wrong. */
+/** Suggests the intended flag if only the case or an underscore is wrong. */
 function unknownFlag(flag: string, called: Command | undefined): string {
   const plain = flag.toLowerCase().replaceAll("_", "-");
   const isKnown = called?.options.some(({ long }) => long === plain);
   return `unknown flag: ${flag}${isKnown ? `; write ${plain}` : ""}`;
 }
 
-/** A deadline that passed says nothing about why; the last attempt does. */
+/** An expired deadline doesn't say what went wrong; the last attempt's error does. */
 function warnOfReason({ cause }: CtlError, io: Io): void {
   if (!(cause instanceof ClientError) || cause.code !== "DEADLINE_EXCEEDED") return;
   const { cause: last } = cause;

@@ -28,9 +28,9 @@ interface Tool<Context> {
 const HELP: Flag<boolean> = { type: "bool", initial: false, usage: "", shorthand: "h" };
 
 /**
- * Puts a Go-style command line into the one form that the parser behind takes: `-flag`, `--flag v`
- * and `-wjson` become `--flag=v`, flags stand before arguments, and command names may be cut short
- * as long as they are unique, as cobra allows.
+ * Normalizes a Go-style command line to the one form that the parser accepts: `-flag`, `--flag v`
+ * and `-wjson` become `--flag=v`, and flags come before arguments. As in cobra, a command name may
+ * be shortened to any unique prefix.
  * @throws CtlError with cobra's texts
  */
 export function scanArguments<Context>(
@@ -73,8 +73,8 @@ export function scanArguments<Context>(
 }
 
 /**
- * A verb's flag may stand before it. Of a name that is a switch for one verb and has a value for
- * another, the next word is the value, as for cobra.
+ * A verb's flag may come before the verb. If the same name is a switch for one verb and takes a
+ * value for another, the next word is its value, as in cobra.
  */
 function flagsBelow<Context>(entries: readonly Entry<Context>[] = []): Flags {
   const all = entries
@@ -84,7 +84,7 @@ function flagsBelow<Context>(entries: readonly Entry<Context>[] = []): Flags {
   return Object.fromEntries([...all, ...all.filter(([, { type }]) => type !== "bool")]);
 }
 
-/** As an argument it would be a key, or the end of a range. */
+/** Refuses a flag pasted with a typographic dash, which would pass for a key or a range end. */
 function refusePastedFlag(known: Flags, word: string): void {
   // A line's words hold one character a byte.
   const plain = withPlainDashes(word) ?? withPlainDashes(readable(word));

@@ -30,7 +30,7 @@ export function modelOf<Model>(
   throw new CtlError("badFeature", `unknown load option ${load}`);
 }
 
-/** Keys below `prefix` are deleted at the end, so there may be none. @throws CtlError */
+/** Keys below `prefix` are deleted at the end, so none may exist beforehand. @throws CtlError */
 export async function requireNoKeys({ kv }: Client, prefix: string): Promise<void> {
   const { kvs } = await kv.get(prefix, { prefix: true, limit: 1 });
   if (kvs.length === 0) return;

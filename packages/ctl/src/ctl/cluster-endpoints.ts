@@ -2,7 +2,7 @@ import { errorText, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { CtlContext } from "./context.js";
 
-/** The flag of the verbs that go to every endpoint by itself. */
+/** The flag of the verbs that contact each endpoint separately. */
 export const clusterFlag = {
   cluster: flag.bool("use all endpoints from the cluster member list"),
 } as const;

@@ -114,7 +114,7 @@ function figuresOf(latencies: readonly number[]): Pick<LoadFigures, "slowest" | 
     squares += latency * latency;
   }
   const count = Math.max(latencies.length, 1);
-  // Rounding may leave less than nothing of equal latencies.
+  // With equal latencies, rounding may make the variance negative.
   const variance = Math.max(squares / count - (sum / count) ** 2, 0);
   return { slowest, deviation: Math.sqrt(variance) };
 }

@@ -48,11 +48,11 @@ async function runHolding(
     ETCD_LOCK_KEY: held.key.toString(),
     ETCD_LOCK_REV: String(held.header.revision),
   });
-  // Without this process the command would run on, and the next would have the lock.
+  // If this process ended first, the command would keep running while the next waiter got the lock.
   const fault = await (context.io.outlast?.(running) ?? running);
   const unlocked = held.unlock();
   if (fault === undefined) return unlocked;
-  // What the command says outweighs that the lock could not be given back, which then runs out.
+  // The command's failure matters more than a failed unlock; the lock then expires.
   await unlocked.catch(() => undefined);
   throw new CtlError("error", fault.text, { exitCode: fault.exitCode });
 }

@@ -34,7 +34,7 @@ export interface MirrorOptions {
   /** What stands in the destination where `prefix` stands in the source. */
   readonly destinationPrefix: string;
   readonly txnOpsMax: number;
-  /** Told each time that a change waits on for the destination. */
+  /** Called each time a change has to keep waiting for the destination. */
   readonly onWait: (reason: ClientError) => void;
 }
 
@@ -67,9 +67,9 @@ export class Mirror {
   }
 
   /**
-   * Copies the keys as they are now. A wrong endpoint fails at once; behind the first page it waits for
-   * either cluster, until `signal` fires.
-   * @returns the revision from which changes have to follow
+   * Copies the keys as they are now. A wrong endpoint fails at once; after the first page it waits
+   * for either cluster, until `signal` fires.
+   * @returns the revision from which to follow changes
    * @throws ClientError of either cluster
    */
   async copyAll(signal: AbortSignal): Promise<number> {
@@ -93,9 +93,10 @@ export class Mirror {
   }
 
   /**
-   * Copies every change from `revision` on, until `signal` ends it. A change that surely was not made
-   * waits for the destination: a new mirror would not know what was deleted meanwhile.
-   * @throws ClientError of either cluster, such as that `revision` has been compacted
+   * Copies every change from `revision` on, until `signal` ends it. A change that was definitely
+   * not applied waits for the destination, because a new mirror would miss what was deleted
+   * meanwhile.
+   * @throws ClientError of either cluster, for example if `revision` has been compacted
    */
   async follow(revision: number, signal: AbortSignal): Promise<void> {
     const { source, prefix } = this.#options;
@@ -132,7 +133,9 @@ export class Mirror {
     if (ops.length > 0) await this.#commit(ops, waitsUntil);
   }
 
-  /** What may have been done is not tried again: it could come late, behind a newer change. */
+  /**
+   * A transaction that may have been applied is not retried: it could land after a newer change.
+   */
   async #commit(success: readonly Op[], waitsUntil: AbortSignal | undefined): Promise<void> {
     for (;;) {
       try {

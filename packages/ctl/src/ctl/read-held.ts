@@ -17,7 +17,7 @@ export async function readHeld(
   try {
     return await client.kv.get(held.key, { signal, timeoutMs: Number.POSITIVE_INFINITY });
   } catch (error) {
-    // Where that fails, too, or takes long, its lease runs out.
+    // If the release also fails, or takes too long, the key's lease expires.
     await new Promise<unknown>((resolve) => {
       const timer = nodeClock.after(RELEASE_MS_MAX, () => resolve(undefined));
       held[Symbol.asyncDispose]()

@@ -20,7 +20,7 @@ export async function runCommand(
 ): Promise<CommandFault | undefined> {
   const [file, ...args] = command;
   const env = { ...io.env, ...variables };
-  // A pipe would stay open, and a lock held, as long as anything runs that the command has started.
+  // A pipe would stay open, and the lock held, as long as any process started by the command runs.
   const outputs = await Promise.all(
     [io.stdout, io.stderr].map((sink) => sink.lend?.() ?? ("pipe" as const)),
   );

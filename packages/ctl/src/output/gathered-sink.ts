@@ -3,7 +3,9 @@ import type { Sink } from "../cli/io.js";
 /** What is written in one go. Source: the capacity of a pipe on Linux. */
 const WRITE_BYTES = 64 * 1024;
 
-/** Makes few writes of many: each one that waits for a pipe's reader takes hundreds of bytes. */
+/**
+ * Combines many small writes: each write that waits for a pipe's reader holds hundreds of bytes.
+ */
 export class GatheredSink implements Sink {
   readonly isTerminal: boolean;
   readonly columns: number;

@@ -5,9 +5,11 @@ import { CtlError } from "../cli/ctl-error.js";
 import { systemText } from "./system-text.js";
 
 /**
- * Writes `<path>.part`, and gives it its name once it is whole and on the disk. On failure it is removed.
- * @param pieces is called once that file is there, with its path
- * @throws CtlError "interrupted", also while another process writes that file; what the pieces throw
+ * Writes `<path>.part` and renames it to `path` once it is complete and on disk. On failure it is
+ * removed.
+ * @param pieces is called with the path of that file, once it exists
+ * @throws CtlError "interrupted", also while another process writes that file; what the pieces
+ *   throw
  */
 export async function writeSnapshotFile(
   path: string,
@@ -37,7 +39,9 @@ export async function refuseSpecialFile(path: string): Promise<void> {
   throw new CtlError("interrupted", text);
 }
 
-/** In the place of a leftover. That of a save under way is left: it would give this one the name. */
+/**
+ * Replaces a leftover file, but not the file of a running save: that save would then rename ours.
+ */
 async function createPartial(partial: string): Promise<{ file: File; release: () => void }> {
   const { claimFile } = await import("@kvorum/backends");
   const claim = (): (() => void) => {

@@ -1,6 +1,7 @@
 /**
- * What an address with a key opens. The key stands behind the "#", which browsers keep to themselves;
- * the script exchanges it for a cookie and goes on to the page, so that it is in no history either.
+ * The page that an address with a key opens. The key follows the "#", so browsers don't send it.
+ * The script exchanges it for a cookie and moves on to the page, which keeps it out of the history
+ * too.
  */
 export const ENTRY_PAGE = `<!doctype html>
 <html lang="en">
@@ -32,7 +33,7 @@ function show(text) {
 }
 `;
 
-/** To whoever has no session, in a browser or as the page's own refusal. */
+/** The message for anyone without a session, shown in a browser or as the page's own refusal. */
 export const NO_COOKIE =
   "this browser has no cookie for the page, or an old one: open the newest address that " +
   "kvorumctl ui has printed, or start it again";

@@ -13,9 +13,9 @@ function opener(env: Environment): string | undefined {
 }
 
 /**
- * Opens an address in the browser, if there is one, by a file that leads there: the arguments of a
- * process are everybody's to read, and the address has a secret.
- * @returns removes the file; to be called when the page was opened, or is not wanted any more
+ * Opens an address in the browser, if there is one, through a file that redirects to it: the
+ * address holds a secret, and anyone can read a process's arguments.
+ * @returns a function that removes the file; call it once the page is open or no longer wanted
  */
 export function openBrowser(address: string, env: Environment): () => void {
   const command = opener(env);

@@ -5,11 +5,12 @@ const FOLDER_BYTES = 8;
 const COOKIE = "kvorum-ui";
 
 /**
- * Who may use the page. A key, which stands in an address, is good for one exchange against a session,
- * which only the browser's cookie knows.
+ * Decides who may use the page. The key in an address can be exchanged once for a session, which is
+ * kept only in the browser's cookie.
  *
- * Browsers send a cookie to every port of a host, so also to servers that other users of the machine
- * run. Hence the page stands in a folder that nobody can guess, and its cookie is for that alone.
+ * Browsers send a cookie to every port of a host, including servers run by the machine's other
+ * users. So the page is served under an unguessable folder, and the cookie is limited to that
+ * folder.
  */
 export class PageKeys {
   /** The first part of every path. */

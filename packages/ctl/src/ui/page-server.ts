@@ -5,7 +5,7 @@ import { isOfOtherSite, namesThisMachine, type Pages, SAFE_HEADERS } from "@kvor
 import { ENTRY_PAGE, ENTRY_SCRIPT, NO_COOKIE } from "./entry-page.js";
 import type { PageKeys } from "./page-keys.js";
 
-/** As a member takes: a browser sends the cookies of all ports of the host. */
+/** The same limit as a member's: a browser sends the cookies of all ports of the host. */
 const HEAD_BYTES_MAX = 64 * 1024;
 
 const HOST = "127.0.0.1";
@@ -67,7 +67,7 @@ export class PageServer {
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
     const { keys, gateway, ui } = this.#options;
-    // A browser may come by a tunnel with another port, but by no name that a site could have.
+    // Any port is allowed, for tunnels, but no host name that a web site could own.
     if (!namesThisMachine(request.headers.host ?? "") || isOfOtherSite(request)) {
       refuse(response, 403, "only this machine's browser may use this page");
       return;
@@ -87,7 +87,7 @@ export class PageServer {
     else refuse(response, 404, "not found");
   }
 
-  /** @returns whether it was for one who has no cookie yet */
+  /** @returns whether the request was for the entry pages, which need no cookie */
   #serveEntry(request: IncomingMessage, response: ServerResponse): boolean {
     if (request.method === "GET" && request.url === "/") {
       send(response, "text/html; charset=utf-8", ENTRY_PAGE);

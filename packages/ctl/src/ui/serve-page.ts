@@ -69,7 +69,7 @@ function ended(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** The cluster in the name of who started the command, unless a request has a token of its own. */
+/** Accesses the cluster as the user who started the command, unless a request has its own token. */
 function accessTo(client: ClientOptions): ClusterAccess {
   const common = { isGateway: false, clock: nodeClock };
   const api = new RemoteApi({ ...common, relay: new Relay(client) });

@@ -87,7 +87,7 @@ async function restore(io: Io, file: string, given: FlagValues<typeof flags>): P
   const bar = new ProgressBar(io.stderr, "restore");
   let interrupted: AbortSignal | undefined;
   const onProgress = ({ doneBytes, totalBytes }: { doneBytes: number; totalBytes: number }) => {
-    // Asked for only now: until there is a store to remove, a signal may end the process.
+    // Requested only now: until there is a store to remove, a signal may simply end the process.
     interrupted ??= io.interrupted;
     interrupted.throwIfAborted();
     bar.update(doneBytes, totalBytes);

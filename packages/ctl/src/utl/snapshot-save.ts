@@ -42,7 +42,7 @@ export const snapshotSave = utlVerb({
 
 /** The snapshot could take the place of one of the member's files. */
 async function refuseOwnFile(path: string, places: readonly (string | undefined)[]): Promise<void> {
-  // Of a directory that is not there, the next steps tell.
+  // A missing directory is reported by the later steps.
   const real = (directory: string) => realpath(directory).catch(() => resolve(directory));
   const parents = [resolve(dirname(path)), await real(dirname(path))];
   for (const place of places) {
@@ -55,7 +55,7 @@ async function refuseOwnFile(path: string, places: readonly (string | undefined)
 }
 
 function write(io: Io, { chunks, memory, totalBytes }: BoltStream, path: string): Promise<void> {
-  // Asked for only now: until there is a file to remove, a signal may end the process.
+  // Requested only now: until there is a file to remove, a signal may simply end the process.
   const { interrupted } = io;
   return writeSnapshotFile(path, async function* () {
     const bar = new ProgressBar(io.stderr, "snapshot");

@@ -36,7 +36,7 @@ export const backendFlag = flag.string(
   "Storage engine of the data when it is not built in: a module or path",
 );
 
-/** The name of somebody's own engine may be that of its package, too. */
+/** A third-party engine's name may also be the name of its package. */
 async function engineNamed(name: string): Promise<Engine> {
   try {
     return await loadEngine(name);

@@ -122,7 +122,7 @@ export class AuthApplier {
     if (!isEnabled) throw apiError("authNotEnabled");
     const user = records.user(name);
     if (user === undefined || user.options?.noPassword) throw apiError("authFailed");
-    // etcd names the last index whose effects it has saved, and that is the one before.
+    // etcd puts in the token the last index whose effects it has saved: the previous entry's.
     return tokens.issue({ username: name, revision, prefix: simpleToken, index: index - 1 });
   }
 

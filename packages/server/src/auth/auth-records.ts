@@ -120,7 +120,10 @@ function byName(left: authpb.User | authpb.Role, right: authpb.User | authpb.Rol
   return compareBytes(left.name, right.name);
 }
 
-/** Before 3.7 names may be no UTF-8. Two that read alike would become one, with the other's rights. */
+/**
+ * Before 3.7 a name could be invalid UTF-8. Two names that decode alike would merge, one getting
+ * the other's rights.
+ */
 function ownName(taken: ReadonlyMap<string, unknown>, name: Uint8Array): string {
   const text = utf8Text(name);
   if (!taken.has(text)) return text;
@@ -130,7 +133,7 @@ function ownName(taken: ReadonlyMap<string, unknown>, name: Uint8Array): string 
   );
 }
 
-/** Whether every engine takes it. A name of an older etcd grows where its bytes are no UTF-8. */
+/** Whether it fits every engine's key. Invalid UTF-8 from an older etcd grows when decoded. */
 export function fitsAsKey(name: string): boolean {
   return Buffer.byteLength(name) <= authLimits.nameBytesMax;
 }

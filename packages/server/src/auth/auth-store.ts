@@ -50,7 +50,7 @@ export class AuthStore {
     return this.#records.revision;
   }
 
-  /** For changes, each of which `changed` has to be told of. */
+  /** For making changes; call `changed` after each. */
   get records(): AuthRecords {
     return this.#records;
   }
@@ -104,7 +104,7 @@ export class AuthStore {
     return hasRootRole(user) ? undefined : "permissionDenied";
   }
 
-  /** Why nobody may make a request that any user may; `who` undefined: no identity was given. */
+  /** Refuses an anonymous request that any user could make. `who` is undefined if anonymous. */
   anonymousRefusal(who: AuthInfo | undefined): ApiErrorName | undefined {
     return this.#isEnabled && who === undefined ? "userEmpty" : undefined;
   }

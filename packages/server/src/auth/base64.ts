@@ -1,4 +1,4 @@
-/** Without a repeated group, for each round of which V8 keeps a frame until its stack is full. */
+/** Avoids a repeated group: V8 keeps a frame per repetition and would overflow its stack. */
 const STANDARD = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Standard base64 with its padding, as Go's StdEncoding takes it; undefined for anything else. */

@@ -1,7 +1,7 @@
 /**
- * Sorts `items` in place as Go's sort.Sort does: pattern-defeating quicksort, which leaves equal
- * items in an order of its own. A role's permissions with the same key are told apart by their
- * order, so members of Kvorum and of etcd in one cluster must bring them into the same one.
+ * Sorts `items` in place exactly like Go's sort.Sort: pattern-defeating quicksort, which is not
+ * stable. The order of a role's permissions with the same key matters, so Kvorum and etcd members
+ * of one cluster must sort them identically.
  * Source: Go's package sort, since 1.19; Orson Peters, "Pattern-defeating Quicksort".
  */
 export function goSort<Item>(items: Item[], isLess: (left: Item, right: Item) => boolean): void {

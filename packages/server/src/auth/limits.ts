@@ -5,7 +5,7 @@ export const authLimits = {
   tokenPrefixLetters: 16,
   /** Verified JWTs that are remembered, so that their signatures are not checked at each call. */
   jwtsRememberedMax: 10_000,
-  /** Time between two looks whether the entry that made a token is applied here. */
+  /** How often to check whether the entry that created a token has been applied here. */
   appliedIndexPollMs: 10,
   /**
    * After this wait the token is refused, and its client logs in again. A token from before a restore
@@ -23,6 +23,6 @@ export const authLimits = {
   passwordBytesMax: 72,
   /** Source: golang.org/x/crypto/bcrypt DefaultCost; etcd --bcrypt-cost. */
   bcryptCost: 10,
-  /** A longer name fits no engine's key; etcd ends at one. Source: bbolt MaxKeySize. */
+  /** A longer name fits no engine's key, and crashes etcd. Source: bbolt MaxKeySize. */
   nameBytesMax: 32_768,
 } as const;

@@ -7,7 +7,7 @@ export type PasswordJob =
 
 export type PasswordAnswer = { readonly result: string | boolean } | { readonly error: string };
 
-/** A job or its answer on its way. An answer that went to another job would let a wrong password in. */
+/** A job or answer with its id. An answer matched to the wrong job could admit a bad password. */
 export type Numbered<Message> = Message & { readonly id: number };
 
 interface Waiter {
@@ -38,7 +38,7 @@ export class PasswordThread {
     return this.#gone !== undefined;
   }
 
-  /** What the library says: a hash, or whether they match. The one before must have settled. */
+  /** Resolves to bcrypt's result: a hash, or whether it matches. The previous job must be done. */
   ask(job: PasswordJob): Promise<string | boolean> {
     return new Promise((resolve, reject) => {
       if (this.#gone !== undefined) return reject(this.#gone);
@@ -48,7 +48,7 @@ export class PasswordThread {
     });
   }
 
-  /** A password under way fails; its thread ends behind it. */
+  /** Fails the job in progress, then terminates the thread. */
   end(): void {
     this.#end(undefined);
     this.#worker.terminate().catch(() => {});

@@ -7,13 +7,13 @@ import { type PasswordJob, PasswordThread } from "./password-thread.js";
 import type { Waiter } from "./tokens/tokens.js";
 
 /**
- * bcrypt, which is slow on purpose, in threads of its own. Node's thread pool writes the log: there
- * two passwords beside two slow name lookups, of which Node allows no more at once, would take all
- * its four threads, and a write would wait for seconds. The others wait their turn.
+ * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords wait their turn.
+ * Node's thread pool is avoided because it writes the log. Two passwords and two slow name lookups
+ * (Node's maximum) would occupy all four of its threads, and a write would wait for seconds.
  *
- * Rejected: one password at a time on the pool, which leaves the log one thread and halves the rate
- * of logins; UV_THREADPOOL_SIZE, which comes too late once the pool has begun, as it has when a
- * module was loaded.
+ * Rejected: one password at a time on the pool, which leaves the log one thread and halves the
+ * login rate; UV_THREADPOOL_SIZE, which has no effect once the pool has started, and loading a
+ * module starts it.
  */
 export class Passwords {
   readonly #cost: number;
@@ -56,7 +56,7 @@ export class Passwords {
     for (const thread of [...this.#busy, ...this.#idle.splice(0)]) thread.end();
   }
 
-  /** @throws ApiError tooManyRequests | stopped; of status UNKNOWN when there is no thread to have */
+  /** @throws ApiError tooManyRequests | stopped; status UNKNOWN when no thread is available */
   async #inTurn(job: PasswordJob, waiter: Waiter | undefined): Promise<string | boolean> {
     if (this.#waiting.length >= authLimits.passwordsWaitingMax) throw apiError("tooManyRequests");
     if (this.#running >= authLimits.passwordsAtOnceMax) {
@@ -65,7 +65,7 @@ export class Passwords {
       this.#running++;
     }
     try {
-      // Else clients that time out and try again would keep the queue longer than their patience.
+      // Otherwise clients that time out and retry would keep the wait longer than their time-out.
       if (waiter?.cancelled) throw apiError("canceled");
       return await this.#work(job);
     } finally {

@@ -15,11 +15,13 @@ interface Node {
 }
 
 /**
- * The granted intervals in a tree of the same shape as etcd's, which matters for one question only:
- * may a user access a range that ends before it begins? It holds no key, but etcd looks for it in a
- * red-black tree whose search gives up where no sensible range could be found, so the answer depends
- * on the tree's shape. A write that reads such a range must be allowed or refused on all members
- * alike, also where some of them are etcd's. Source: etcd's pkg/adt; Cormen et al., chapter 13.
+ * The granted intervals, in a tree of the same shape as etcd's. The shape matters for only one
+ * question: may a user access an inverted range, whose end is before its start?
+ *
+ * Such a range holds no keys, but etcd still searches its red-black tree for it and skips subtrees
+ * where no valid range could match. So the answer depends on the tree's shape. All members, etcd's
+ * included, must agree on whether to allow a write that reads such a range.
+ * Source: etcd's pkg/adt; Cormen et al., chapter 13.
  */
 export class PermissionTree {
   #root: Node | undefined;
@@ -36,7 +38,7 @@ export class PermissionTree {
       const { interval } = node;
       if (compareBytes(key, interval.start) < 0) return search(node.left);
       if (interval.end === undefined || compareBytes(key, interval.end) < 0) return true;
-      // Seen from an inverted range, all that begins behind its end is on the wrong side.
+      // For an inverted range, an interval that starts at or after its end stops the search.
       if (compareBytes(interval.start, end) >= 0) return false;
       return search(node.left) || search(node.right);
     };

@@ -20,7 +20,7 @@ export class RangePermissions {
       new GrantedRanges(
         permissions
           .filter(({ permType }) => permType === type || permType === PermissionType.READWRITE)
-          // Older etcds took an empty key, which is the last of all to them: such a range holds none.
+          // Older etcds accepted an empty key and sort it last, so such a range contains no keys.
           .filter(({ key }) => key.length > 0)
           .map(intervalOf),
       );

@@ -10,9 +10,9 @@ type Refusal = ApiErrorName | undefined;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Why a user may not make a request on keys, undefined if they may. Asked where a read is served and
- * where a write is applied. The lessor is asked for the keys of leases: who attaches a key to a
- * lease must be allowed to write all keys that stand and fall with it.
+ * Why a user may not make a request on keys; undefined if they may. Checked where a read is served
+ * and where a write is applied. The lessor supplies the keys of leases: to attach a key to a lease,
+ * a user must be allowed to write all keys of that lease.
  * Source: etcd server/etcdserver/apply/auth.go.
  */
 export class RequestRefusals {
@@ -54,8 +54,8 @@ export class RequestRefusals {
   }
 
   /**
-   * All keys of a lease, one that doesn't exist having none. Each put with a lease asks this, so the keys
-   * are looked at only for a user who lacks some between the first and the last.
+   * Checks access to all keys of a lease; a missing lease has none. Every put with a lease calls
+   * this, so keys are checked one by one only if the user lacks access to their whole span.
    */
   leaseKeys(who: AuthInfo, access: Access, lease: LeaseId): Refusal {
     if (this.#auth.adminRefusal(who) === undefined) return undefined;

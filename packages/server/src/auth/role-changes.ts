@@ -45,8 +45,8 @@ export class RoleChanges {
   }
 
   /**
-   * Of the permissions that begin with the same key only the first is looked at: if it has the same
-   * end, too, its type is replaced, otherwise a new permission is added.
+   * Only the first permission with the same start key is considered. If its range end matches too,
+   * its type is replaced; otherwise a new permission is added.
    */
   grant({ name, perm }: etcdserverpb.AuthRoleGrantPermissionRequest): ApiErrorName | undefined {
     const { records } = this.#auth;

@@ -58,7 +58,7 @@ export class UserChanges {
     return undefined;
   }
 
-  /** A role that the user has already changes nothing, and the revision neither. */
+  /** Granting a role that the user already has changes nothing, not even the revision. */
   grantRole(request: etcdserverpb.AuthUserGrantRoleRequest): ApiErrorName | undefined {
     const { records } = this.#auth;
     const user = records.user(request.user);
@@ -99,8 +99,8 @@ export function withoutRole(user: authpb.User, role: string): authpb.User {
 }
 
 /**
- * The hash to store; undefined: what was given is no base64. A password in clear text is found in
- * entries of etcd before 3.5 only, where each member makes a hash of its own.
+ * The hash to store; undefined if the given hash is not base64. Only entries from etcd before 3.5
+ * carry a clear-text password, which each member hashes itself.
  */
 function passwordOf(request: {
   readonly password: string;

@@ -30,7 +30,7 @@ export class Cluster {
     this.#store = options.store;
   }
 
-  /** Reads all that `store` holds, in place of what it had in one step, and writes changes to it. */
+  /** Replaces all state with that of `store` in one step, and writes later changes to `store`. */
   async load(store: BufferedStore = this.#store): Promise<void> {
     this.#store = store;
     const members = await store.entries("members");

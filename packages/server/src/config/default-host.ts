@@ -17,7 +17,9 @@ export function detectDefaultHost(): string | undefined {
   return name === undefined ? undefined : addressOfInterface(name);
 }
 
-/** Its first of IPv4, if the process may ask: a hardened service has no netlink. */
+/**
+ * The interface's first IPv4 address, if the process may ask: a hardened service has no netlink.
+ */
 export function addressOfInterface(name: string): string | undefined {
   try {
     return networkInterfaces()[name]?.find((address) => address.family === "IPv4")?.address;

@@ -90,7 +90,9 @@ function setFromEnvironment(
   return undefined;
 }
 
-/** The variable that `etcd_name` or `KVORUM_NAME` was meant to be; as in etcd, they do nothing. */
+/**
+ * The variable that was meant by `etcd_name` or `KVORUM_NAME`. As in etcd, those have no effect.
+ */
 function meantVariable(name: string): string | undefined {
   const suffixes = /^(?:etcd|kvorum)_(.+)$/i.exec(name);
   const flag = suffixes && findFlag(suffixes[1]!.toLowerCase().replaceAll("_", "-"));

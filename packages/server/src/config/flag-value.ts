@@ -40,7 +40,7 @@ export function isIntegerType(type: FlagType): boolean {
   return INTEGER_BOUNDS[type] !== undefined;
 }
 
-/** What is wrong with typographic quotation marks around a value; a secret may have them. */
+/** The error for a value in typographic quotation marks, if any. A secret may have them. */
 export function quotesProblem(flag: Flag, text: string): string | undefined {
   if (flag.secret || !hasTypographicQuotes(text)) return undefined;
   return "it is in typographic quotation marks, which would be part of it: write plain ones";

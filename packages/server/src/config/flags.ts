@@ -27,9 +27,9 @@ export type FlagType =
   | "gates";
 
 /**
- * Once it differs from its default, "ignored" is accepted with a warning, because it means nothing
- * here, and "unsupported" is refused, because its feature is not built. To turn a flag on, delete its
- * `status`.
+ * Applies when a flag differs from its default. An "ignored" flag means nothing here and is
+ * accepted with a warning. An "unsupported" flag is refused, because its feature is not built. To
+ * turn a flag on, delete its `status`.
  */
 export type FlagStatus = "supported" | "ignored" | "unsupported";
 
@@ -60,8 +60,8 @@ export interface FlagOptions {
   /** Known to the configuration file alone: no flag, no environment name. */
   readonly fileOnly?: boolean;
   /**
-   * A wrong value in the environment or the file has no effect but a warning: the first release did
-   * not know the flag, and starts with any value there.
+   * An invalid value in the environment or the file only causes a warning: the first release did
+   * not know the flag, and starts whatever its value is.
    */
   readonly isLenient?: boolean;
 }

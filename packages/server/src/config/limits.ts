@@ -22,7 +22,7 @@ export const configLimits = {
   quotaBytesDefault: limits.quotaBytesDefault,
   /** Above this --max-request-bytes is warned about. */
   requestBytesRecommendedMax: 10 * 1024 * 1024,
-  /** --compaction-batch-limit 0; and less, with which a compaction of etcd never ends */
+  /** --compaction-batch-limit 0 or less (with less, etcd's compaction never ends) */
   compactionBatchRevisionsDefault: 1_000,
   /** --compaction-sleep-interval 0 */
   compactionSleepMsDefault: 10,

@@ -5,7 +5,10 @@ import { goQuote } from "@kvorum/base";
  * given (a trailing slash, a default port), and members compare these texts.
  */
 export interface ListenUrl {
-  /** As written but for the case of the scheme, which is how etcd prints it and makes ids of it. */
+  /**
+   * The URL as written, except for the scheme's case. etcd prints this form and derives ids from
+   * it.
+   */
   readonly href: string;
   readonly scheme: "http" | "https" | "unix" | "unixs";
   /** Without the brackets of an IPv6 address; for unix schemes the path of the socket. */

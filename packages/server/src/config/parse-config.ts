@@ -170,7 +170,7 @@ function failed(
   error: string,
   logging: LoggingConfig = defaultLogging,
 ): ParseResult {
-  // Whatever the log leaves out, it says why the node didn't start.
+  // Whatever the log level, the log must say why the node didn't start.
   const level = HIDES_WARNINGS.has(logging.level) ? "fatal" : "warn";
   notices.push(running(input), { level, message: "failed to verify flags", fields: { error } });
   if (error === ADVERTISE_MISSING) {

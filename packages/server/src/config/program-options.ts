@@ -23,7 +23,7 @@ export interface ProgramOptions {
   readonly flags?: Readonly<Partial<Record<FlagName | AnyText, FlagSetting>>>;
 }
 
-/** A string to the compiler, beside which an editor still proposes the names of the flags. */
+/** Any string, typed so that an editor still suggests the flag names. */
 type AnyText = string & Record<never, never>;
 
 export interface ProgramConfig {
@@ -131,7 +131,9 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
   throw new Error(`${written} can't be ${JSON.stringify(shown(flag, setting))}: ${why}`);
 }
 
-/** As a text anything else would name some place, such as a directory "[object Promise]". */
+/**
+ * Any other value, turned into text, would name a path such as the directory "[object Promise]".
+ */
 function isSetting(setting: unknown): boolean {
   if (setting instanceof URL) return setting.protocol !== "file:";
   return Array.isArray(setting) || !["object", "function"].includes(typeof setting);

@@ -51,13 +51,15 @@ export function scanArguments(argv: readonly string[]): ScanResult {
   return { kind: "values", values, rest: argv.slice(at) };
 }
 
-/** What a word that is no flag was meant to be, to go behind the message; "" when nothing is near. */
+/**
+ * A hint at the flag that `word` was meant to be, to append to the message; "" if none is close.
+ */
 export function meantFlag(word: string): string {
   const plain = withPlainDashes(word);
   const isTypographic = plain !== undefined;
   const [name = ""] = (plain ?? word).replace(/^-+/, "").split("=", 1);
   const flag = findFlag(name.toLowerCase().replaceAll("_", "-"));
-  // What is written rightly stands in the wrong place.
+  // A correctly spelled flag is merely in the wrong position.
   if (flag === undefined || (flag.name === name && !isTypographic)) return "";
   const why = isTypographic ? " (it begins with a typographic dash, as pasted texts do)" : "";
   return `; write --${flag.name}${why}`;

@@ -32,9 +32,9 @@ export type SettledConfig =
     };
 
 /**
- * Makes the configuration of the flags' values, whether they were written on the command line, in
- * the environment, in a file or by a program: here they are checked together, in etcd's order.
- * @param notices takes log lines about them
+ * Builds the configuration from the flags' values, whether they came from the command line, the
+ * environment, a file or a program. They are all checked here, in etcd's order.
+ * @param notices collects log lines about them
  */
 export function settleConfig(
   values: FlagValues,

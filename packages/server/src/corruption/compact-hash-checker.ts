@@ -17,9 +17,9 @@ export interface CompactHashCheckerOptions {
 const WHOLE_CLUSTER: MemberId = 0n;
 
 /**
- * Feature CompactHashCheck: every member compacts at the same revisions and hashes what it had on
- * the way, so the newest compaction that all members have done shows who has different data.
- * Members outside of the majority get the alarm CORRUPT; without a majority the cluster does.
+ * Feature CompactHashCheck: every member compacts at the same revisions and hashes its data while
+ * doing so. The newest compaction that all members have finished thus shows whose data differs.
+ * Members outside the majority get the CORRUPT alarm; without a majority, the whole cluster does.
  * Source: etcd's corruptionChecker.CompactHashCheck.
  */
 export class CompactHashChecker {

@@ -20,7 +20,7 @@ export interface CorruptionMonitorOptions {
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
-  /** Ends a hash under way, for which the store would wait before it closes. */
+  /** Cancels a running hash, which the store would otherwise wait for before it closes. */
   readonly #caller = { cancelled: false };
 
   constructor(options: CorruptionMonitorOptions) {
@@ -93,7 +93,7 @@ export class CorruptionMonitor {
     const { consensus, member } = this.#options;
     const action = AlarmRequest_AlarmAction.ACTIVATE;
     const request = AlarmRequest.encode({ memberID, action, alarm: AlarmType.CORRUPT }).finish();
-    // The next check finds the same again, should it fail.
+    // If the proposal fails, the next check finds the same mismatch again.
     proposeOnce(consensus.proposer, ProposalField.alarm, request).catch((error: unknown) => {
       rethrowInvariant(error);
       member.logger.warn("failed to raise the alarm CORRUPT", {

@@ -16,11 +16,11 @@ export interface InitialCheckOptions {
 }
 
 /**
- * Compares this member's data with that of the others before it serves anybody: the hash of its
- * revision, where the others have compacted up to the same one. Who doesn't answer is passed over.
+ * Before this member serves clients, compares its hash at its current revision with that of each
+ * member that has the same compact revision. Members that don't answer are skipped.
  *
- * A hash reads the whole store, so the own one is made only if another member has answered with its
- * hash. A sole member, or one whose store takes the others longer than the time-out, is spared that.
+ * Hashing reads the whole store, so the local hash is computed only if another member has returned
+ * one. This spares a sole member, and one whose peers can't hash the store within the time-out.
  * Source: etcd's corruptionChecker.InitialCheck, which makes its own hash first.
  * @throws Error when another member has different data
  */

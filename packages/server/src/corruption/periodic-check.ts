@@ -14,9 +14,9 @@ export interface PeriodicCheckOptions {
 }
 
 /**
- * --corrupt-check-time: the leader compares its data with that of each follower, and raises the
- * alarm CORRUPT for the first that can't be right. Its own hash is made twice, around a read of the
- * log, so that a follower is never held against a leader that was behind.
+ * --corrupt-check-time: the leader compares its data with each follower's, and raises the CORRUPT
+ * alarm for the first that is inconsistent. The leader hashes its own store twice, before and after
+ * a linearizable read, so that a follower is never blamed because the leader was behind.
  * Source: etcd's corruptionChecker.PeriodicCheck.
  * @throws ApiError | BackendError when this member could not make its own hashes
  */

@@ -15,7 +15,7 @@ export interface CallEndOptions {
   readonly onDeadline: (refusal: Refusal) => void;
 }
 
-/** Sees to it that a call ends once, and that its observer is told if its handler was called. */
+/** Ensures that a call ends only once, and notifies its observer if its handler was called. */
 export class CallEnd {
   readonly #context: CallContext;
   readonly #options: CallEndOptions;
@@ -65,7 +65,7 @@ export class CallEnd {
     return true;
   }
 
-  /** The same, told to the handler, who is still at work. */
+  /** Like `finish`, but also notifies the handler, which is still running. */
   cancel(code: StatusCode): boolean {
     if (this.#isOver) return false;
     this.#isCancelled = true;

@@ -8,8 +8,8 @@ const NONE: readonly string[] = [];
 
 /**
  * The metadata of a call that came as an HTTP request: `Authorization`, and each `Grpc-Metadata-X`
- * as x. That a gateway made the call is said too, as grpc-gateway says it, so that nobody takes a
- * certificate for the caller's name.
+ * as x. Like grpc-gateway, it also marks the call as made by a gateway, so that a certificate is
+ * not mistaken for the caller's identity.
  */
 export class CallMetadata implements Metadata {
   readonly #values = new Map<string, readonly string[]>();

@@ -42,7 +42,7 @@ export class JsonGateway {
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
   readonly #longAnswers: LongJson;
-  /** Apart, since streams never wait for room, and would leave none to the reads. */
+  /** A separate queue: streams never wait for room, and would leave none for the reads. */
   readonly #longLines: LongJson;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
   /** How many of them last. */
@@ -75,8 +75,8 @@ export class JsonGateway {
   }
 
   /**
-   * Calls under way end by themselves, or by what their services do; those whose request is not
-   * whole, and new ones, are refused.
+   * Refuses new calls and those whose request is incomplete. Calls under way end by themselves, or
+   * are ended by their services.
    */
   drain(): Promise<void> {
     this.#isDraining = true;
@@ -204,7 +204,7 @@ export class JsonGateway {
   }
 }
 
-/** They wait for other calls, such as an unlock, whose room they must not take. */
+/** These wait for other calls, such as an unlock, and must not use up those calls' slots. */
 const WAITING_PATHS = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"];
 
 function isLasting({ json }: Route): boolean {

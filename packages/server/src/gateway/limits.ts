@@ -5,13 +5,13 @@ const MIB = 1024 * KIB;
 export interface GatewayLimits {
   /** Calls with one answer under way on this member; more are refused. */
   readonly openCallsMax: number;
-  /** The same for calls that last: a client of JSON has one for each watch, and each wait for a lock. */
+  /** The same for long-lived calls: a JSON client has one per watch and one per wait for a lock. */
   readonly lastingCallsMax: number;
   /** Bytes of requests that are not whole yet, of all calls; more are refused. */
   readonly heldBodyBytesMax: number;
   /**
-   * JSON of one message beyond twice the bytes that the message may have, for names and spaces;
-   * base64 takes a third more than what it stands for.
+   * A message's JSON may be twice the message size limit plus this much, for names and spaces;
+   * base64 is a third larger than the bytes it encodes.
    */
   readonly valueExtraBytes: number;
   /** From the head of a unary call to the end of its body. Source: Node's requestTimeout. */
@@ -20,7 +20,7 @@ export interface GatewayLimits {
   readonly jsonPieceBytes: number;
   /** Such pieces are made for this long in one turn of the event loop. */
   readonly jsonTurnMs: number;
-  /** Of single answers that wait to become JSON; beyond it long reads wait, too. */
+  /** Bytes of unary replies waiting for conversion to JSON; above this, long reads wait too. */
   readonly jsonWaitingBytesMax: number;
   /** Encoded reply of one message: it becomes up to eight times as many bytes of JSON. */
   readonly replyBytesMax: number;

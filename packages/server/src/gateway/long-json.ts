@@ -23,8 +23,8 @@ interface Job extends Pick<LongMessage, "call" | "onMade"> {
 }
 
 /**
- * Makes the JSON of long messages over several turns of the event loop, in the order in which they came.
- * Reads are quicker than this, so their answers would pile up: they wait while `isShort`.
+ * Converts long messages to JSON over several turns of the event loop, in order of arrival. Reads
+ * are faster than this conversion and their replies would pile up, so they wait while `isShort`.
  */
 export class LongJson implements ConnectionRoom {
   readonly #clock: Clock;
@@ -83,7 +83,7 @@ function addPiece({ call, texts, pieces }: Job): boolean {
     if (!done && value !== "") pieces.push(Buffer.from(value));
     return !done;
   } catch (error) {
-    // The page for browsers passes on the messages of other servers.
+    // The web UI relays messages from other servers, which may be malformed.
     if (!(error instanceof WireError)) throw error;
     call.fail(Status.INTERNAL, `the answer is no valid message: ${error.message}`);
     return false;

@@ -7,7 +7,9 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** The status of a request whose body can't be taken. Throws again what is none of a client's. */
+/**
+ * The status for a request whose body is refused. Rethrows errors that are not the client's fault.
+ */
 export function refusalOf(error: unknown): Refusal {
   if (error instanceof JsonError) {
     return { code: Status.INVALID_ARGUMENT, message: error.message };

@@ -7,7 +7,7 @@ export const CALL_HEADERS = { "Grpc-Metadata-Content-Type": "application/grpc" }
 
 export const JSON_TYPE = { "Content-Type": "application/json" } as const;
 
-/** A header can't carry it, and a message that came from another server may have it. */
+/** Characters that a header can't carry, but a message from another server may contain. */
 const NO_HEADER_TEXT = /[^\x20-\x7e]/g;
 
 export function respondJson(response: PageResponse, pieces: readonly (string | Buffer)[]): void {

@@ -22,9 +22,9 @@ export interface RequestMessagesOptions {
 }
 
 /**
- * Reads the messages of a request's body, given in JSON one behind the other. Of a method that
- * takes one message the rest of the body is passed over, as etcd's gateway does it.
- * @returns a function to call when the call is over: what is held is forgotten
+ * Reads the consecutive JSON messages in a request's body. For a method that takes one message, the
+ * rest of the body is ignored, as in etcd's gateway.
+ * @returns a function to call when the call is over; it drops what is still buffered
  */
 export function readMessages(
   request: PageRequest,

@@ -37,10 +37,10 @@ export class StreamJsonCall implements StreamCall {
   readonly #context: CallContext;
   readonly #received = new Fifo<Buffer>();
   #receivedBytes = 0;
-  /** Of a message that comes in pieces, which becomes JSON as a whole. */
+  /** The pieces of a message so far; it is converted to JSON as a whole. */
   #pieces: MessagePart[] = [];
   #pieceBytesLeft = 0;
-  /** Of a long message that is becoming JSON, and of those behind it, each with its overhead. */
+  /** Bytes of the long message being converted and of those queued after it, including overhead. */
   #unsentBytes = 0;
   #isEnding = false;
   #isPaused = false;
@@ -161,7 +161,7 @@ export class StreamJsonCall implements StreamCall {
     response.end();
   }
 
-  /** Messages that are not JSON yet are dropped: the client gets a beginning without a gap. */
+  /** Messages not yet converted to JSON are dropped, so the client gets a prefix without gaps. */
   fail(code: StatusCode, message: string): void {
     if (this.callEnd.finish(code)) this.#endWith({ code, message });
   }

@@ -7,13 +7,12 @@ import { respondError } from "./respond.js";
 
 export interface AccessOptions {
   /**
-   * Origins besides its own whose pages may call this server; empty or with "*": all. Undefined: none
-   * is named, and none may.
+   * Other origins whose pages may call this server. Empty or containing "*": all. Undefined: none.
    */
   readonly corsOrigins: readonly string[] | undefined;
   /**
-   * Host names accepted without TLS; empty or with "*": all. Undefined: none is named, and browsers on
-   * this machine may only use those that surely mean it, `ownHosts` among them.
+   * Host names accepted without TLS. Empty or containing "*": all. Undefined: browsers on this
+   * machine may only use names that are sure to mean this machine, including `ownHosts`.
    */
   readonly hostWhitelist: readonly string[] | undefined;
   readonly ownHosts: readonly string[];
@@ -31,9 +30,9 @@ const COMMON_NAME =
 
 /**
  * The checks before any page of the client port, in etcd's order: host name, common name, then the
- * CORS headers and the answer to a browser's OPTIONS question. Etcd only withholds those headers from
- * a page that may not call: its browser then hides the answer, but what was asked for is done. Here
- * such a request is refused.
+ * CORS headers and the reply to a preflight (OPTIONS) request. For a page that may not call, etcd
+ * only withholds those headers: the browser hides the reply, but the request is still carried out.
+ * Here such a request is refused.
  */
 export class AccessControl {
   readonly #options: AccessOptions;

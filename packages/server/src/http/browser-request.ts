@@ -2,9 +2,8 @@ import { isIP } from "node:net";
 import type { PageRequest } from "./page.js";
 
 /**
- * Whether a browser sent this for a page of another site. Browsers name the page's origin with
- * everything but plain reads, and no script can take that away or change it; other programs name
- * none.
+ * Whether a browser sent this for a page of another site. Browsers send the page's origin with
+ * everything but plain reads, and no script can remove or change it. Other programs send no origin.
  */
 export function isOfOtherSite({ headers }: PageRequest): boolean {
   // Behind a proxy that changed `Host`, the browser's own word still stands.
@@ -30,8 +29,8 @@ export function hostName(hostHeader: string): string {
 }
 
 /**
- * Whether a host can only mean this machine or an address of it. Any other may be one that a site's
- * owner has let point here (DNS rebinding), so that the page counts as one of this server's.
+ * Whether a host can only mean this machine or one of its addresses. A site's owner could point any
+ * other name here (DNS rebinding), so that the site's page counts as one of this server's.
  * @param hostHeader with or without a port
  */
 export function namesThisMachine(hostHeader: string): boolean {

@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 
-/** The far end of what a member asks itself for nobody: a socket that is never connected. */
+/** The peer for requests that a member makes to itself, with no client: an unconnected socket. */
 export function createInnerPeer(name: string) {
   return { socket: new Socket(), address: name, state: undefined as unknown };
 }

@@ -16,16 +16,16 @@ import { serverLimits } from "../limits.js";
  */
 export function createSocketHttp(handle: RequestListener, options: ServerOptions = {}): Server {
   const server = createServer({ noDelay: true, ...options }, inTurn(handle));
-  // Node watches over connections from the event on that it listens, which never comes by itself
-  // here: without it a client that sends half a head would keep its connection for ever.
+  // Node only starts monitoring connections at the "listening" event, which never fires by itself
+  // here. Without it, a client that sends half its headers would keep its connection forever.
   server.emit("listening");
   return server;
 }
 
 /**
- * Handles a request once the answers to those before it on its connection were sent. Node hands out
- * all that came together at once; a client that sends hundreds and reads no answer would keep the
- * whole member busy.
+ * Handles a request only after the earlier responses on its connection have been sent. Node emits
+ * all pipelined requests at once, so a client that sends hundreds and reads no response would keep
+ * the whole member busy.
  */
 function inTurn(handle: RequestListener): RequestListener {
   const waiting = new WeakMap<object, number>();

@@ -70,7 +70,7 @@ export class LeaseAuthority {
     }
   }
 
-  /** Whom this member follows has changed: what waits for the one before is asked anew. */
+  /** The leader has changed: requests waiting for the previous leader are sent again. */
   leaderChanged(): void {
     this.#forwarder.hangUp();
   }

@@ -28,7 +28,7 @@ export class LeaseExpirer {
     this.#proposer = options.proposer;
     this.#isLeader = options.isLeader;
     this.#timer = options.clock.every(serverLimits.leaseExpiryCheckMs, () => {
-      // Also while there is nothing to look for: otherwise it would seem to be a pause.
+      // Read the clock even when there is nothing to expire, or the gap would count as a pause.
       this.#opened.leaseTime.nowMs();
       this.#look();
     });
@@ -40,7 +40,7 @@ export class LeaseExpirer {
 
   #look(): void {
     if (!this.#isLeader()) return;
-    // What is named here is not named again for some seconds, so no more is asked for than can begin.
+    // The lessor won't return these again for some seconds, so take only as many as can start now.
     const free = serverLimits.leaseRevokesPendingMax - this.#revoking.size;
     if (free <= 0) return;
     for (const id of this.#opened.lessor.expired(free)) {

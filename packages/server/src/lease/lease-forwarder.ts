@@ -23,11 +23,11 @@ interface Leader {
 type Question<Answer> = (target: Target) => Promise<Answer>;
 
 /**
- * Brings a follower's questions about leases to the leader, each once. A renewal is late soon and comes
- * often: so connections are kept, a leader of Kvorum gets many in one request, and nobody waits for a
- * member that leads no more.
+ * Forwards a follower's lease requests to the leader, without retries. Renewals are frequent and
+ * urgent, so connections are reused, a Kvorum leader gets renewals in batches, and no request keeps
+ * waiting for a former leader.
  *
- * Every question resolves to undefined when it got no answer by its deadline, on the clock's `nowMs`.
+ * A request resolves to undefined if it has no answer by its deadline, on the clock's `nowMs`.
  */
 export class LeaseForwarder {
   readonly #options: LeaseForwarderOptions;
@@ -35,7 +35,7 @@ export class LeaseForwarder {
   readonly #picker = new UrlPicker([]);
   /** Questions about single leases that are under way. */
   #turns = 0;
-  /** Each begins one more, oldest first. Bounded by the calls of clients, and by `keepAlivesOpenMax`. */
+  /** Starts queued requests, oldest first. Bounded by clients' calls and `keepAlivesOpenMax`. */
   readonly #waiting = new Fifo<() => void>();
   readonly #batches: RenewalBatches;
   /** Until this leader says otherwise. */

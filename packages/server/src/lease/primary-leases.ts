@@ -15,7 +15,7 @@ export interface PrimaryLeasesOptions {
 /** The leases of this member, as long as it is their primary: the leader. */
 export class PrimaryLeases {
   readonly #options: PrimaryLeasesOptions;
-  /** Pauses of the process after which this member was found to lead still. */
+  /** The count of process pauses when this member was last confirmed as leader. */
   #pausesOutlived = 0;
 
   constructor(options: PrimaryLeasesOptions) {
@@ -30,7 +30,7 @@ export class PrimaryLeases {
     else void isPrimary.then((is) => (is ? this.#renew(id, done) : done("notPrimaryLessor")));
   }
 
-  /** What is left of a lease, after all that any member has acknowledged. */
+  /** A lease's remaining TTL, reflecting every change that any member has acknowledged. */
   async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
@@ -52,24 +52,24 @@ export class PrimaryLeases {
   }
 
   /**
-   * "Not found" is final for a client, so a quorum is asked before: the grant may wait to be applied
-   * here, or come from a leader that this member has not heard of yet.
+   * "Not found" is final for a client, so a quorum is asked first: the grant may not be applied
+   * here yet, or may come from a leader that this member has not heard of.
    */
   #isUnknown(id: LeaseId): boolean {
     return this.#options.opened.lessor.timeToLive(id) === undefined;
   }
 
-  /** A follower may then have applied a change that this member has not, and told its client. */
+  /** If true, a follower may have applied and acknowledged a change that is not applied here. */
   #isBehind(): boolean {
     const { node } = this.#options.consensus;
     return node.appliedIndex < node.committedIndex;
   }
 
   /**
-   * Whether this member may speak for the leases. After a pause another one may lead, and may have
-   * ended some of them, before this one hears of it: then a quorum is asked first.
+   * Whether this member may answer for the leases. After a process pause it asks a quorum first:
+   * unknown to it, another member may have become leader and ended some leases.
    * Source: etcd ensureLeadership and waitAppliedIndex.
-   * @param catchesUp answers only when what is committed is applied
+   * @param catchesUp wait until all committed entries are applied
    */
   #isPrimary({ catchesUp }: { readonly catchesUp: boolean }): boolean | Promise<boolean> {
     const { opened, consensus } = this.#options;
@@ -89,8 +89,8 @@ export class PrimaryLeases {
   }
 
   /**
-   * What a checkpoint noted of the lease is cleared through the log first, so that the next leader
-   * doesn't go by it; when that fails, the caller has to ask again as if this were not the primary.
+   * First clears the lease's checkpoint through the log, so that the next leader doesn't use it. If
+   * that fails, the caller must retry as if this member were not the primary.
    */
   #renew(id: LeaseId, done: RenewCallback): void {
     const { opened, consensus } = this.#options;

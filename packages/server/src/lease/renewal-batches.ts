@@ -1,7 +1,7 @@
 import type { Clock, LeaseId, Timer } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 
-/** The TTL in seconds; 0: the lease has to be asked for alone; undefined: the leader did not answer. */
+/** The TTL in seconds; 0: renew this lease on its own; undefined: the leader did not answer. */
 type Outcome = number | undefined;
 
 export interface RenewalBatchesOptions {
@@ -10,7 +10,7 @@ export interface RenewalBatchesOptions {
   readonly clock: Clock;
 }
 
-/** How long a renewal waits for others, and for the answer to those before. */
+/** How long a renewal waits for more renewals, or for the answer to the previous batch. */
 const GATHER_MS = 5;
 
 interface Renewal {
@@ -20,12 +20,13 @@ interface Renewal {
 }
 
 /**
- * Gathers renewals while a request with those before is under way: a request costs many times what the
- * leader does for a lease in it. Where the leader is far away, the next does not wait for its answer.
+ * Batches renewals while an earlier batch is in flight, because a request costs many times more
+ * than the renewal of one lease. If the leader is far away, the next batch is sent without waiting
+ * for the answer.
  */
 export class RenewalBatches {
   readonly #options: RenewalBatchesOptions;
-  /** Of a client's stream `keepAlivesOpenMax` at most. */
+  /** At most `keepAlivesOpenMax` per client stream. */
   readonly #waiting: Renewal[] = [];
   #underWay = 0;
   #isSendingSoon = false;

@@ -3,10 +3,10 @@ import type { Clock } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 
 /**
- * Lets new connections in while others ask as fast as they can. libuv accepts one connection in a
- * turn of the event loop, and a turn that answers a thousand busy ones takes long: a hundred that
- * wait to be accepted would wait for seconds. So busy connections are not read until all others are
- * in, or until half of the time has been theirs:
+ * Lets new connections in while existing ones keep the member busy. libuv accepts one connection
+ * per event loop turn, and a turn that serves a thousand busy connections is slow, so a backlog of
+ * a hundred would wait for seconds. Busy connections are therefore paused until the backlog is
+ * accepted, or until new connections have had half of the time:
  *
  * ```
  *  accepted --> the turn was short ---------------------------------> nothing to do
@@ -23,7 +23,7 @@ export class AcceptTurns {
   /** The last look, and the last one that found a new connection. */
   #lookedMs = 0;
   #acceptedMs = 0;
-  /** Until when connections wait at most; undefined: none does. */
+  /** When the paused connections resume at the latest; undefined: none is paused. */
   #waitingUntilMs: number | undefined;
 
   constructor(clock: Clock) {
@@ -48,7 +48,7 @@ export class AcceptTurns {
     this.#clock.soon(this.#look);
   }
 
-  /** Once in a turn, from an accepted connection on until there is a turn without one. */
+  /** Runs once per turn, from an accepted connection until a turn that accepts none. */
   readonly #look = (): void => {
     const nowMs = this.#clock.nowMs();
     const turnMs = nowMs - this.#lookedMs;

@@ -18,7 +18,7 @@ export type ListenAddress =
       readonly host: string;
       /** 0 for one of the system's choice. */
       readonly port: number;
-      /** Hosts of other listeners on this port, to which their addresses of the name are left. */
+      /** Hosts of other listeners on this port. Addresses that they cover are left to them. */
       readonly except?: readonly string[];
     }
   | { readonly path: string };
@@ -26,19 +26,19 @@ export type ListenAddress =
 export interface BindOptions {
   readonly address: ListenAddress;
   readonly onConnection: (socket: Socket) => void;
-  /** An address of the name is not served, though another one is. */
+  /** Called when one of the name's additional addresses can't be bound. */
   readonly onUnserved: (host: string, error: unknown) => void;
   /** The addresses of a name; undefined: as the machine's name service has them. */
   readonly addressesOf?: (name: string) => Promise<readonly string[]>;
 }
 
-/** The system has no such address, as without IPv6: nobody can miss it. */
+/** The system has no such address (no IPv6, say), so no client can be missing it. */
 const ABSENT: readonly unknown[] = ["EADDRNOTAVAIL", "EAFNOSUPPORT"];
 
 /**
- * Listens at all addresses that `address` stands for. The first one of a name, IPv4 before IPv6, is
- * the only one that etcd listens to and must be free; the others are served where they can be.
- * @returns a server for each, the first one's first
+ * Listens on all addresses that `address` resolves to. A name's first address, IPv4 before IPv6,
+ * must be free; it is the only one that etcd listens on. The others are bound where possible.
+ * @returns a server for each address, starting with the first
  * @throws Node's error, for example EADDRINUSE; nothing is bound then
  */
 export async function bindAddress(options: BindOptions): Promise<Server[]> {
@@ -68,7 +68,7 @@ export async function hostsOf(
   if (isIP(host) !== 0) return [host];
   const hosts = [...new Set(await addressesOf(host))].sort((a, b) => isIP(a) - isIP(b));
   const own = hosts.filter((one) => !except.some((other) => includesAddress(other, one)));
-  // When others have them all, binding one says so.
+  // If other listeners cover every address, return them all, so that binding reports the conflict.
   return (own.length === 0 ? hosts : own) as [string, ...string[]];
 }
 
@@ -95,11 +95,11 @@ function listenAt(address: ListenOptions, onConnection: (socket: Socket) => void
   );
   return new Promise((resolve, reject) => {
     server.once("error", reject);
-    // Workers of node:cluster would share the port, and a client reach now one store, now another.
+    // Otherwise node:cluster workers would share the port, and clients would reach varying stores.
     server.listen({ ...address, backlog, exclusive: true }, () => {
       server.off("error", reject);
-      // A connection that could not be accepted, for want of file descriptors say, is its client's
-      // loss; without a listener the error would end the process.
+      // A failed accept (out of file descriptors, say) affects only that client. Without a
+      // listener, the error would end the process.
       server.on("error", () => {});
       resolve(server);
     });

@@ -23,9 +23,9 @@ export interface ClientServers {
 }
 
 /**
- * One port for gRPC and pages: the first bytes decide whether a connection speaks HTTP/1.1 or
- * HTTP/2, and the socket is handed over. On a connection with HTTP/2 over TLS each request may be
- * for either; without TLS such a connection is for gRPC alone, as it is at etcd's port.
+ * One port for gRPC and pages. A connection's first bytes tell HTTP/1.1 from HTTP/2, and the socket
+ * is handed to the matching server. With HTTP/2 over TLS, each request may be for gRPC or a page.
+ * HTTP/2 without TLS is for gRPC only, as in etcd.
  */
 export class ClientListener {
   readonly #clock: Clock;
@@ -69,7 +69,7 @@ export class ClientListener {
       this.#http = createSocketHttp(servers.http, {
         headersTimeout: serverLimits.requestHeadTimeoutMs,
         maxHeaderSize: serverLimits.requestHeadBytesMax,
-        // Clients keep connections for later requests, and would find them closed: etcd never does.
+        // Clients reuse idle connections and would find them closed; etcd never closes them.
         keepAliveTimeout: 0,
         // A watch's request goes on for as long as its client likes. The gateway bounds the others.
         requestTimeout: 0,

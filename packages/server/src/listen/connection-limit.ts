@@ -58,8 +58,8 @@ export class ConnectionLimit {
   }
 
   /**
-   * @param makeRoom closes connections on which nothing is under way; called when others wait
-   * @returns ends it
+   * @param makeRoom closes idle connections; called when other connections are waiting
+   * @returns a function that unregisters it
    */
   onShortage(makeRoom: () => void): () => void {
     this.#onShortage.add(makeRoom);

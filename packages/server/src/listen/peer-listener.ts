@@ -67,7 +67,7 @@ export class PeerListener {
     this.#port.close();
   }
 
-  /** While a body is awaited, silence means that its sender is gone; an answer may take longer. */
+  /** Closes the connection if the request body stalls: the sender is gone. Responses may stall. */
   #boundBody(request: IncomingMessage, response: ServerResponse): void {
     const { "content-length": length = "0", "transfer-encoding": encoding } = request.headers;
     if (length === "0" && encoding === undefined) return;

@@ -33,7 +33,7 @@ export async function removeStaleSocket(path: string): Promise<boolean> {
 
 const NOT_SERVED = ["ECONNREFUSED", "ENOENT"];
 
-/** A server that is busy, or another user's, fails in other ways than a file that nobody serves. */
+/** Only `NOT_SERVED` errors mean a stale file; a busy or another user's server gives others. */
 function isServed(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);

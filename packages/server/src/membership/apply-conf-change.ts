@@ -33,7 +33,7 @@ export function applyConfChange(options: ApplyConfChangeOptions, change: ConfCha
   const { node, succession } = consensus;
   const before = cluster.member(change.nodeId);
   const outcome = changeMembers(cluster, change, options.learnersMax);
-  // A refused change is an empty one to the core, so that every member goes on alike.
+  // The core applies a refused change as a no-op, so that all members stay in step.
   const state = node.applyConfChange(outcome.ok ? change : { ...change, nodeId: 0n });
   writeConfState((bucket, key, value) => opened.buffered.put(bucket, key, value), state);
   const after = cluster.member(change.nodeId);

@@ -30,7 +30,7 @@ interface Waiting {
   readonly reject: (error: Error) => void;
   /** It is in this member's own log, as the leader's. */
   isInLog: boolean;
-  /** The core took it, and nothing says that it is lost: it may still happen. */
+  /** The core accepted it and it is not known to be lost, so it may still be applied. */
   isUnderWay: boolean;
   /** When it is proposed again, on the clock's `nowMs`; 0 before the core took it. */
   againMs: number;
@@ -43,8 +43,8 @@ const RETRY_MS = 100;
 const AFTER_LOSS_MS = 250;
 
 /**
- * Conf changes that this member's clients ask for. Each waits until it is applied here, without a
- * time-out of its own: the caller's deadline decides, and what was proposed may still happen.
+ * Conf changes requested by this member's clients. Each waits until it is applied here and has no
+ * time-out of its own: the caller's deadline decides, and a proposed change may still be applied.
  *
  * ```
  *            checked            taken                      applied
@@ -54,12 +54,14 @@ const AFTER_LOSS_MS = 250;
  *               dropped by the leader, lost with it, or silent for too long
  * ```
  *
- * One change of this member is on its way at a time. The leader, too, takes one at a time: what comes
- * right behind another member's becomes an empty entry, and in etcd its caller waits in vain. Here
- * it is proposed again, after the checks have been made anew, as the change before may have made it
- * one that must be refused. Should the first proposal turn up after all, it is refused when it is
- * applied, like any second change of the same kind. A second update would not be, and might undo a
- * later one: so an update that is only silent is not proposed again.
+ * This member has one change in flight at a time. The leader also accepts only one at a time: a
+ * change that closely follows another member's becomes an empty entry, and in etcd its caller waits
+ * in vain. Here it is checked again, since the other change may have made it invalid, and then
+ * proposed again.
+ *
+ * If the first proposal turns up after all, it is refused at apply time like any duplicate change.
+ * A duplicate update would not be refused, and might undo a later update. So an update is not
+ * proposed again merely because it is silent.
  */
 export class ConfChanges {
   readonly #options: ConfChangesOptions;
@@ -122,8 +124,8 @@ export class ConfChanges {
 
   /**
    * An empty entry was applied.
-   * @param opensTerm the first of a new leader: what older ones did not commit is lost. Otherwise
-   *   it stands where the leader dropped a conf change, perhaps one of this member's.
+   * @param opensTerm it is a new leader's first entry, so what earlier leaders did not commit is
+   *   lost. Otherwise it replaces a conf change that the leader dropped, perhaps this member's.
    */
   emptyEntry({ opensTerm }: { readonly opensTerm: boolean }): void {
     const againMs = this.#options.clock.nowMs() + AFTER_LOSS_MS;
@@ -135,7 +137,7 @@ export class ConfChanges {
     }
   }
 
-  /** A leader's snapshot has come, in which what is on its way may have happened unseen. */
+  /** A leader's snapshot arrived. It may include proposed changes that were never seen here. */
   snapshotCame(): void {
     for (const [id, { againMs }] of this.#waiting) if (againMs > 0) this.#settle(id, "timeout");
   }
@@ -154,7 +156,8 @@ export class ConfChanges {
     const mayDouble = waiting.isUnderWay && waiting.change.type === ConfChangeType.UpdateNode;
     const refusal = mayDouble ? "timeout" : waiting.check();
     if (refusal === undefined) this.#offer(waiting);
-    // A refusal says that nothing will happen. But "not leader" sends a promotion on to the next.
+    // A refusal promises that nothing will happen, so a change in flight gets "timeout" instead.
+    // The exception is "not leader", which sends a promotion on to the next leader.
     else this.#settle(id, waiting.isUnderWay && refusal !== "notLeader" ? "timeout" : refusal);
   }
 

@@ -94,8 +94,8 @@ export class Membership {
   }
 
   /**
-   * Makes a learner a voter; only the leader knows whether it has caught up, so it is waited for and
-   * asked until the request's time is over. Source: etcd PromoteMember.
+   * Makes a learner a voter. Only the leader knows whether the learner has caught up, so this waits
+   * for a leader and asks it, until the request times out. Source: etcd PromoteMember.
    */
   async promote(id: MemberId, caller: Caller): Promise<readonly ClusterMember[]> {
     const { node, clock, promoteAtLeader, requestTimeoutMs } = this.#options;
@@ -140,7 +140,7 @@ export class Membership {
     return this.#options.cluster.members();
   }
 
-  /** Whether this member leads and the learner has caught up; who is no learner is refused later. */
+  /** Checks that this member leads and the learner has caught up. Non-learners fail later. */
   #checkReady(id: MemberId): ApiErrorName | undefined {
     const { node } = this.#options;
     if (!node.isLeader) return "notLeader";

@@ -39,7 +39,7 @@ export class PeerLink implements Peers {
   readonly #options: PeerLinkOptions;
   readonly #transport: PeerTransport;
   readonly #snapshots: SnapshotExchange;
-  /** A leader asks for the versions all the while. */
+  /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
   #answers: PeerAnswers | undefined;
@@ -65,7 +65,7 @@ export class PeerLink implements Peers {
       logger: member.logger,
       metrics: member.metrics,
       timeouts: member.peerTimeouts,
-      // An engine that forgets is built anew from the received db file at each start.
+      // A non-persistent engine is rebuilt from the received db file at each start.
       takesRecords: member.engine.capabilities.persistent,
       fileForm: fileFormOf(member.engine),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),

@@ -54,8 +54,8 @@ export class Publisher {
   }
 
   /**
-   * Makes all proposals again that are not applied yet. A snapshot of the leader took the place of
-   * entries, and nobody says whether one of these proposals was among them.
+   * Repeats all proposals that are not applied yet. Called when a leader's snapshot has replaced
+   * entries, since there is no telling whether these proposals were among them.
    */
   repeat(): void {
     for (const attempt of [...this.#unsettled]) attempt();
@@ -111,7 +111,7 @@ export class Publisher {
   }
 }
 
-/** There is another one already, who can be asked at once. */
+/** Whether the proposal failed because the leader changed; the new one can be asked at once. */
 function isLostWithLeader(error: ApiError): boolean {
   return error.message === apiErrorText("leaderChanged");
 }

@@ -48,7 +48,7 @@ export function checkRemove(
   return connected - 1 < 1 + Math.floor((voters.length - 1) / 2) ? "unhealthy" : undefined;
 }
 
-/** Why one voter more would be one too many for those that have started. */
+/** Refuses a promotion after which too few voters would have started to form a quorum. */
 export function checkPromote({ members }: ClusterHealth): ApiErrorName | undefined {
   const voters = members.filter((member) => !member.isLearner);
   const started = voters.filter(isStarted).length;

@@ -33,14 +33,14 @@ export interface SnapshotExchangeOptions {
 }
 
 /**
- * After a snapshot has arrived its receiver still needs the log behind it: compacting that away at
- * once would make it need the next snapshot. Source: etcd releaseDelayAfterSnapshot.
+ * After a snapshot has arrived, its receiver still needs the entries that follow it. Compacting
+ * them at once would force another snapshot. Source: etcd releaseDelayAfterSnapshot.
  */
 const LOG_HOLD_MS = 30_000;
 
 /**
- * How long a receiver may take to acknowledge the snapshot, before the log is held as for one that has.
- * Source: an older release makes it its store first, which takes a minute on a busy machine.
+ * How long a receiver may take to acknowledge a snapshot. After that, the log is held as if it had.
+ * Source: an older release installs the snapshot first, which takes a minute on a busy machine.
  */
 const INSTALL_MS_MAX = 600_000;
 
@@ -62,9 +62,9 @@ export class SnapshotExchange {
   #received = 0;
   #inFlight = 0;
   #logHeldUntilMs = 0;
-  /** What members were sent last, until they stand there. */
+  /** The last snapshot sent to each member, until that member has reached its index. */
   readonly #receivers = new Map<MemberId, Receiver>();
-  /** Members whose last snapshot failed as files. Records ask less of both ends, and are tried next. */
+  /** Members whose last snapshot failed as files. Records demand less, so they are tried next. */
   readonly #failedWithFiles = new Set<MemberId>();
 
   constructor(options: SnapshotExchangeOptions) {
@@ -77,7 +77,7 @@ export class SnapshotExchange {
     });
   }
 
-  /** A receiver goes on from the log behind what it was sent. */
+  /** Whether a receiver still needs the log entries that follow its snapshot. */
   get needsLog(): boolean {
     const nowMs = this.#options.member.clock.nowMs();
     this.#dismissReceivers(nowMs);
@@ -147,7 +147,7 @@ export class SnapshotExchange {
     member.metrics.histograms.snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
-  /** Raft has been given a received snapshot's message, and needs the store or not. */
+  /** Called after raft has stepped a snapshot message; drops the store unless raft needs it. */
   stepped(message: Message): void {
     const { node } = this.#options.consensus();
     if (node.pendingSnapshotIndex !== indexOf(message)) this.drop(message);
@@ -212,18 +212,19 @@ export class SnapshotExchange {
     const held = await holdStore({
       fs: place.fs,
       engineDirectory: wantsFiles ? engineDirectory : undefined,
-      // Entries that wrote nothing moved the position on, and only a commit stores it: a view of what is
-      // buffered would make none and stand for less than the core asked for. What comes meanwhile is
-      // left to the log: an etcd that joins waits for the entry with its name, and never serves when it
-      // finds that in a snapshot above index 5,000 and no other entry behind.
+      // Entries that wrote nothing still advance the position, and only a commit stores it. A view
+      // of the buffered store would not commit, and would be older than what the core asked for.
+      // Entries that arrive meanwhile are left to the log: a joining etcd waits for the entry with
+      // its name, and never serves if that entry is in a snapshot above index 5,000 and no other
+      // entry follows.
       takeView: () => buffered.flush().then(() => backend.view({ files: wantsFiles })),
     });
-    // A store that the library alone reads has no files to give, nor one that failed to copy them.
+    // There are no files if the store is read only through its library, or if copying them failed.
     if (wantsFiles) return { held, form: held.view.files === undefined ? "records" : "files" };
     return { held, form: transport.snapshotForm(to) === "database" ? "database" : "records" };
   }
 
-  /** Those that stand where their snapshot does go on from the log, for which they get some time. */
+  /** Forgets receivers that reached their snapshot's index; holds the log for them a while. */
   #dismissReceivers(nowMs: number): void {
     if (this.#receivers.size === 0) return;
     const { progress } = this.#options.consensus().node.status();
@@ -235,7 +236,7 @@ export class SnapshotExchange {
     }
   }
 
-  /** Until then it sends the member heartbeats alone. */
+  /** Until it gets this report, raft sends the member only heartbeats. */
   #tellRaft(to: MemberId, arrived: boolean): void {
     const consensus = this.#options.consensus();
     consensus.node.reportSnapshot(to, arrived);

@@ -2,13 +2,13 @@ import type { Clock, MemberId, Timer } from "@kvorum/base";
 
 export interface SnapshotRetriesOptions {
   readonly clock: Clock;
-  /** A failed snapshot takes its receiver out of touch, until that one dials anew. */
+  /** A failed snapshot marks its receiver as disconnected until the receiver dials again. */
   readonly isConnected: (id: MemberId) => boolean;
   /** The member may be sent its next snapshot. */
   readonly onDue: (id: MemberId) => void;
 }
 
-/** Source: some tries of a store of 20 GB. Failures that lie further apart are no series. */
+/** Failures further apart than this are not a series. Source: a few tries with a 20 GB store. */
 const PAUSE_MS_MAX = 300_000;
 
 /** How often a pause looks whether its member has started again. */
@@ -23,11 +23,12 @@ interface Series {
 }
 
 /**
- * Pauses between snapshots that keep failing. Raft would send the next one at once, so a follower with
- * a full disk would have its leader read and pack the store all the time.
+ * Backs off between snapshots that keep failing. Raft would send the next one at once, so a
+ * follower with a full disk would keep its leader reading and packing the store.
  *
- * The first failure is tried again at once. Each further one waits once more as long as it took, so the
- * tries take an ever smaller share of the time. A member that has started again does not wait.
+ * The first failure is retried at once. After that, the pause is the duration of the failed try
+ * times the number of earlier failures, so tries take an ever smaller share of the time. The pause
+ * ends early when the member restarts.
  */
 export class SnapshotRetries {
   readonly #options: SnapshotRetriesOptions;
@@ -37,7 +38,7 @@ export class SnapshotRetries {
     this.#options = options;
   }
 
-  /** Also during a pause, if this member has been elected anew. */
+  /** A snapshot was started. This can happen during a pause, if this member was re-elected. */
   began(id: MemberId): void {
     const nowMs = this.#options.clock.nowMs();
     const before = this.#series.get(id);

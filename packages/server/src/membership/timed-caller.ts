@@ -4,15 +4,19 @@ import type { HashCaller } from "@kvorum/mvcc";
 /** The pace of a hash is judged after this. */
 const TRIAL_MS = 500;
 
-/** A slower beginning says little: the disk or the processor may have been busy. 100 MB a second. */
+/** Assume at least 100 MB/s: a slower start may only mean that the disk or CPU was busy. */
 const BYTES_PER_MS_MIN = 100_000;
 
-/** How many time-outs a hash must promise to take. The asker's may be longer than this member's. */
+/**
+ * Give up if a hash is projected to take more time-outs than this. The requester's time-out may be
+ * longer than this member's.
+ */
 const TIMEOUTS_MAX = 1.5;
 
 /**
- * Another member, which waits for a hash no longer than a request may take. A store that is plainly too
- * large for that is not read on, so that the other does not wait in vain, as it would at each start.
+ * Wraps another member's hash request, which waits no longer than the request time-out. Hashing is
+ * aborted when the store is clearly too large to finish in time. Otherwise that member would wait
+ * in vain at every start.
  */
 export function timedCaller(caller: HashCaller, clock: Clock, timeoutMs: number): HashCaller {
   const startMs = clock.nowMs();

@@ -21,15 +21,15 @@ export interface VersionMonitorOptions {
 /** What a new cluster has while some member doesn't tell its version. Source: etcd MinClusterVersion. */
 const LOWEST_VERSION = "3.0.0";
 
-/** Whether a store may bear this version of its cluster: etcd refuses a snapshot of one before 3.5. */
+/** Whether this cluster version may be the storage version: etcd refuses snapshots before 3.5. */
 export function isStorageVersion(version: string): boolean {
   return version !== "" && !/^3\.[0-4]\./.test(version);
 }
 
 /**
- * Decides the cluster version, on the leader: the lowest server version among the members, which is
- * raised when all have been upgraded and lowered only by a downgrade. Every member lets its store's
- * version follow.
+ * On the leader, decides the cluster version: the lowest server version among the members. It rises
+ * once all members are upgraded, and only a downgrade lowers it. On every member, keeps the storage
+ * version in step with the cluster version.
  */
 export class VersionMonitor {
   readonly #options: VersionMonitorOptions;

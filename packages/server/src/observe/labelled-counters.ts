@@ -18,8 +18,8 @@ export interface FamilyShape {
 }
 
 /**
- * A family whose lines appear as their labels are first used. Labels beyond the bound share one line,
- * because some are what a caller says of himself.
+ * A family whose lines appear as their labels are first used. Labels beyond the limit share one
+ * line, because some label values are chosen by the caller.
  */
 export class LabelledCounters implements MetricFamily {
   readonly name: string;

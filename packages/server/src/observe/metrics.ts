@@ -95,7 +95,9 @@ export function createMetrics(options: MetricsOptions): Metrics {
     pagesFamily(() => pages),
   ];
   let registry: Promise<Registry> | undefined;
-  /** For all who ask while it is made, which takes milliseconds: as many may come in one packet. */
+  /**
+   * Shared by all requests during the milliseconds it takes to build: one packet may bring many.
+   */
   let page: Promise<string> | undefined;
   const text = async () => {
     registry ??= registryOf(all);

@@ -28,9 +28,9 @@ function openSink(output: string, config: LoggingConfig, clock: Clock): LogSink 
 }
 
 /**
- * Writes whole lines, however often a pipe takes only a part. A reader that is slow (EAGAIN) gets a
- * little time, and none again until it has taken a line. When it goes on stalling or went away, or the
- * disk is full, lines are lost, because a node must not stand still for its log.
+ * Writes whole lines, even if a pipe accepts only part at a time. A slow reader (EAGAIN) gets one
+ * short wait, and no other until it has taken a line. If it keeps stalling or has gone, or the disk
+ * is full, lines are lost: a node must not block on its log.
  */
 export function descriptorSink(descriptor: number): LogSink {
   let isStalled = false;

@@ -81,7 +81,7 @@ export class RotatingFile implements LogSink {
     const { path, rotation, clock } = this.#options;
     const { dir, name, ext } = parse(path);
     const backup = join(dir, `${name}-${stamp(clock.wallMs(), rotation.localTime)}${ext}`);
-    // Somebody may have removed it, or the last try ended behind this step.
+    // The file may have been removed, or the last attempt may have stopped after this step.
     const isThere = existsSync(path);
     if (isThere) renameSync(path, backup);
     const old = this.#descriptor;
@@ -119,7 +119,9 @@ function openToAppend(path: string): number {
   return openSync(path, "a", FILE_MODE);
 }
 
-/** Whoever may read the log, such as a shipper by its group, may read the next file too. */
+/**
+ * Whoever may read the log, such as a log shipper through its group, may read the next file too.
+ */
 function giveRights(descriptor: number, { mode, uid, gid }: Stats): void {
   try {
     const own = fstatSync(descriptor);
@@ -128,7 +130,7 @@ function giveRights(descriptor: number, { mode, uid, gid }: Stats): void {
     fchownSync(descriptor, uid, gid);
     fchmodSync(descriptor, mode);
   } catch {
-    // Not this user's to give: no other group gets the rights of that one.
+    // This user may not change the owner. A different group does not get the old group's rights.
   }
 }
 
@@ -146,8 +148,8 @@ function listBackups(path: string): { readonly file: string; readonly stamp: str
 }
 
 /**
- * Beside the event loop, which a hundred megabytes would hold up for seconds. When it fails, for a
- * full disk say, nothing packed is left.
+ * Runs off the event loop, which a hundred megabytes would block for seconds. On failure, such as a
+ * full disk, no compressed file is left.
  */
 async function pack(path: string): Promise<void> {
   const packed = `${path}.gz`;

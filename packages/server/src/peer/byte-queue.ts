@@ -1,6 +1,6 @@
 /**
- * Bytes in the pieces in which a socket delivers them. What lies in one piece is handed out without
- * a copy; the memory taken is what has arrived, whatever length a header announces.
+ * A queue of bytes, kept in the pieces that a socket delivers. A read within one piece makes no
+ * copy. Memory use depends on what has arrived, not on the length that a header announces.
  */
 export class ByteQueue {
   readonly #pieces: Buffer[] = [];
@@ -38,7 +38,7 @@ export class ByteQueue {
     return byte;
   }
 
-  /** The next 8 bytes as a big-endian number; above 2^53 merely large. */
+  /** The next 8 bytes as a big-endian number; inexact above 2^53. */
   takeNumber(): number {
     const piece = this.#pieces[0]!;
     const at = this.#offset;

@@ -9,7 +9,7 @@ export function createStreamEncoder(kind: StreamKind, entries: EntriesEncoder): 
   return kind === "msgapp" ? new MsgAppEncoder(entries) : new MessageStreamEncoder();
 }
 
-/** @param ends of the stream, for appends right behind the last one, which name neither */
+/** @param ends the stream's two members; an append that continues the previous one omits both */
 export function createStreamDecoder(
   kind: StreamKind,
   ends: { readonly local: MemberId; readonly remote: MemberId },

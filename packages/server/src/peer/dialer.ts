@@ -40,7 +40,7 @@ export interface DialRequest {
  */
 export class KeptConnections {
   readonly #plain = new HttpAgent({ keepAlive: true });
-  // A session that is taken up again is not verified again, so none is.
+  // A resumed TLS session is not verified again, so sessions are never resumed.
   readonly #secure = new HttpsAgent({ keepAlive: true, maxCachedSessions: 0 });
 
   /** For Node's `agent` option. */
@@ -56,8 +56,8 @@ export class KeptConnections {
 }
 
 /**
- * Opens HTTP/1.1 requests to peers, each on a connection of its own unless it brings kept ones.
- * Streams need their own; whatever is asked again and again brings kept ones.
+ * Opens HTTP/1.1 requests to peers. Each gets its own connection unless the caller passes `kept`.
+ * Streams need their own connection; repeated requests use kept ones.
  */
 export class Dialer {
   readonly #options: DialerOptions;
@@ -86,7 +86,7 @@ export class Dialer {
     return request;
   }
 
-  /** Node gives up each address of a name but the last after this. A far peer needs more than its own. */
+  /** Time-out for each address of a name but the last. Node's default is too low for a far peer. */
   #addressTimeoutMs(timeoutMs = Number.POSITIVE_INFINITY): number {
     const { msMin, shareOfDial, shareOfCall } = peerLimits.addressTimeout;
     const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);

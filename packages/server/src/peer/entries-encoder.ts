@@ -20,7 +20,7 @@ export class EntriesEncoder {
   encode(entries: readonly Entry[]): readonly Buffer[] {
     const first = entries[0];
     const last = entries[entries.length - 1];
-    // Between the same two entries of one log lie the same entries.
+    // Two runs of one log with the same first and last entry are identical.
     const isSame = first === this.#first && last === this.#last && entries.length === this.#count;
     if (isSame && first !== undefined) return this.#parts;
     this.#parts = encodeAll(entries);

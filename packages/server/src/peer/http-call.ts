@@ -18,8 +18,8 @@ export interface HttpAnswer {
 }
 
 /**
- * One request and its whole answer, whatever its status. The far end may just be closing a kept
- * connection: a GET that fails so is made again.
+ * Sends one request and reads the whole response, whatever its status. A GET that fails on a reused
+ * connection is retried, since the far end may just have been closing that connection.
  * @throws PeerError "UNREACHABLE" | "TIMED_OUT" | "TOO_LARGE" | "STOPPED"
  */
 export async function callPeer(
@@ -38,12 +38,12 @@ export async function callPeer(
     request.end(call.body);
     const response = await answer;
     const body = await readBody(response, call.answerBytesMax);
-    // Over TLS an answer may come before Node has seen the request leave, and given its connection back.
+    // Over TLS the response may come before Node sees the request sent and frees the connection.
     if (call.kept === undefined) request.destroy();
     return { status: response.statusCode ?? 0, headers: response.headers, body };
   } catch (error) {
     request.destroy();
-    // Once the answer has begun, its own error says no more than that it was cut off.
+    // Prefer the time-out: once the response has begun, its error only says that it was cut off.
     const failure = late ?? toPeerError(error, call);
     const wasClosed = request.reusedSocket && failure.code === "UNREACHABLE";
     if (!wasClosed || call.method !== "GET") throw failure;
@@ -63,7 +63,8 @@ export function answerOf(request: ClientRequest): Promise<IncomingMessage> {
 }
 
 /**
- * The whole body. What is too large stays unread and the connection open, so that it can be answered.
+ * Reads the whole body. An oversized body is left unread and its connection open, so that the
+ * caller can still respond.
  * @throws PeerError "TOO_LARGE", or the stream's error
  */
 export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer> {

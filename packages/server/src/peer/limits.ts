@@ -15,15 +15,16 @@ export const peerLimits = {
   /** Added to the election time-out for the time a connection may take. Source: etcd peerDialTimeout. */
   dialTimeoutBaseMs: 1_000,
   /**
-   * For one of several addresses of a name: the smaller share, so that the next one is reached in time.
-   * Source: the least is Node's default, and the share of a dial with the default election time-out.
+   * Connect time-out for one of a name's several addresses: the smaller of the two shares, so that
+   * the next address is tried in time.
+   * Source: `msMin` is Node's default, and equals a dial's share at the default election time-out.
    */
   addressTimeout: { msMin: 250, shareOfDial: 1 / 8, shareOfCall: 1 / 3 },
   /** Messages written to one stream that the socket has not taken. Source: etcd streamBufSize. */
   streamQueueMessagesMax: 4_096,
   /** Bytes of them; above it messages are dropped, as by etcd when its channel is full. */
   streamQueueBytesMax: 64 * 1024 * 1024,
-  /** A socket has at most twice this to write: within the time-out of 5 s a link of 0.5 MB/s takes it. */
+  /** A socket has at most twice this to write, which a 0.5 MB/s link sends in the 5 s time-out. */
   streamPieceBytes: 1024 * 1024,
   /** Posts to one peer at the same time. Source: etcd connPerPipeline. */
   pipelinePostsMax: 4,
@@ -61,9 +62,9 @@ export const peerLimits = {
   leaseAnswerBytesMax: 100 * 1024 * 1024,
   /** Body of GET /members. */
   membersBytesMax: 4 * 1024 * 1024,
-  /** A request whose body does not go on for this long ends with its connection, as `snapshotStallMs`. */
+  /** A request whose body stalls this long has its connection closed; like `snapshotStallMs`. */
   bodyStallMs: 30_000,
-  /** An accepted connection on which nothing happens; as long as any answer may take. */
+  /** Idle time-out of an accepted connection; as long as the slowest answer may take. */
   connectionIdleTimeoutMs: 300_000,
   /** Entry data or a chunk from this size on goes to the socket as it is; below, a copy is cheaper. */
   referencedDataBytesMin: 8 * 1024,

@@ -11,8 +11,7 @@ export function membersToJson(members: readonly ClusterMember[]): string {
 
 /** @throws PeerError "MALFORMED" */
 export function parseMembers(text: string): readonly ClusterMember[] {
-  // Ids are numbers above 2^53. Within strings a quote has a backslash before it, so this only
-  // finds names of fields.
+  // Ids exceed 2^53. Quotes inside strings are escaped, so this matches only field names.
   const quoted = text.replace(/"id"\s*:\s*(\d+)/g, '"id":"$1"');
   let parsed: unknown;
   try {

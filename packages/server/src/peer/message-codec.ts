@@ -129,7 +129,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     else reader.skipField(tag);
   }
   return {
-    // A type of the future counts as none, like in etcd: it is never sent, and so it is ignored.
+    // As in etcd, an unknown type becomes Hup, which is never sent and is therefore ignored.
     type: (draft.type > MessageType.ForgetLeader ? MessageType.Hup : draft.type) as MessageType,
     to: draft.to,
     from: draft.from,

@@ -22,7 +22,7 @@ export class MessageStreamEncoder implements StreamEncoder {
 
 export class MessageStreamDecoder implements StreamDecoder {
   readonly #queue = new ByteQueue();
-  /** Bytes of the message that is arriving; -1 while its length is. */
+  /** Length of the incoming message; -1 until its length prefix has been read. */
   #length = -1;
 
   push(bytes: Buffer, into: Message[]): void {

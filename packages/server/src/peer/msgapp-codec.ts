@@ -142,8 +142,8 @@ export class MsgAppDecoder implements StreamDecoder {
   }
 
   /**
-   * Reads the entries that lie in one piece where they are, which is the hot path of a follower.
-   * @returns false when not even one does
+   * Decodes in place the entries that lie wholly within the head piece: a follower's hot path.
+   * @returns false when there is no such entry
    */
   #takeWholeEntries(queue: ByteQueue): boolean {
     const { head, headStart } = queue;

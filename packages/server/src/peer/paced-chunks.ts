@@ -11,8 +11,8 @@ export interface Chunk {
 }
 
 /**
- * Hands chunks to a socket as it takes them, long ones in pieces. Node joins all writes that wait into
- * one and tells only of its end, so a slow link would look like a dead one.
+ * Feeds chunks to a socket as fast as it takes them, splitting long ones. Node merges all pending
+ * writes into one and reports only its completion, so a slow link would otherwise look dead.
  */
 export class PacedChunks {
   readonly #socket: Writable;

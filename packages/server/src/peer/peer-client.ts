@@ -64,9 +64,9 @@ export type HashKvReply = HashKvAnswer | { readonly kind: "cluster-mismatch" };
 export type TimeToLiveReply = LeaseTimeToLiveAnswer;
 
 /**
- * The questions that members ask each other outside of raft, each one HTTP call with a time-out and
- * a limit on its answer. Every method throws PeerError when there is no answer, or none that it
- * understands: trying the next URL or member is the caller's.
+ * The requests that members send each other outside of raft. Each is one HTTP call with a time-out
+ * and a limit on the response size. Every method throws PeerError when the response is missing or
+ * not understood; it is up to the caller to try the next URL or member.
  */
 export class PeerClient {
   readonly #clock: Clock;
@@ -79,8 +79,8 @@ export class PeerClient {
   }
 
   /**
-   * The cluster as the first of `urls` that answers tells it; `timeoutMs` is for each of them.
-   * @param onFailure told about the ones before
+   * The cluster as described by the first of `urls` that answers; `timeoutMs` applies per URL.
+   * @param onFailure called for each URL that fails
    */
   async getMembers(
     urls: readonly string[],
@@ -182,8 +182,8 @@ export class PeerClient {
   }
 
   /**
-   * Renews leases at the leader, as far as it can without waiting.
-   * @returns the TTL of each, 0 for those that it did not renew; undefined when it refuses the page
+   * Renews at the leader those leases that it can renew without waiting.
+   * @returns each lease's TTL, 0 if not renewed; undefined when the leader refuses this endpoint
    */
   async renewLeases(target: Target, ids: readonly LeaseId[]): Promise<number[] | undefined> {
     const { status, body } = await this.#postLease(target, RENEWALS_PATH, encodeNumbers(ids));

@@ -23,7 +23,7 @@ export interface PeerHost extends PeerQueries {
   receiveSnapshot(message: Message, db: AsyncIterable<Buffer>): Promise<void>;
   /** The same of a leader's store as records or files. */
   receiveStore(message: Message, store: ArrivingStore): Promise<void>;
-  /** What was received with `message` is not stepped: its sender was removed meanwhile, say. */
+  /** Discards the snapshot of a `message` that is not stepped, e.g. from a since-removed sender. */
   dropSnapshot(message: Message): void;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
@@ -39,7 +39,7 @@ export interface PeerQueries {
   hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
   /** Renews those that need no waiting. @returns the TTL of each in seconds, 0 for the others */
   renewLeases(ids: readonly LeaseId[]): number[];
-  /** Waits for what is committed before it calls a lease unknown. */
+  /** Waits until committed entries are applied before it reports a lease as not found. */
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;
   /** After a linearizable read. */

@@ -16,7 +16,7 @@ export interface PeerRoute {
   readonly dialer: Dialer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether the streams stand, both ways. Then a post that fails says nothing of the peer. */
+  /** Whether the streams are up both ways. If so, a failed post says nothing about the peer. */
   readonly hasStreams: () => boolean;
   /** Ends what is under way when the peer is given up. */
   readonly signal: AbortSignal;

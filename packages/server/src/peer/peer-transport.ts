@@ -265,7 +265,7 @@ export class PeerTransport {
     const nowMs = this.#options.clock.nowMs();
     const passedMs = nowMs - this.#checkedMs;
     this.#checkedMs = nowMs;
-    // This process was stalled itself: first read the signs of life that wait in the sockets.
+    // This process itself was stalled: first read the heartbeats waiting in the sockets.
     if (passedMs > 2 * peerLimits.streamCheckMs) return;
     for (const peer of this.#peers.values()) peer.check(nowMs);
   }

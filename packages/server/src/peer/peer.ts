@@ -42,9 +42,9 @@ export interface PeerOptions {
 }
 
 /**
- * One other member: the streams to it and from it, posts, snapshots and probes. Until `start` it is
- * a "remote", known only from its requests or from the member list of a cluster that is being
- * joined, which is sent to by posts alone.
+ * One other member: the streams to and from it, posts, snapshots and probes. Until `start` it is a
+ * "remote", which is reached by posts only. A remote is known only from its requests, or from the
+ * member list of a cluster that is being joined.
  */
 export class Peer {
   readonly id: MemberId;
@@ -79,8 +79,8 @@ export class Peer {
   }
 
   /**
-   * It is a member, which has these URLs: streams both ways and probes from now on. What was posted
-   * to it before goes on its way; a leader waits for what a joining member has acknowledged.
+   * Makes the peer a member with these URLs: starts streams in both directions, and probes. Earlier
+   * posts are still delivered, because a leader waits for a joining member's acknowledgements.
    */
   start(urls: readonly string[]): void {
     const { signal } = this.#abort;

@@ -14,7 +14,7 @@ export interface PipelineOptions extends PeerRoute {
   readonly host: PeerHost;
 }
 
-/** Posts messages one by one, for the time without streams; few at once, few in waiting. */
+/** Posts messages one by one while there is no stream; few at once, with a short queue. */
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #kept = new KeptConnections();
@@ -50,9 +50,10 @@ export class Pipeline {
   }
 
   /**
-   * A heartbeat says all that an older one which still waits would say. A member that starts takes
-   * connections seconds before it serves them; it would then answer every heartbeat of that time,
-   * be sent what it lacks for every answer, and its acknowledgement would stand behind all of these.
+   * A new heartbeat supersedes one that is still queued. A starting member accepts connections
+   * seconds before it serves them. It would otherwise answer every heartbeat from that time, each
+   * answer would make the leader resend the missing entries, and the member's acknowledgement would
+   * queue behind all of that.
    */
   #replaceHeartbeat(message: Message): boolean {
     if (message.type !== MessageType.Heartbeat) return false;
@@ -85,7 +86,7 @@ export class Pipeline {
       if (isSnapshot) host.reportSnapshot(peerId, true);
       return;
     }
-    // A post may fail long after they have come up, and nothing would bring the peer up again.
+    // A post may fail long after the streams came up; nothing would then reactivate the peer.
     if (!this.#options.hasStreams())
       status.deactivate({ source: "pipeline", action: "write", reason: failure.message });
     cells.sendFailures.value++;

@@ -25,7 +25,7 @@ const NEWEST_WEIGHT = 0.125;
 export class Prober {
   readonly #options: ProberOptions;
   readonly #probe: Timer;
-  /** So the time that is measured is a round trip's, and no handshake's. */
+  /** Reused, so that a probe measures a round trip and not a handshake. */
   readonly #kept = new KeptConnections();
   #report: Timer;
   #pinned = 0;

@@ -1,9 +1,9 @@
 import type { LeaseId } from "@kvorum/base";
 
 /**
- * Many renewals in one request, which only members of Kvorum serve; others answer 404. The request is the
- * ids of the leases, the answer the TTL of each in seconds: all are signed, of 64 bits, big-endian. A
- * TTL of 0 says that the lease was not renewed, and has to be asked for at /leases.
+ * Renews many leases in one request. Only Kvorum members serve this path; others answer 404. The
+ * request holds the lease ids and the response each lease's TTL in seconds, all as signed 64-bit
+ * big-endian integers. A TTL of 0 means that the lease was not renewed: retry it at /leases.
  */
 export const RENEWALS_PATH = "/leases/renewals";
 

@@ -63,7 +63,7 @@ export async function sendSnapshot(
   }
   logger.warn("failed to send database snapshot", { ...fields, error: failure });
   if (url !== undefined) picker.markUnreachable(url);
-  // While the streams stand nothing but another snapshot would bring the peer up again.
+  // With the streams up, only another snapshot would mark the peer active again.
   if (!options.hasStreams())
     status.deactivate({ source: "sendMsgSnap", action: "post", reason: failure.message });
   cells.sendFailures.value++;

@@ -3,13 +3,13 @@ import type { LookupFunction } from "node:net";
 
 type Answer = Parameters<LookupFunction>[2];
 
-/** Who waits for which question. Of the process, as are the threads that look names up. */
+/** Callbacks waiting for each lookup in flight. Process-wide, like the resolver threads. */
 const pending = new Map<string, Answer[]>();
 
 /**
- * Node's `lookup`, but whoever asks what is being asked already gets the same answer, as in Go. Node
- * looks up two names at a time, and a dial that is given up does not end its lookup. So those of one
- * absent member, where the name service is slow to say no, would stand before all others.
+ * Node's `lookup`, except that concurrent identical lookups share one result, as in Go. Node
+ * resolves two names at a time, and abandoning a dial does not cancel its lookup. With a resolver
+ * that is slow to fail, the lookups for one absent member would otherwise delay all others.
  */
 export const sharedLookup: LookupFunction = (host, options, answer) => {
   const question = JSON.stringify([host, options]);

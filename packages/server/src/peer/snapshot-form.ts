@@ -34,7 +34,7 @@ export function formHeaders({ takesRecords, fileForm }: TakenForms): Record<stri
   };
 }
 
-/** The quickest form from this member to the sender of a request, who takes the slower ones, too. */
+/** The fastest form this member can send to a request's sender, which also takes slower forms. */
 export function formFor(headers: IncomingHttpHeaders, { fileForm }: TakenForms): SnapshotForm {
   if (headers[RECORDS_HEADER.toLowerCase()] !== RECORD_STREAM_FORM) return "database";
   const isSame = fileForm !== undefined && headers[FILES_HEADER.toLowerCase()] === fileForm;

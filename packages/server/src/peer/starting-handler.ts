@@ -3,11 +3,11 @@ import { respondError } from "../http/respond.js";
 import { serverLimits } from "../limits.js";
 
 /**
- * Answers the peer port while the member starts. A request for a hash is refused at once, and all
- * others wait for the member.
+ * Serves the peer port while the member starts. Hash requests are refused at once; all other
+ * requests wait for the member.
  *
- * Members that start together with InitialCorruptCheck each ask the others before they serve. In etcd
- * they wait for one another until the time-out, and then pass over those that did not answer.
+ * With InitialCorruptCheck, members that start together each ask the others for a hash before they
+ * serve. In etcd they wait for one another until the time-out, then skip those that did not answer.
  */
 export class StartingHandler {
   readonly #waiting = new Map<IncomingMessage, ServerResponse>();

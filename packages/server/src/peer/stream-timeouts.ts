@@ -1,9 +1,9 @@
 import { peerLimits } from "./limits.js";
 
 /**
- * How long the streams between members may stand still (--raft-read-timeout, --raft-write-timeout).
- * All members of a cluster should have the same: each sends signs of life as often as its own read
- * time-out asks for.
+ * How long a stream between members may stall (--raft-read-timeout, --raft-write-timeout). All
+ * members of a cluster should use the same values: each derives the interval of its link heartbeats
+ * from its own read time-out.
  */
 export interface StreamTimeouts {
   /** A stream on which nothing arrives for this long is given up. */

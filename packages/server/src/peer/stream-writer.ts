@@ -45,8 +45,8 @@ interface Connection {
 const LAST_CHUNK = Buffer.from("0\r\n\r\n");
 
 /**
- * Sends on the stream that a peer has asked for; a newer one takes the place of an older one. All
- * messages of a turn leave in one HTTP chunk with one write, unless they are very long.
+ * Sends on the stream that a peer has requested; a new stream replaces the previous one. All
+ * messages of a turn go out as one HTTP chunk in one write, unless they are very long.
  */
 export class StreamWriter {
   readonly #options: StreamWriterOptions;

@@ -4,9 +4,9 @@ import { peerLimits } from "./limits.js";
 const CRLF = Buffer.from("\r\n");
 
 /**
- * Writes one chunk of an HTTP body (RFC 9112, 7.1) with one system call; node:http would make several.
- * Most chunks hold a message or two, and to copy these costs less than to pass their parts one by one.
- * @param chunk its parts, which may not change until `onTaken`, and their length in all, at least 1
+ * Writes one chunk of an HTTP body (RFC 9112, 7.1) with one system call; node:http would make
+ * several. Most chunks hold a message or two, which are cheaper to copy than to write part by part.
+ * @param chunk its parts, which must not change until `onTaken`, and their total length, at least 1
  */
 export function writeChunk(
   socket: Writable,

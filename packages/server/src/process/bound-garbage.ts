@@ -7,12 +7,14 @@ import { residentBytes } from "../observe/process-metrics.js";
 const CHECK_INTERVAL_MS = 2_000;
 /** A heap above this is large: a store of some hundred thousand keys. */
 const LARGE_HEAP_BYTES = 96 * 1024 ** 2;
-/** So is one that is alive in more than this share of the memory that the process may have. */
+/** A heap is also large above this share of the process's memory limit. */
 const LARGE_HEAP_SHARE = 1 / 16;
-/** A large heap may grow by this share of what is alive before the old part of it is collected. */
+/** A large heap may grow by this share of its live data before the old generation is collected. */
 const GROWTH_PERCENT = 40;
 
-/** With less memory than this, garbage is also collected when the process has much of it. */
+/**
+ * Below this memory limit, garbage is also collected whenever the process uses much of the limit.
+ */
 const SCARCE_MEMORY_BYTES = 512 * 1024 ** 2;
 const SCARCE_SHARE = 0.6;
 const SCARCE_CHECK_INTERVAL_MS = 500;
@@ -20,9 +22,9 @@ const SCARCE_CHECK_INTERVAL_MS = 500;
 const COLLECT_INTERVAL_MS = 5_000;
 
 /**
- * Once the heap is large, has V8 collect garbage before half as much as is alive has come together.
- * Left to itself it lets a busy heap double, which was 100 MB more with a million keys. Small heaps
- * are left alone, where the same rule would mean many collections.
+ * Once the heap is large, makes V8 collect before garbage reaches half the size of the live data.
+ * By default V8 lets a busy heap double, which cost 100 MB more with a million keys. Small heaps
+ * are left alone, because the same rule would cause many collections.
  */
 export function boundGarbage(clock: Clock, memoryLimitBytes: number): void {
   const largeBytes = Math.min(LARGE_HEAP_BYTES, memoryLimitBytes * LARGE_HEAP_SHARE);
@@ -45,8 +47,8 @@ function collector(): () => void {
 }
 
 /**
- * V8 knows the limit of its heap, not that of the process: what large replies leave outside of the
- * heap stays until the heap has grown.
+ * V8 knows its heap limit but not the process's memory limit, so the off-heap garbage of large
+ * replies would stay until the heap has grown.
  */
 function collectWhenScarce(clock: Clock, memoryLimitBytes: number): void {
   const collect = collector();

@@ -5,10 +5,10 @@ import { BEFORE_THREAD } from "@kvorum/base/node";
 import type { Config } from "../config/config.js";
 
 /**
- * Changes to the root once the working directory is removed, as that of an old release may be: Node
- * starts no thread without one, so snapshots, hashes and logins would fail. One that is starting at that
- * moment still does.
- * With a relative path to data or certificates the directory is kept, as `../data` may still lead there.
+ * Changes to the root directory if the working directory is removed, as an old release's may be.
+ * Node can't start a thread without one, so snapshots, hashes and logins would fail. A thread that
+ * is starting at that very moment still fails. If a path to data or certificates is relative, the
+ * directory is kept, since `../data` may still resolve.
  */
 export function leaveRemovedDirectory({ member, clientTls, peerTls }: Config): void {
   const files = [clientTls, peerTls].flatMap((tls) => [

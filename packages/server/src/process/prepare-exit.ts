@@ -11,11 +11,13 @@ const THREADS_END_WITHIN_MS = 3_000;
 const LOOK_EVERY_MS = 20;
 
 /**
- * To be called before the first thread starts. The exit that it returns works whatever the threads
- * do. `process.exit` waits for the workers and the thread pool: for one that hangs in a lock, a
- * dead disk or a name server it would wait as long, with port and data directory in its hands. Node
- * has no exit without that, so a thread that doesn't end costs the status: SIGKILL is what is left.
- * Nothing is lost by it, since all that was promised is durable, and the log is written at once.
+ * Returns an exit function that works whatever the threads do. Call this before the first thread
+ * starts.
+ *
+ * `process.exit` waits for the workers and the thread pool. If one hangs on a lock, a dead disk or
+ * a name server, the process hangs too, holding its port and data directory. Node has no exit that
+ * skips this wait, so the last resort is SIGKILL, at the cost of the exit status. No data is lost:
+ * everything acknowledged is durable, and the log is written at once.
  */
 export function prepareExit(): Exit {
   const workers = new Set<Worker>();
@@ -24,7 +26,7 @@ export function prepareExit(): Exit {
     worker.once("exit", () => workers.delete(worker));
   });
   return (status) => {
-    // The event loop, which hears signals, stands from here on: they end the process by themselves.
+    // The event loop no longer runs signal handlers from here on, so let signals end the process.
     for (const signal of ["SIGINT", "SIGTERM"]) process.removeAllListeners(signal);
     if (!startGuard()) endWorkers(workers);
     process.exit(status);
@@ -32,10 +34,10 @@ export function prepareExit(): Exit {
 }
 
 /**
- * Another process, since no thread of this one outlives the beginning of its exit. It goes as soon
- * as this one has.
- * @returns false where it can't help: without descriptors or memory for it, and in process 1, which
- *   the kernel shields from every SIGKILL of its own container
+ * Starts a guard that kills this process if its exit hangs. The guard is a separate process, since
+ * no thread here outlives the start of the exit, and it ends as soon as this process has.
+ * @returns false if it can't help: without descriptors or memory for it, and in process 1, which
+ *   the kernel shields from every SIGKILL sent within its own container
  */
 function startGuard(): boolean {
   const { pid } = process;
@@ -60,13 +62,13 @@ function endWorkers(workers: ReadonlySet<Worker>): void {
     Atomics.wait(waiter, 0, 0, LOOK_EVERY_MS);
     if (nodeClock.nowMs() < endMs) continue;
     process.kill(process.pid, "SIGKILL");
-    // Process 1 still stands: it can end only by its own fault.
+    // Process 1 survives that: only a crash of its own can end it.
     process.abort();
   }
 }
 
 /** The threads of this process; on other systems than Linux, which don't tell, 0. */
 function threadCount(): number {
-  // A directory has a link from each one in it, and two more. This needs no free descriptor.
+  // A directory's link count is its subdirectories plus two. This needs no free descriptor.
   return statSync("/proc/self/task", { throwIfNoEntry: false })?.nlink ?? 0;
 }

@@ -1,27 +1,34 @@
 import type { Clock } from "@kvorum/base";
 
 const CHECK_INTERVAL_MS = 10_000;
-/** A process that works for less than this share of the time rests; its ticks take a third of that. */
+/**
+ * A process that is busy for less than this share of the time is at rest; its ticks take a third of
+ * that share.
+ */
 const REST_SHARE = 0.02;
 /**
- * So does one below this share that has served hardly more than health checks between two checks.
- * Source: to keep in touch over TLS took each of three members 2 to 3 % of a processor.
+ * It is also at rest below this share, if it served little but health checks since the last check.
+ * Source: keeping in touch over TLS took each of three members 2 to 3 % of a processor.
  */
 const UNASKED_SHARE = 0.1;
 const UNASKED_REQUESTS_MAX = 100;
 
-/** The checks in a row at which it releases: the first, and one when an engine's threads have ended. */
+/**
+ * Release at these consecutive checks at rest: the first, and one after an engine's threads have
+ * ended.
+ */
 const RELEASING_CHECKS = [1, 3];
 
 /**
- * Below this share, and so many requests between two checks, the load is light: to fill the caches
- * again costs little. Source: the control plane of 200 idle nodes takes up to 8 %, and 200 requests.
+ * The load is light below this share and this many requests between two checks: refilling the
+ * caches then costs little. Source: the control plane of 200 idle nodes takes up to 8 %, and 200
+ * requests.
  */
 const LIGHT_SHARE = 0.15;
 const LIGHT_REQUESTS_MAX = 2_000;
-/** Under a light load it releases once so much more was held than after the last time. */
+/** Under a light load, release once the memory held has grown this much since the last release. */
 const LIGHT_GROWTH_BYTES = 32 * 1024 ** 2;
-/** And after so many checks at the earliest: requests wait for each release. */
+/** The fewest checks between such releases: each release delays requests. */
 const LIGHT_CHECKS_APART = 6;
 
 export interface RestOptions {
@@ -37,9 +44,10 @@ export interface RestOptions {
 }
 
 /**
- * Calls `release` twice after each time of work: what a load leaves in caches and garbage stays else
- * until the next one, since V8 collects nothing while nothing is allocated. The store of a Kubernetes
- * cluster never rests, as its nodes renew their leases; so a light load will do where much is held.
+ * Calls `release` twice after each busy period. Otherwise the caches and garbage of one load would
+ * stay until the next, since V8 collects nothing while nothing is allocated. A Kubernetes cluster's
+ * store is never at rest, because its nodes renew their leases, so a light load also counts when
+ * much memory is held.
  */
 export function releaseAtRest({ clock, workedMs, served, heldBytes, release }: RestOptions): void {
   let lastMs = workedMs();

@@ -7,15 +7,15 @@ import type { Logger } from "../observe/logger.js";
 export type Notify = (state: string) => Promise<void>;
 
 /**
- * Tells systemd, or another service manager that names a socket in NOTIFY_SOCKET, how the process
- * stands. With `NotifyAccess=main`, a unit's default, it hears the main process only, so a library
- * sends from here; Node itself has no datagram sockets of this kind. Like etcd, this sends no signs
- * of life for `WatchdogSec`.
+ * Reports the process's state to systemd, or another service manager that names a socket in
+ * NOTIFY_SOCKET. With `NotifyAccess=main`, a unit's default, the manager listens only to the main
+ * process, so a library sends from here; Node itself has no datagram sockets of this kind. Like
+ * etcd, this sends no keep-alives for `WatchdogSec`.
  *
- * To be called before the first connection: as the library loads it asks Node for a report, which
- * looks up the name of each far end.
+ * Call this before the first connection: on loading, the library asks Node for a report, which
+ * looks up the host name of every remote end.
  * @param address of the socket: a path, or "@" and an abstract name; undefined: there is no manager
- * @returns never throws: a manager that can't be told is a line in the log
+ * @returns never throws: a failure to notify the manager is logged
  */
 export async function openServiceManager(
   address: string | undefined,
@@ -38,7 +38,7 @@ export async function openServiceManager(
 type Send = (state: string) => Promise<unknown>;
 
 async function openSocket(address: string, logger: Logger): Promise<Send> {
-  // The library fills an abstract name up to its full length, which makes it another one.
+  // The library pads an abstract name to its full length, which makes it a different name.
   if (address.startsWith("@")) return sendByTool;
   try {
     const { DgramSocket } = await import("node-unix-socket");

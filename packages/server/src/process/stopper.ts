@@ -38,7 +38,7 @@ export class Stopper {
   }
 
   listen(): void {
-    // Set by bin/kvorum.js when SIGHUP was ignored at the start: so it stays.
+    // Set by bin/kvorum.js if SIGHUP was ignored at startup: keep ignoring it.
     if (process.env.KVORUM_NOHUP === "1") process.on("SIGHUP", () => {});
     // etcd ignores it, so a script that rotates logs may send it.
     process.on("SIGUSR2", () => {});

@@ -2,9 +2,10 @@ import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 
 /**
- * Gives the free pages within the C library's heap back to the system, which by itself gets only those
- * at its end. Threads, compilers and buffers leave 10 MB there after a start, and more after a load.
- * @returns why that is not possible: only glibc can do it, and Node has no call for it
+ * Returns the free pages inside the C library's heap to the system, which otherwise gets back only
+ * those at the heap's end. Threads, compilers and buffers leave 10 MB there after a start, and more
+ * after a load.
+ * @returns the reason if that is not possible: only glibc can do it, and Node has no call for it
  */
 export function trimHeap(): string | undefined {
   if (process.platform !== "linux") return `${process.platform} has no malloc_trim`;

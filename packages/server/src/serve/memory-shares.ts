@@ -11,7 +11,7 @@ export interface MemoryShares {
   readonly bufferedBytesPressure: number;
   /** Requests that wait to be proposed, above which more are refused. */
   readonly proposalsQueuedBytesMax: number;
-  /** What the ranges of one transaction have listed, above which it reads no further one. */
+  /** Once a transaction's ranges have listed this many bytes, it reads no further range. */
   readonly txnListsBytesMax: number;
 }
 
@@ -24,7 +24,9 @@ export function memoryLimitBytes(): number {
   return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
 }
 
-/** What caches and buffers have a share in: less than that where the heap was given little. */
+/**
+ * The memory that caches and buffers take their shares of: the limit, or less if the heap is small.
+ */
 export function sharedMemoryBytes(heapLimitBytes = getHeapStatistics().heap_size_limit): number {
   return Math.min(memoryLimitBytes(), heapLimitBytes * HEAP_SHARE);
 }

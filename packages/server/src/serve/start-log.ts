@@ -86,7 +86,7 @@ function memberFields({ member, backend, raft }: Config) {
 
 function clusterFields({ clustering }: Config, isInitialized: boolean) {
   return {
-    // What a member that has run before is told about it has no effect.
+    // This setting has no effect on a member that has run before.
     "initial-cluster": isInitialized ? "" : clustering.initialCluster,
     "initial-cluster-state": clustering.initialClusterState,
     "initial-cluster-token": clustering.initialClusterToken,

@@ -19,7 +19,8 @@ export function startMember(
     let opened: Member | undefined;
     let fault: { readonly error: unknown } | undefined;
     let isServing = false;
-    // In a turn of its own, as a fault is told amid other work. Of two errors the first says what is wrong.
+    // Stop in a separate turn, since a fault is reported in the middle of other work. If stopping
+    // fails too, the first error is the one that says what is wrong.
     const giveUp = (member: Member, error: unknown): void =>
       options.clock.soon(() => {
         const fail = () => reject(error);

@@ -53,7 +53,9 @@ export interface NodeOptions {
 
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
 const DRAIN_MAX_MS = 5_000;
-/** The same for the other members, which a leader needs behind that to hand over. */
+/**
+ * The same for the other members; a leader still needs them after that, to hand over leadership.
+ */
 const PEERS_MAX_MS = 15_000;
 
 /**
@@ -119,7 +121,7 @@ function explained(error: unknown): string {
   return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;
 }
 
-/** @returns takes the handler of the member once that is there */
+/** @returns a function that takes the member's handler once it exists */
 function servePeers(
   ports: readonly PeerListener[],
   { config, logger }: NodeOptions,
@@ -143,7 +145,7 @@ interface Served {
   readonly ui: MemberUi | undefined;
 }
 
-/** Called first, so that nothing stands in the log before the message about a wrong name. */
+/** Called first, so that the message about a wrong engine name is the first thing in the log. */
 async function engineOf({ backend }: Config): Promise<Engine> {
   try {
     return await loadEngine(backend.engine);
@@ -232,8 +234,8 @@ function healthOptionsOf(
 }
 
 /**
- * Before the member serves, as in etcd. It may wait minutes for a quorum or a large snapshot, and a
- * probe of liveness without an answer would end it each time.
+ * Starts before the member serves, as in etcd. The member may wait minutes for a quorum or a large
+ * snapshot, and an unanswered liveness probe would get it killed every time.
  */
 function serveMetrics(health: HealthOptions, listening: readonly Listening[]): void {
   const http = createMetricsHttp(health);

@@ -23,9 +23,9 @@ const DAY_MS = 86_400_000;
 const YEAR_DAYS = 365;
 
 /**
- * What `--auto-tls` or `--peer-auto-tls` makes of the configuration: with it and without certificate
- * files, a generated pair is used, and every other TLS setting but versions and cipher suites is
- * dropped, as by etcd. The pair is made once and stays, even when it has expired:
+ * Applies `--auto-tls` or `--peer-auto-tls` to the configuration. If the flag is set and no
+ * certificate files are given, a generated pair is used and, as in etcd, all other TLS settings
+ * except versions and cipher suites are dropped. The pair is made once and kept, even if expired:
  *
  *   <data-dir>/fixtures/client/cert.pem, key.pem
  *   <data-dir>/fixtures/peer/cert.pem, key.pem
@@ -91,7 +91,8 @@ async function makePair(
     notBefore: new Date(nowMs),
     notAfter,
   });
-  // After a crash between the two, an old key would stand beside the new certificate for good.
+  // Remove an old key first: a crash between the two writes would leave it with the new certificate
+  // for good.
   if ((await fs.stat(keyFile)) !== undefined) {
     await fs.remove(keyFile);
     await fs.syncDirectory(dirname(keyFile));
@@ -102,7 +103,7 @@ async function makePair(
   logger.info("created key file", { path: keyFile });
 }
 
-/** In one step: half a file would be taken for a whole one by every later start. */
+/** Writes atomically: every later start would mistake a partial file for a complete one. */
 async function place(fs: FileSystem, path: string, bytes: Buffer): Promise<void> {
   const temporary = `${path}.tmp`;
   await fs.writeFile(temporary, bytes);
@@ -110,7 +111,7 @@ async function place(fs: FileSystem, path: string, bytes: Buffer): Promise<void>
   await syncPath(fs, path);
 }
 
-/** A Unix socket has no host; a certificate for it alone names this machine's usual one. */
+/** A Unix socket has no host. With only Unix sockets, the certificate names localhost. */
 function hostsOf(urls: readonly ListenUrl[]): readonly string[] {
   const hosts = urls.filter(({ scheme }) => !scheme.startsWith("unix")).map(({ host }) => host);
   return hosts.length === 0 ? ["localhost"] : [...new Set(hosts)];

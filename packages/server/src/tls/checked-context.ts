@@ -14,7 +14,7 @@ export function checkedContext(
   try {
     const context = createSecureContext(options);
     const { cert, key } = options;
-    // OpenSSL has a place for each type of key, and compares only what it finds in the same one.
+    // OpenSSL has one slot per key type, and compares a key only with a certificate in its slot.
     const isPair = Buffer.isBuffer(cert) && Buffer.isBuffer(key);
     if (isPair && !new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
       throw new Error("tls: private key type does not match public key type");

@@ -61,7 +61,7 @@ export class ClientIdentityCheck {
       if (this.#crl.haveChanged()) {
         this.#lists = parseRevocationLists(readConfiguredFile(this.#config.crlFile!));
       }
-      // It throws for a certificate that OpenSSL takes though it is no DER.
+      // Throws for a certificate that OpenSSL accepts although it is not valid DER.
       const serial = findRevoked(chainOf(leaf), this.#lists);
       return serial && `transport: certificate serial ${serial.toLowerCase()} revoked`;
     } catch (error) {
@@ -72,9 +72,9 @@ export class ClientIdentityCheck {
 }
 
 /**
- * A list applies to its issuer's certificates, since each authority counts serial numbers by itself.
- * Lists from outside the chain match by number alone, as in etcd: for a leaf whose issuer has no list,
- * and for the whole chain if no issuer in it has one.
+ * A list applies only to its issuer's certificates, since serial numbers are unique per authority.
+ * Lists from outside the chain match by serial number alone, as in etcd. They apply to a leaf whose
+ * issuer has no list, and to the whole chain if none of its issuers has a list.
  */
 function findRevoked(
   chain: readonly DetailedPeerCertificate[],

@@ -18,10 +18,10 @@ export interface DialTls {
 }
 
 /**
- * Prepares the calling side of TLS between members: it presents the client certificate, or else the
- * server's, and verifies the far end against the CA file, or else against Node's authorities;
- * common name, host name and revocation are checked as for clients. Certificates that
- * `--peer-auto-tls` made are signed by themselves, so with it nothing is verified.
+ * Prepares TLS for dialing other members. It presents the client certificate, or else the server
+ * certificate, and verifies the peer against the CA file, or else Node's authorities. Common name,
+ * host name and revocation are checked as for clients. With `--peer-auto-tls` the certificates are
+ * self-signed, so nothing is verified.
  * @throws Error when files are missing or don't fit together, with etcd's message where it has one
  */
 export function createDialTls(config: TlsConfig, logger: Logger): DialTls {

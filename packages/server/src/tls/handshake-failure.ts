@@ -1,7 +1,7 @@
 import type { TLSSocket } from "node:tls";
 import { messageOf } from "@kvorum/base";
 
-/** What Go says in place of OpenSSL's reason, so that log lines read as etcd's; by Node's code. */
+/** Go's wording for OpenSSL's errors, by Node's error code, so that log lines read like etcd's. */
 const GO_TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_HTTP_REQUEST: "tls: first record does not look like a TLS handshake",
   ERR_SSL_WRONG_VERSION_NUMBER: "tls: first record does not look like a TLS handshake",
@@ -14,7 +14,7 @@ const GO_TEXTS: Readonly<Record<string, string>> = {
 const UNSPECIFIED =
   "UNSPECIFIED: a key or digest in the certificate's chain may be too weak (docs/compatibility.md)";
 
-/** OpenSSL's errors also say their reason alone, while the message holds addresses and lines. */
+/** An OpenSSL error also carries the bare reason; its message adds addresses and line numbers. */
 interface HandshakeError extends NodeJS.ErrnoException {
   readonly reason?: string;
 }

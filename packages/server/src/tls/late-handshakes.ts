@@ -2,13 +2,13 @@ import type { Server, TLSSocket } from "node:tls";
 import { type Timer, waitForSign } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 
-/** The part of a handshake's time after which Node's timer tells of it. */
+/** The fraction of the handshake time-out after which Node's timer fires. */
 const NODE_PART = 3 / 4;
 
 /**
- * Bounds the time of handshakes. After a pause of the process Node's timer is overdue while the
- * client's answer waits in the socket. So that timer is set to three quarters of the time, and the
- * rest, which counts only while the process runs, is left for a late handshake to end by itself.
+ * Enforces the handshake time-out. After a process pause, Node's timer is overdue although the
+ * client's answer may be waiting in the socket. So Node's timer gets three quarters of the
+ * time-out. The last quarter counts only while the process runs, and lets a late handshake finish.
  */
 export class LateHandshakes {
   readonly #timeoutMs: number;
@@ -28,7 +28,7 @@ export class LateHandshakes {
     server.on("secureConnection", (socket) => this.#forget(socket));
   }
 
-  /** Node's timer has told of `socket`. `onSilence` is called unless its handshake ends in time. */
+  /** Node's timer fired for `socket`. Calls `onSilence` unless the handshake finishes in time. */
   wait(socket: TLSSocket, onSilence: () => void): void {
     const timer = waitForSign(nodeClock, this.#timeoutMs * (1 - NODE_PART), () => {
       this.#forget(socket);

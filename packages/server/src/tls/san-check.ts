@@ -5,7 +5,7 @@ import { lookup, lookupService, reverse } from "node:dns/promises";
 export interface HostResolver {
   /** Names of an address. */
   namesOf(address: string): Promise<readonly string[]>;
-  /** The first of its line in the hosts file, which `namesOf` leaves out. It may be slow. */
+  /** The first name on the address's line in the hosts file, which `namesOf` omits. May be slow. */
   firstNameOf?(address: string): Promise<string>;
   /** Addresses of a name. */
   addressesOf(name: string): Promise<readonly string[]>;
@@ -22,8 +22,9 @@ export const systemResolver: HostResolver = {
 };
 
 /**
- * Who asks what is being asked gets the same answer. Node looks up two names at a time: with a slow one
- * for each connection, callers would give up and dial again, and the member's own dials wait behind all.
+ * Makes concurrent identical lookups share one result. Node resolves two names at a time. With a
+ * slow lookup per connection, callers would give up and redial, and the member's own dials would
+ * queue behind all those lookups.
  */
 function shared<Answer>(ask: (of: string) => Promise<Answer>): (of: string) => Promise<Answer> {
   const pending = new Map<string, Promise<Answer>>();
@@ -81,7 +82,7 @@ function namesIn({ subjectAltName = "" }: X509Certificate) {
   return { ips, dnsNames };
 }
 
-/** True, or the last problem of the name service, or undefined for a plain no. */
+/** True on a match; otherwise the resolver's last error, or undefined if there was none. */
 async function isAmong(
   dnsNames: readonly string[],
   address: string,

@@ -31,7 +31,7 @@ export interface ServerTls {
 export interface ServerTlsOptions {
   readonly config: TlsConfig;
   readonly logger: Logger;
-  /** Named in log lines. Peers speak HTTP/1.1 only, and must call from a host they may be on. */
+  /** Named in log lines. Peers speak only HTTP/1.1, and must call from a host their cert names. */
   readonly endpoint: "client" | "peer";
   /** For the names in peers' certificates; undefined: the machine's. */
   readonly resolver?: HostResolver;
@@ -64,7 +64,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
     ...context,
     requestCert: demandsCertificate(config),
     rejectUnauthorized: demandsCertificate(config),
-    // Of `ALPNProtocols` each socket would keep a copy, and with it 64 KiB of Node's pool.
+    // With `ALPNProtocols`, each socket would keep a copy that pins 64 KiB of Node's buffer pool.
     ALPNCallback: ({ protocols }) => spoken.find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: lateHandshakes.nodeTimeoutMs,
     noDelay: true,
@@ -95,7 +95,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
       // Before the server's own listener, which takes the secure context for this connection.
       server.prependListener("connection", (plain: Socket) => {
         refresh(server, { config, files, logger });
-        // A socket remembers its far end once it was asked for it, see `addressOf`.
+        // Reading `remoteAddress` makes the socket cache it; see `addressOf`.
         void plain.remoteAddress;
       });
       server.on("tlsClientError", (error, socket) => {
@@ -128,13 +128,13 @@ async function admitByOrigin(
   const onError = () => socket.destroy();
   socket.on("error", onError);
   const found = findSanMismatch(certificate, socket.remoteAddress ?? "", resolver);
-  // One whose names can't be read is on no host it may be on.
+  // A certificate whose names can't be read counts as a mismatch.
   const mismatch = await found.catch(messageOf);
   socket.off("error", onError);
   if (!socket.destroyed) admit(socket, mismatch);
 }
 
-/** Node tells of a refused certificate when the socket is closed: then only the plain one knows. */
+/** Node reports a refused certificate after closing, when only the raw socket has the address. */
 function addressOf(socket: TLSSocket & { readonly _parent?: Socket | null }): string {
   const { remoteAddress = "", remotePort = "" } = socket.remoteAddress
     ? socket
@@ -176,8 +176,8 @@ function readContext(config: TlsConfig): SecureContextOptions {
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
     ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
     ...(ciphers === undefined ? {} : { ciphers }),
-    // A certificate is checked after the first handshake alone: a second one could bring another,
-    // and a resumed session would outlive it.
+    // A certificate is checked only after the first handshake. A renegotiation could present
+    // another one, and a resumed session would outlive the certificate.
     secureOptions:
       constants.SSL_OP_NO_RENEGOTIATION |
       (demandsCertificate(config) ? constants.SSL_OP_NO_TICKET : 0),

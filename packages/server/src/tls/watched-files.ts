@@ -3,9 +3,9 @@ import { decodePem, messageOf, type PemContent } from "@kvorum/base";
 import { asTrustAnchors } from "@kvorum/base/node";
 
 /**
- * Files that are read again when they change, which is seen from time, size and inode. Synchronous,
- * because a handshake can't wait in the place where the certificates must be ready; the files are
- * small, and a check is one stat each.
+ * Files that are read again when their mtime, size or inode changes. Synchronous, because a
+ * handshake can't wait at the point where it needs the certificates. The files are small, and a
+ * check costs one stat per file.
  */
 export class WatchedFiles {
   readonly #paths: readonly string[];

@@ -15,9 +15,9 @@ interface Verified {
 const MS_PER_SECOND = 1000;
 
 /**
- * Signed tokens: whoever has the public key can check them, so no member needs to remember a login.
- * They say at which revision of the auth store their user logged in, and no longer count when that
- * has changed. A token's signature is checked once; what was found is remembered until it expires.
+ * Signed tokens: anyone with the public key can verify them, so no member needs to remember a
+ * login. A token records the auth store's revision at login, and stops being valid when the
+ * revision changes. Its signature is verified once, and the result is cached until it expires.
  */
 export class JwtTokens implements Tokens {
   readonly #clock: Clock;

@@ -19,9 +19,9 @@ interface Waiting {
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 /**
- * Tokens that nobody can guess, kept in memory: 16 letters, a dot, and the index of the entry before
- * the login's. Every member makes the same token when it applies the login; a member that is not so
- * far makes the call wait until it is. A token lives as long as it is used on this member.
+ * Unguessable tokens, kept in memory: 16 letters, a dot, and the index of the entry before the
+ * login's. Every member creates the same token when it applies the login; a member that has not
+ * applied it yet makes the call wait. A token stays valid as long as it is used on this member.
  */
 export class SimpleTokens implements Tokens {
   readonly #clock: Clock;
@@ -97,7 +97,7 @@ export class SimpleTokens implements Tokens {
       this.#held.delete(token);
       return undefined;
     }
-    // Once a second at most: until V8 rebuilds a map, each move of a key slows its lookups down.
+    // Reinsert at most once a second: each reinsertion slows lookups until V8 rebuilds the map.
     if (Math.floor(expiresMs / 1_000) !== Math.floor(held.expiresMs / 1_000)) {
       this.#held.delete(token);
       this.#held.set(token, held);
@@ -118,7 +118,7 @@ export class SimpleTokens implements Tokens {
   #applied(index: LogIndex, waiter: Waiter): Promise<void> {
     return new Promise((resolve) => {
       const nowMs = this.#clock.nowMs();
-      // A caller who is never told goes on with its token.
+      // Refuse before the deadline: a caller that merely times out would keep using its token.
       const patienceMs = ((waiter.deadlineMs ?? Number.POSITIVE_INFINITY) - nowMs) / 2;
       const untilMs = nowMs + Math.min(authLimits.tokenWaitMs, patienceMs);
       this.#waiting.push({ index, untilMs, waiter, resolve });

@@ -1,6 +1,6 @@
 import type { AuthInfo } from "../auth-info.js";
 
-/** What a login is given: at once, or when it is signed. */
+/** The token of a login, or a function that signs it asynchronously. */
 export type IssuedToken = string | (() => Promise<string>);
 
 /** Someone who waits for an answer, and may go. */
@@ -11,8 +11,8 @@ export interface Waiter {
 }
 
 /**
- * Tokens stand for a user who gave a password. Each member has its own: what it knows of them is
- * never replicated state. The counterpart of etcd's TokenProvider.
+ * A token stands for a user who logged in with a password. Each member keeps its own tokens; they
+ * are never replicated state. The counterpart of etcd's TokenProvider.
  */
 export interface Tokens {
   /** What a login's entry has to carry, so that all members make the same token; may be empty. */

@@ -27,7 +27,7 @@ export interface PeerPages {
   readonly isPeer: (id: MemberId) => boolean;
   /** False before the first entries are applied, and once the transport has stopped. */
   readonly hasPeers: () => boolean;
-  /** Hands a stream to its peer, whose headers have been sent. */
+  /** Hands a stream, whose response headers have been sent, to its peer. */
   readonly attach: (id: MemberId, kind: StreamKind, response: ServerResponse) => void;
   /** What a member's request says of the snapshots that it takes. */
   readonly noteForm: (id: MemberId, form: SnapshotForm, coding: Coding) => void;

@@ -30,7 +30,7 @@ const PROMOTE = "/members/promote/";
 export function serveQuery(pages: PeerPages, path: string, exchange: Exchange): boolean {
   const page = path.startsWith(PROMOTE) ? servePromoteAt(path) : PAGES.get(path);
   if (page === undefined) return false;
-  // What the pages read is being closed; the connections end a little later.
+  // The state that the pages read is being closed; the connections close a little later.
   if (pages.isStopped()) respondError(exchange.response, 503, "server stopped");
   else page(pages, exchange)?.catch((error: unknown) => fail(pages, exchange, error));
   return true;
@@ -207,7 +207,7 @@ async function serveLeaseTimeToLive({ host }: PeerPages, exchange: Exchange): Pr
   respondBytes(exchange, leasepb.LeaseInternalResponse.encode(reply).finish());
 }
 
-/** The body of a POST, whose refusal names no allowed method, as in etcd. */
+/** Reads the body of a POST. Other methods get a 405 without an Allow header, as in etcd. */
 async function readLeaseRequest(exchange: Exchange): Promise<Buffer | undefined> {
   if (exchange.request.method === "POST") return readRequest(exchange);
   respondError(exchange.response, 405, "Method Not Allowed");

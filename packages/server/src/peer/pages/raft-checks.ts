@@ -31,7 +31,7 @@ export function refuseStranger({ local, logger }: PeerPages, exchange: Exchange)
   return true;
 }
 
-/** Remembers in which form a member takes snapshots: another release may have run there before. */
+/** Records the snapshot form a member accepts, which may change when it runs another release. */
 export function rememberForm(pages: PeerPages, { request: { headers } }: Exchange): void {
   const from = parseHexId(headerOf(headers, "x-server-from"));
   if (from !== undefined) pages.noteForm(from, formFor(headers, pages.local), codingFor(headers));
@@ -50,8 +50,8 @@ function isPeerUrl(text: string): boolean {
 }
 
 /**
- * Why a posted message may not be taken; undefined when it may. The answer is then a 500, as of a
- * real 3.7.1: a 403 would make its sender believe that it was removed.
+ * Why a posted message must be refused; undefined if it is acceptable. A refusal is answered with
+ * 500, as etcd 3.7.1 does: a 403 would make the sender believe that it was removed.
  */
 export function findMessageRefusal(
   { local, host, logger, isStopped }: PeerPages,

@@ -13,8 +13,8 @@ import { SnapshotBody } from "./snapshot-body.js";
 const UNKNOWN_SENDER = "UNKNOWN_SNAPSHOT_SENDER";
 
 /**
- * POST /raft/snapshot: the message behind its length, then the db file up to the end of the body; or
- * the leader's records or files in its place.
+ * POST /raft/snapshot: the length-prefixed message, then the db file up to the end of the body. The
+ * leader's records or files may take the place of the db file.
  */
 export async function serveSnapshot(
   pages: PeerPages,
