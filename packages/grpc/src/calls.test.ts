@@ -1,5 +1,8 @@
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { Flag, FrameType, Setting } from "./http2/frame.js";
 import { ErrorCode } from "./http2/http2-error.js";
 import type { Http2Exchange } from "./http2-exchange.js";
@@ -354,3 +357,44 @@ it("plain HTTP/2 requests go to the hook", async () => {
   raw.close();
   await own.close();
 });
+
+it("a plain request that expects 100-continue is told to go on", async () => {
+  const onHttp2Request = (exchange: Http2Exchange): void => {
+    exchange.begin(200, []);
+    exchange.write(exchange.body);
+    exchange.end();
+  };
+  const own = await startHarness({ onHttp2Request });
+  onTestFinished(() => own.close());
+  const session = connect(`http://127.0.0.1:${own.port}`);
+  onTestFinished(() => session.destroy());
+  const stream = session.request({ ":method": "POST", ":path": "/", expect: "100-Continue" });
+  await once(stream, "continue", { signal: AbortSignal.timeout(5_000) });
+  expect(await text(stream.end("body"))).toBe("body");
+});
+
+it.each<[what: string, encoding: string, bytes: Buffer, flags: number]>([
+  ["too large", "identity", grpcMessage(Buffer.alloc(BYTES_MAX + 1)), 0],
+  ["cut short", "identity", Buffer.alloc(2), Flag.END_STREAM],
+  ["of an unknown format", "identity", grpcMessage(Buffer.alloc(1), 7), 0],
+  ["compressed without an encoding", "identity", grpcMessage(Buffer.alloc(1), 1), 0],
+  ["no gzip", "gzip", grpcMessage(Buffer.alloc(1), 1), 0],
+  ["too large once inflated", "gzip", grpcMessage(gzipSync(Buffer.alloc(BYTES_MAX + 1)), 1), 0],
+])(
+  "a stream's handler is told to stop after a message that is %s",
+  async (_, encoding, ...data) => {
+    const told: boolean[] = [];
+    const open = (call: StreamCall) => {
+      call.onCancel = () => told.push(call.cancelled);
+    };
+    const methods = new Map<string, Method>([["/test.Echo/Kept", { kind: "stream", open }]]);
+    const own = await startHarness({ methods, maxReceiveMessageBytes: BYTES_MAX });
+    const raw = await RawClient.handshake(own.port);
+    const fields = requestFields("/test.Echo/Kept", ["grpc-encoding", encoding]);
+    raw.send(headersFrame(1, fields), dataFrame(1, ...data));
+    expect((await raw.trailers(1)).get("grpc-status")).not.toBe("0");
+    raw.close();
+    await own.close();
+    expect(told).toEqual([true]);
+  },
+);

@@ -235,12 +235,6 @@ export class Connection implements Reader {
     if (this.#phase === "draining" && data.equals(DRAIN_PING)) this.#refuseNew();
   }
 
-  /** The client goes away: with its last stream the connection ends. */
-  onGoAway(): void {
-    this.#refusesNew = true;
-    if (this.streams.size === 0) this.#linger();
-  }
-
   // The end.
 
   /**

@@ -24,7 +24,6 @@ export interface FrameHost extends RequestHost {
   onHandshake(): void;
   onSettingsAck(): void;
   onPingAck(data: Buffer): void;
-  onGoAway(): void;
 }
 
 /**
@@ -102,7 +101,8 @@ export class FrameReceiver implements FrameSink {
       case FrameType.GOAWAY:
         if (streamId !== 0) throw protocolError("GOAWAY on a stream");
         if (payload.length < 8) requireLength(payload.length, 8, "GOAWAY");
-        this.#host.onGoAway();
+        // Ignored, as in grpc-go: it limits only the streams that a server opens. Node's client sends
+        // it ahead of requests that it has already begun, and closes the socket by itself.
         return;
       case FrameType.PUSH_PROMISE:
         throw protocolError("PUSH_PROMISE from a client");

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { createServer as createHttpServer, request } from "node:http";
+import { connect } from "node:http2";
 import type { Socket } from "node:net";
 import { createServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
@@ -10,7 +11,9 @@ import { sniffProtocol } from "./sniff.js";
 import { echoMethods, FakeClock, type Harness, listen, startHarness } from "./testing/harness.js";
 import {
   frame,
+  grpcMessage,
   RawClient,
+  requestFields,
   settingsFrame,
   unaryRequest,
   windowUpdate,
@@ -111,7 +114,9 @@ describe("drain", () => {
     const end = vi.spyOn(socket, "end").mockReturnValue(socket);
     client.send(windowUpdate(0, 1 << 20), unaryRequest(1, "/test.Echo/Long", Buffer.from("x")));
     await client.trailers(1);
-    client.send(frame(FrameType.GOAWAY, 0, 0, Buffer.alloc(8)));
+    void harness.server.drain();
+    const ping = await client.waitFor((f) => f.type === FrameType.PING);
+    client.send(frame(FrameType.PING, Flag.ACK, 0, ping.payload));
     await expect.poll(() => end).toHaveBeenCalled();
     clock.advance(3_000);
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -136,12 +141,18 @@ it("close cancels every call and closes every connection", async () => {
   expect(harness!.server.stat().connections).toBe(0);
 });
 
-it("a client's GOAWAY ends the connection with its last stream", async () => {
-  const { client, calls } = await startKeeping();
-  client.send(frame(FrameType.GOAWAY, 0, 0, Buffer.alloc(8)));
-  calls[0]!.respond(Buffer.from("x"));
-  expect((await client.trailers(1)).get("grpc-status")).toBe("0");
-  await client.closed();
+it("serves a call that Node's client began just before it closed its session", async () => {
+  harness = await startHarness();
+  const session = connect(`http://127.0.0.1:${harness.port}`);
+  await once(session, "remoteSettings");
+  const closed = once(session, "close");
+  const stream = session.request(Object.fromEntries(requestFields(UNARY)));
+  stream.end(grpcMessage(Buffer.from("x")));
+  session.close();
+  const [trailers] = await once(stream.resume(), "trailers");
+  expect(trailers["grpc-status"]).toBe("0");
+  await closed;
+  await expect.poll(() => harness!.server.stat().connections).toBe(0);
 });
 
 it("counts connections and message bytes, and tells when a peer is gone", async () => {

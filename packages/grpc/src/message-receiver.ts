@@ -42,6 +42,13 @@ export class MessageReceiver implements MessageSink<Stream> {
     return this.#onHttp2Request !== undefined;
   }
 
+  /** A plain request may hold its body back until it is told to go on (RFC 9110, 10.1.1). */
+  inviteBody(stream: Stream): void {
+    if (stream.metadata.get("expect")?.toLowerCase() !== "100-continue") return;
+    this.#sender.headers.writeFields(this.#sender.output, stream.id, [[":status", "100"]]);
+    this.#wake();
+  }
+
   /** The next bytes of the body: parts of messages, whole messages, or several. */
   onBody(stream: Stream, bytes: Buffer, start: number, end: number): void {
     if (stream.plainBody !== undefined) {
@@ -81,10 +88,10 @@ export class MessageReceiver implements MessageSink<Stream> {
     if (method === undefined) {
       this.#openExchange(stream);
     } else if (stream.reader !== undefined) {
-      stream.fail(Status.INTERNAL, "unexpected EOF");
+      stream.abort(Status.INTERNAL, "unexpected EOF");
     } else if (method.kind === "unary") {
       const { request } = stream;
-      if (request === undefined) stream.fail(Status.INTERNAL, NO_REQUEST_MESSAGE);
+      if (request === undefined) stream.abort(Status.INTERNAL, NO_REQUEST_MESSAGE);
       else if (stream.deadlineMs <= this.nowMs) stream.expire();
       else {
         stream.begun = true;
@@ -100,16 +107,16 @@ export class MessageReceiver implements MessageSink<Stream> {
   onPrefix(stream: Stream, flag: number, length: number): boolean {
     const { maxReceiveMessageBytes } = this.#context;
     if (flag > 1) {
-      stream.fail(Status.INTERNAL, `grpc: received unexpected payload format ${flag}`);
+      stream.abort(Status.INTERNAL, `grpc: received unexpected payload format ${flag}`);
     } else if (length > maxReceiveMessageBytes) {
-      stream.fail(
+      stream.abort(
         Status.RESOURCE_EXHAUSTED,
         `grpc: received message larger than max (${length} vs. ${maxReceiveMessageBytes})`,
       );
     } else if (flag === 1 && stream.head.encoding === "identity") {
-      stream.fail(Status.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
+      stream.abort(Status.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
     } else if (stream.request !== undefined) {
-      stream.fail(Status.INTERNAL, SECOND_REQUEST_MESSAGE);
+      stream.abort(Status.INTERNAL, SECOND_REQUEST_MESSAGE);
     }
     this.#window.onMessage(length);
     return !stream.ended;
@@ -183,7 +190,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     stream.heldBytes += bytes;
     this.#heldBytes += bytes;
     if (bytes <= 0 || this.#heldBytes <= this.#context.limits.heldReceiveBytesMax) return true;
-    stream.fail(Status.RESOURCE_EXHAUSTED, "grpc: too many unfinished messages on one connection");
+    stream.abort(Status.RESOURCE_EXHAUSTED, "grpc: too many unfinished messages on one connection");
     return false;
   }
 
@@ -192,12 +199,12 @@ export class MessageReceiver implements MessageSink<Stream> {
     const inflated = inflateMessage(message, bytesMax);
     if (inflated.kind === "ok") return inflated.message;
     if (inflated.kind === "too-large") {
-      stream.fail(
+      stream.abort(
         Status.RESOURCE_EXHAUSTED,
         `grpc: received message after decompression larger than max ${bytesMax}`,
       );
     } else {
-      stream.fail(
+      stream.abort(
         Status.INTERNAL,
         `grpc: failed to decompress the received message: ${inflated.reason}`,
       );

@@ -216,6 +216,7 @@ export class RequestReceiver {
     }
     if (head.method === undefined) {
       stream.plainBody = new GatheredBytes();
+      if (!endsStream) this.#messages.inviteBody(stream);
     } else {
       if (head.timeoutMs !== Number.POSITIVE_INFINITY) {
         stream.deadlineMs = host.nowMs + head.timeoutMs;

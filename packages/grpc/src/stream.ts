@@ -279,14 +279,25 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.#host.sender.finish(this);
   }
 
+  /** Fails the call for what its client did, and tells the handler to stop working for it. */
+  abort(code: StatusCode, message: string): void {
+    if (this.ended || this.cancelled) return;
+    this.fail(code, message);
+    this.#tellCancelled();
+  }
+
   /** Tells the handler, once, that nobody waits for its answer any more. */
   cancel(code: StatusCode = Status.CANCELLED): void {
     if (this.ended || this.cancelled) return;
+    this.#tellCancelled();
+    if (this.begun) this.head.method?.observer?.ended(this, code);
+  }
+
+  #tellCancelled(): void {
     this.cancelled = true;
     const { onCancel } = this;
     this.onCancel = undefined;
     onCancel?.();
-    if (this.begun) this.head.method?.observer?.ended(this, code);
   }
 
   /** A reply to a write can't be put off, as a read can; without a bound one batch could take all memory. */
@@ -309,11 +320,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     const { streamQueueBytesMax } = this.#host.context;
     if (hadToWait && this.queuedBytes > streamQueueBytesMax) {
       this.#host.sender.dropQueue(this);
-      this.fail(
+      this.abort(
         Status.RESOURCE_EXHAUSTED,
         `grpc: the client reads too slowly, more than ${streamQueueBytesMax} bytes are queued`,
       );
-      this.onCancel?.();
       return false;
     }
     return !this.wantsDrain;

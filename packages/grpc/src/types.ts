@@ -65,12 +65,12 @@ interface Call {
   readonly peer: Peer;
   /** Milliseconds on the server clock's `nowMs` at which the client gives up, or Infinity. */
   readonly deadlineMs: number;
-  /** The client reset the stream, the connection went away, or the deadline passed. */
-  readonly cancelled: boolean;
   /**
-   * Called at most once: when `cancelled` becomes true before the call was ended, or when a stream is
-   * failed because its client reads too slowly.
+   * The client reset the stream, the connection went away, the deadline passed, or the transport
+   * failed the call: its client sent a bad message, or reads too slowly.
    */
+  readonly cancelled: boolean;
+  /** Called once when `cancelled` becomes true. That never happens after the handler ended the call. */
   onCancel: (() => void) | undefined;
   /** Free for interceptors and handlers, for example a start time. */
   startMs: number;
