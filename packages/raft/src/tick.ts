@@ -2,6 +2,7 @@ import { hexId } from "@kvorum/base";
 import type { Core } from "./core.js";
 import { campaign, isPromotable } from "./election.js";
 import { leaveJointWhenDue } from "./proposal.js";
+import { repeatTimeoutNow } from "./transfer.js";
 import { becomeFollower } from "./transitions.js";
 
 /** One heartbeat interval has passed. */
@@ -29,6 +30,7 @@ function tickLeader(core: Core): void {
     core.heartbeatElapsed = 0;
     core.heartbeatWanted = true;
     for (const progress of core.tracker.others) progress.mayRetry = true;
+    repeatTimeoutNow(core);
   }
 }
 

@@ -44,6 +44,17 @@ export function startTransfer(core: Core, target: MemberId): boolean {
   return false;
 }
 
+/**
+ * Once a heartbeat. A target refuses to campaign until it has applied the membership changes in its
+ * log, and then has forgotten the request; etcd asks only once, and lets the transfer time out. A
+ * target that campaigns has a higher term, so it ignores the repeats.
+ */
+export function repeatTimeoutNow(core: Core): void {
+  if (core.leadTransferee === 0n) return;
+  const progress = core.tracker.progress.get(core.leadTransferee);
+  if (progress?.match === core.log.lastIndex) sendTimeoutNow(core, core.leadTransferee);
+}
+
 /** On a follower: forwards the request to the leader, with the transfer's target as `from`. */
 export function forwardTransfer(core: Core, target: MemberId): void {
   if (core.leader === 0n) {
