@@ -72,7 +72,7 @@ export class SnapshotExchange {
     this.#bound = new RecordBound(options.member.logger);
     this.#retries = new SnapshotRetries({
       clock: options.member.clock,
-      isConnected: (id) => options.transport.connectedSinceMs(id) !== undefined,
+      connectedSinceMs: (id) => options.transport.connectedSinceMs(id),
       onDue: (id) => this.#tellRaft(id, false),
     });
   }

@@ -7,10 +7,10 @@ const SECOND_MS = 1_000;
 
 function sender() {
   const clock = new SimulatedClock();
-  const state = { isConnected: false, due: 0 };
+  const state = { connectedSinceMs: undefined as number | undefined, due: 0 };
   const retries = new SnapshotRetries({
     clock,
-    isConnected: () => state.isConnected,
+    connectedSinceMs: () => state.connectedSinceMs,
     onDue: () => void state.due++,
   });
   const fail = (seconds: number): void => {
@@ -44,19 +44,24 @@ test("a snapshot that arrives ends the series, and so does a long time without o
   expect(pauseAfter(2)).toBe(0);
 });
 
-test("a member that has started again does not wait", () => {
+test.each([
+  { how: "it was cut off", connectedSinceMs: undefined },
+  { how: "it refused the store", connectedSinceMs: 0 },
+])("a member that has started again after $how does not wait", ({ connectedSinceMs }) => {
   const { state, clock, fail } = sender();
+  state.connectedSinceMs = connectedSinceMs;
   for (const seconds of [60, 60]) fail(seconds);
+  state.connectedSinceMs = undefined;
   clock.advance(10 * SECOND_MS);
   expect(state.due).toBe(1);
-  state.isConnected = true;
+  state.connectedSinceMs = clock.nowMs();
   clock.advance(SECOND_MS);
   expect(state.due).toBe(2);
 });
 
 test("one that is in touch all along waits, as when the leader failed before it sent anything", () => {
   const { state, pauseAfter } = sender();
-  state.isConnected = true;
+  state.connectedSinceMs = 0;
   expect([5, 5].map(pauseAfter)).toEqual([0, 5]);
 });
 
