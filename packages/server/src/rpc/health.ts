@@ -2,24 +2,33 @@ import { decodeMessage, healthpb } from "@kvorum/api";
 import { type Method, Status } from "@kvorum/grpc";
 import { onRequest } from "./on-request.js";
 
-const { HealthCheckRequest, HealthCheckResponse, HealthCheckResponse_ServingStatus } = healthpb;
-const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = HealthCheckResponse_ServingStatus;
+const { HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse } = healthpb;
+const { SERVING, SERVICE_UNKNOWN } = healthpb.HealthCheckResponse_ServingStatus;
 
-function encodeStatus(status: healthpb.HealthCheckResponse_ServingStatus): Uint8Array {
-  return HealthCheckResponse.encode({ status }).finish();
-}
+/** The name of the only service that is reported: the whole server. */
+const SERVER = "";
 
-/** grpc.health.v1.Health, for the whole server (service ""). */
-export function healthMethods(isServing: () => boolean): [string, Method][] {
-  const encode = () => encodeStatus(isServing() ? SERVING : NOT_SERVING);
+/** grpc.health.v1.Health. A member that answers is serving: no defragmentation stops it. */
+export function healthMethods(): [string, Method][] {
   return [
     [
       "/grpc.health.v1.Health/Check",
       {
         kind: "unary",
         handle: (call, message) => {
-          if (decodeMessage(HealthCheckRequest, message).service === "") call.respond(encode());
+          if (asksForServer(message)) call.respond(encodeStatus(SERVING));
           else call.fail(Status.NOT_FOUND, "unknown service");
+        },
+      },
+    ],
+    [
+      "/grpc.health.v1.Health/List",
+      {
+        kind: "unary",
+        handle: (call, message) => {
+          decodeMessage(HealthListRequest, message);
+          const statuses = { [SERVER]: { status: SERVING } };
+          call.respond(HealthListResponse.encode({ statuses }).finish());
         },
       },
     ],
@@ -29,10 +38,17 @@ export function healthMethods(isServing: () => boolean): [string, Method][] {
         kind: "stream",
         open: (call) =>
           onRequest(call, (message) => {
-            const { service } = decodeMessage(HealthCheckRequest, message);
-            call.write(service === "" ? encode() : encodeStatus(SERVICE_UNKNOWN));
+            call.write(encodeStatus(asksForServer(message) ? SERVING : SERVICE_UNKNOWN));
           }),
       },
     ],
   ];
+}
+
+function asksForServer(request: Buffer): boolean {
+  return decodeMessage(HealthCheckRequest, request).service === SERVER;
+}
+
+function encodeStatus(status: healthpb.HealthCheckResponse_ServingStatus): Uint8Array {
+  return HealthCheckResponse.encode({ status }).finish();
 }

@@ -117,7 +117,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     { auth, identities },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock });
-  return { ...serve([...methods, ...healthMethods(() => true)], options), local };
+  return { ...serve([...methods, ...healthMethods()], options), local };
 }
 
 /** Keys, leases, and what is made of requests to them. */
