@@ -182,4 +182,9 @@ export const limits = {
    * eight times as many a million keys were no quicker, and took up to twice the memory.
    */
   restoreBlockRecords: 2 ** 17,
+  /**
+   * The same in bytes of their keys, since each record holds a string on the heap. Source: that many
+   * records with keys of 128 bytes.
+   */
+  restoreBlockKeyBytes: 2 ** 24,
 } as const;

@@ -36,6 +36,7 @@ export class Restorer {
   /** Of `#knownUpTo` itself, which stands in the engine unless a compaction has passed it. */
   hasNewestKnown = false;
   #keys: string[] = [];
+  #keyBytes = 0;
   #records: RestoredRecord[] = [];
   readonly #sizes: RecordSizes;
   readonly #compactRevision: number;
@@ -129,7 +130,9 @@ export class Restorer {
 
   #push(key: string, record: RestoredRecord): void {
     this.#keys.push(key);
-    if (this.#records.push(record) === limits.restoreBlockRecords) this.#enterBlock();
+    this.#keyBytes += key.length;
+    const isFull = this.#records.push(record) === limits.restoreBlockRecords;
+    if (isFull || this.#keyBytes >= limits.restoreBlockKeyBytes) this.#enterBlock();
   }
 
   /** Most changes behind a checkpoint are compacted, and their keys need no history. */
@@ -166,6 +169,7 @@ export class Restorer {
     }
     this.#index ??= new TreeIndex(first.end());
     this.#keys = [];
+    this.#keyBytes = 0;
     this.#records = [];
     return this.#index;
   }

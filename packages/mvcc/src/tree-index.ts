@@ -198,17 +198,18 @@ export class TreeIndex {
   /**
    * Gives `visitor` the positions of up to `keysMax` keys from `from` on, in order, deleted ones
    * too. The visitor may change their leases, and nothing else.
+   * @param isEnough asked after each key; true ends the visit early
    * @returns where to go on, or undefined at the end
    */
   visitPacked(
     from: string,
     keysMax: number,
     visitor: (leaf: KeyLeaf, i: number, entries: EntryTable) => void,
+    isEnough?: () => boolean,
   ): string | undefined {
     const entries = this.#entries;
-    return this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) =>
-      visitor(leaf, i, entries),
-    );
+    const range = { start: from, end: undefined };
+    return this.#walk(range, keysMax, (leaf, i) => visitor(leaf, i, entries), isEnough);
   }
 
   /** The revision that a hash at `at` counts for the key; see `KeyIndex.keep`. */
@@ -268,7 +269,8 @@ export class TreeIndex {
 
   /**
    * The tombstones above `above` that a compaction at `at` will forget, before it does. Yields after
-   * some thousand keys. An earlier compaction may go on meanwhile; then some may be told twice.
+   * some thousand keys or tombstones. An earlier compaction may go on meanwhile; then some may be told
+   * twice.
    */
   *deadTombstones(range: {
     readonly above: number;
@@ -282,12 +284,14 @@ export class TreeIndex {
     }
     const entries = this.#withHistory;
     // From the end, because a compaction moves the entries that it keeps towards the beginning.
-    for (let end = entries.length; end > 0; end -= TOMBSTONE_STEP_KEYS) {
+    for (let end = entries.length; end > 0; ) {
       const found: Tombstone[] = [];
-      for (const entry of entries.slice(Math.max(0, end - TOMBSTONE_STEP_KEYS), end)) {
-        entry.visitDeadTombstones(range, (tombstone) => found.push(tombstone));
+      const last = Math.max(0, end - TOMBSTONE_STEP_KEYS);
+      while (end > last && found.length < TOMBSTONE_STEP_KEYS) {
+        entries[--end]!.visitDeadTombstones(range, (tombstone) => found.push(tombstone));
       }
       yield found;
+      end = Math.min(end, entries.length);
     }
   }
 
@@ -346,15 +350,18 @@ export class TreeIndex {
     range: KeyRange,
     keysMax: number,
     visitor: (leaf: KeyLeaf, i: number) => void,
+    isEnough?: () => boolean,
   ): string | undefined {
     let next: string | undefined;
     let left = Math.max(1, Math.ceil(keysMax));
     this.#tree.walk(range, (leaf, from, to) => {
-      const end = Math.min(to, from + left);
-      for (let i = from; i < end; i++) visitor(leaf, i);
-      left -= end - from;
-      if (left === 0) next = keyAfter(leaf.keyAt(end - 1));
-      return left > 0;
+      for (let i = from; i < to; i++) {
+        visitor(leaf, i);
+        if (--left > 0 && !isEnough?.()) continue;
+        next = keyAfter(leaf.keyAt(i));
+        return false;
+      }
+      return true;
     });
     return next;
   }

@@ -56,9 +56,11 @@ export const limits = {
   stopMsMax: 8_000,
   /** How often it is looked whether one is due. */
   lookIntervalMs: 1_000,
-  /** Keys that one synchronous stretch of writing looks at: some 2 ms, more where they have a history. */
+  /** Keys that one synchronous stretch of writing looks at: some 2 ms. */
   sliceKeys: 4_000,
-  /** The same in blocks of sizes, of up to 4,096 records each. */
+  /** It also ends at this many bytes, as long keys or histories give. A key is never split. */
+  sliceBytes: 128 * 1024,
+  /** The length of a stretch in blocks of sizes, of up to 4,096 records each. */
   sliceSizeBlocks: 4,
   /** Pauses are so many times as long as the work before them: one is never in a hurry. */
   pauseFactor: 9,

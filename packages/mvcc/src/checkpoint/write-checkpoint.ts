@@ -142,8 +142,12 @@ function keySlices({ index, header }: CheckpointSource): Slice {
   let from: string | undefined = "";
   return (payload) => {
     const writer = new EntryWriter(payload, header.revision);
-    from = index.visitPacked(from!, limits.sliceKeys, (leaf, i, entries) =>
-      writer.write(leaf, i, entries),
+    const bytesMax = payload.length + limits.sliceBytes;
+    from = index.visitPacked(
+      from!,
+      limits.sliceKeys,
+      (leaf, i, entries) => writer.write(leaf, i, entries),
+      () => payload.length >= bytesMax,
     );
     return from !== undefined;
   };

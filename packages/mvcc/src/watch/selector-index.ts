@@ -1,5 +1,6 @@
 import { IntervalTree } from "./interval-tree.js";
 import { watchLimits } from "./limits.js";
+import { mapKeyOf } from "./map-key.js";
 import type { Selector } from "./watcher.js";
 
 /** Every selector in use: single keys in a map, ranges in an interval tree. */
@@ -20,10 +21,11 @@ export class SelectorIndex {
 
   /** The selector of these keys, with one more watcher; made when it is the first. */
   acquire(key: string, end: string | undefined): Selector {
-    let selector = end === undefined ? this.#keys.get(key) : this.#ranges.find({ key, end });
+    let selector =
+      end === undefined ? this.#keys.get(mapKeyOf(key)) : this.#ranges.find({ key, end });
     if (selector === undefined) {
       selector = { key, end, watchers: 0, kinds: [], matched: [] };
-      if (end === undefined) this.#keys.set(key, selector);
+      if (end === undefined) this.#keys.set(mapKeyOf(key), selector);
       else this.#ranges.insert(selector);
     } else if (selector.watchers === 0) this.#dead--;
     selector.watchers++;
@@ -34,13 +36,13 @@ export class SelectorIndex {
   release(selector: Selector): void {
     selector.watchers--;
     if (selector.watchers > 0) return;
-    if (selector.end === undefined) this.#keys.delete(selector.key);
+    if (selector.end === undefined) this.#keys.delete(mapKeyOf(selector.key));
     else if (++this.#dead > watchLimits.deadRangesShareMax * this.#ranges.size) this.#sweep();
   }
 
   /** Appends every selector that selects `key` to `found`. */
   match(key: string, found: Selector[]): void {
-    const exact = this.#keys.get(key);
+    const exact = this.#keys.size === 0 ? undefined : this.#keys.get(mapKeyOf(key));
     if (exact !== undefined) found.push(exact);
     const start = found.length;
     if (this.#ranges.size > 0) this.#ranges.stab(key, found);

@@ -5,6 +5,7 @@ import { EncodedEvents, passes } from "./encoded-events.js";
 import { type LoggedEvent, type LoggedRevision, type LogSlice, lowerBound } from "./event-log.js";
 import { EventsByKey } from "./events-by-key.js";
 import { watchLimits } from "./limits.js";
+import { mapKeyOf } from "./map-key.js";
 import { rangeOf, selects } from "./selector.js";
 import type { ResponseKind, Selector } from "./watcher.js";
 import { encodeHead } from "./wire.js";
@@ -120,7 +121,7 @@ export class SliceReader {
 
   #keyEvents(selector: Selector): readonly LoggedEvent[] {
     this.#byKey ??= this.#indexShortRevisions();
-    const inShort = this.#byKey.get(selector.key) ?? [];
+    const inShort = this.#byKey.get(mapKeyOf(selector.key)) ?? [];
     if (this.#long.length === 0) return inShort;
     const inLong = this.#long.flatMap((revision) => candidates(revision, selector));
     return [...inShort, ...inLong.filter(({ event }) => event.key === selector.key)].sort(
@@ -136,8 +137,9 @@ export class SliceReader {
         continue;
       }
       for (const logged of revision.events) {
-        const events = byKey.get(logged.event.key);
-        if (events === undefined) byKey.set(logged.event.key, [logged]);
+        const key = mapKeyOf(logged.event.key);
+        const events = byKey.get(key);
+        if (events === undefined) byKey.set(key, [logged]);
         else events.push(logged);
       }
     }
