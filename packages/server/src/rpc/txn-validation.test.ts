@@ -1,6 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
-import { describe, expect, test } from "vitest";
+import { IntervalTree } from "@kvorum/mvcc";
+import { describe, expect, test, vi } from "vitest";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
@@ -102,6 +103,17 @@ describe("duplicate keys", () => {
       const ops = [...ranges.map(([start, end]) => del(start, end)), put(one)];
       expect(outcome(txnOf(ops))).toBe(isDeleted ? DUPLICATE : "ok");
     }
+  });
+
+  test("are looked for with one tree of the deletions, not one for each level", () => {
+    let txn = nested(Array.from({ length: 50 }, (_, i) => del(`deleted-${i}`)));
+    for (let level = 0; level < 30; level++) txn = nested([txn, put(`level-${level}`)]);
+    const insert = vi.spyOn(IntervalTree.prototype, "insert");
+    expect(outcome(txnOf([txn]))).toBe("ok");
+    expect(insert).toHaveBeenCalledTimes(50);
+    insert.mockRestore();
+    expect(outcome(txnOf([txn, put("deleted-7")]))).toMatch(/duplicate key/);
+    expect(outcome(txnOf([txn, nested([put("level-3")])]))).toMatch(/duplicate key/);
   });
 
   test("the two branches may write the same", () => {

@@ -77,6 +77,13 @@ class Deletes {
   #tree: IntervalTree<Interval> | undefined;
   #entered = 0;
 
+  /** Takes over both. The larger one keeps its tree. */
+  static union(left: Deletes, right: Deletes): Deletes {
+    if (left.intervals.length < right.intervals.length) return Deletes.union(right, left);
+    for (const interval of right.intervals) left.intervals.push(interval);
+    return left;
+  }
+
   has(key: string): boolean {
     while (this.#entered < this.intervals.length) {
       const interval = this.intervals[this.#entered++]!;
@@ -99,31 +106,46 @@ interface Writes {
  * @throws ApiError duplicateKey
  */
 function collectWrites(ops: readonly RequestOp[]): Writes {
-  const deletes = new Deletes();
+  let writes: Writes = { puts: new Set(), deletes: new Deletes() };
   for (const { request } of ops) {
-    if (request?.$case === "requestDeleteRange") deletes.intervals.push(intervalOf(request.value));
+    if (request?.$case !== "requestDeleteRange") continue;
+    writes.deletes.intervals.push(intervalOf(request.value));
   }
-  const puts = new Set<string>();
   for (const { request } of ops) {
     if (request?.$case !== "requestTxn") continue;
-    const branches = [collectWrites(request.value.success), collectWrites(request.value.failure)];
-    for (const branch of branches) {
-      for (const key of branch.puts) {
-        if (puts.has(key) || deletes.has(key)) throw apiError("duplicateKey");
-      }
-    }
-    for (const branch of branches) {
-      for (const interval of branch.deletes.intervals) deletes.intervals.push(interval);
-      for (const key of branch.puts) puts.add(key);
-    }
+    const { success, failure } = request.value;
+    const nested = union(collectWrites(success), collectWrites(failure));
+    if (repeats(writes, nested.puts)) throw apiError("duplicateKey");
+    writes = union(writes, nested);
   }
+  const { puts, deletes } = writes;
   for (const { request } of ops) {
     if (request?.$case !== "requestPut") continue;
     const key = bytesToLatin1(request.value.key);
     if (puts.has(key) || deletes.has(key)) throw apiError("duplicateKey");
     puts.add(key);
   }
-  return { puts, deletes };
+  return writes;
+}
+
+/** Whether one of `keys` is already put or deleted. */
+function repeats({ puts, deletes }: Writes, keys: Set<string>): boolean {
+  const [fewer, more] = bySize(puts, keys);
+  for (const key of fewer) if (more.has(key)) return true;
+  if (deletes.intervals.length === 0) return false;
+  for (const key of keys) if (deletes.has(key)) return true;
+  return false;
+}
+
+/** Takes over both, and adds the smaller to the larger: otherwise each level would copy all below it. */
+function union(left: Writes, right: Writes): Writes {
+  const [fewer, puts] = bySize(left.puts, right.puts);
+  for (const key of fewer) puts.add(key);
+  return { puts, deletes: Deletes.union(left.deletes, right.deletes) };
+}
+
+function bySize(left: Set<string>, right: Set<string>): [smaller: Set<string>, Set<string>] {
+  return left.size < right.size ? [left, right] : [right, left];
 }
 
 function intervalOf(request: etcdserverpb.DeleteRangeRequest): Interval {
