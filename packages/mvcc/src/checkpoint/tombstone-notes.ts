@@ -74,10 +74,11 @@ export class TombstoneNotes {
     const { fs, path } = this.#place;
     const name = path + TOMBSTONES_ENDING;
     if (!isNew) {
-      const file = await fs.open(name, "read-write");
+      // Kept at once, so that `close` finds it if the next step fails.
+      this.#file = await fs.open(name, "read-write");
       // Behind may stand the notes of a compaction that the engine never heard of.
-      await file.truncate(this.#end);
-      return file;
+      await this.#file.truncate(this.#end);
+      return this.#file;
     }
     await removeIfPresent(fs, name);
     return fs.open(name, "create");

@@ -36,7 +36,12 @@ export class FrameReader {
   /** @param position where a frame begins */
   static async open(fs: FileSystem, path: string, position = 0): Promise<FrameReader> {
     const file = await fs.open(path, "read");
-    return new FrameReader(file, { sizeBytes: await file.sizeBytes(), position });
+    try {
+      return new FrameReader(file, { sizeBytes: await file.sizeBytes(), position });
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
   }
 
   /** Where the current frame starts, in bytes from the start of the file. */
