@@ -109,6 +109,8 @@ export const limits = {
    * keys of 64 bytes these are more than the watchers' log of recent revisions keeps.
    */
   wholeRevisionEventsMax: 2 ** 16,
+  /** The same in bytes of deleted keys, since each event holds a string. Source: that many keys of 128 bytes. */
+  wholeRevisionKeyBytesMax: 2 ** 23,
   /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
   /** Their bytes behind which it takes no further revision. Source: one response of a watch. */

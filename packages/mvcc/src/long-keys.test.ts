@@ -1,13 +1,21 @@
+import { Readable } from "node:stream";
 import { MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { EntryWriter } from "./checkpoint/entry-codec.js";
 import { limits as checkpointLimits } from "./checkpoint/limits.js";
+import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { PayloadReader } from "./checkpoint/payload.js";
+import { TombstoneNotes } from "./checkpoint/tombstone-notes.js";
 import { writeCheckpoint } from "./checkpoint/write-checkpoint.js";
+import { LeasedKeys } from "./lease/leased-keys.js";
 import { limits } from "./limits.js";
+import { KeyLeaf } from "./packed/key-leaf.js";
+import { KeyTree } from "./packed/key-tree.js";
+import { TreeFiller } from "./packed/tree-filler.js";
 import { RecordSizes } from "./record-sizes.js";
 import { openStore } from "./testing/open-store.js";
-import { putOf } from "./testing/requests.js";
+import { deleteOf, putOf } from "./testing/requests.js";
 import { TreeIndex } from "./tree-index.js";
 import { SelectorIndex } from "./watch/selector-index.js";
 import type { Selector } from "./watch/watcher.js";
@@ -68,6 +76,76 @@ test("so does a step through the tombstones that a compaction will forget", () =
   const steps = [...index.deadTombstones({ above: 0, at: revision + 1 })];
   expect(Math.max(...steps.map((some) => some.length))).toBeLessThanOrEqual(5_000);
   expect(new Set(steps.flat().map(({ main }) => main)).size).toBe(100_000);
+});
+
+/** Of 10 kB, in ascending order. */
+const LONG_KEYS = Array.from({ length: 1_000 }, (_, i) => `${1_000 + i}`.padEnd(10_000, "x"));
+
+test("and a step through deleted keys that are long", () => {
+  const index = new TreeIndex();
+  for (const [i, key] of LONG_KEYS.entries()) {
+    index.put(key, 2 * i + 2, 0, 0n);
+    index.tombstone(key, 2 * i + 3, 0);
+  }
+  const steps = [...index.deadTombstones({ above: 0, at: 10_000 })];
+  expect(Math.max(...steps.map((some) => some.length))).toBeLessThan(200);
+  expect(steps.flat()).toHaveLength(LONG_KEYS.length);
+});
+
+test("the keys of a lease become strings as they are deleted, not all before", () => {
+  const leased = new LeasedKeys();
+  for (const key of LONG_KEYS) leased.add(7n, key);
+  leased.add(8n, "other");
+  const keyAt = vi.spyOn(KeyLeaf.prototype, "keyAt");
+  const deleted: string[] = [];
+  for (const key of leased.of(7n)) {
+    if (deleted.length === 0) expect(keyAt.mock.calls.length).toBeLessThan(100);
+    leased.delete(7n, key);
+    deleted.push(key);
+  }
+  expect(deleted.join() === LONG_KEYS.join()).toBe(true);
+  expect([...leased.of(7n), ...leased.of(8n)]).toEqual(["other"]);
+});
+
+test("a deletion of long keys keeps few events that nobody watches", async () => {
+  const notify = vi.fn();
+  const watchSink = { isWatched: true, wants: () => false, notify, passed() {}, reset() {} };
+  const { store, close } = await openStore({ store: { watchSink } });
+  for (const key of LONG_KEYS) store.put(putOf(key, "v"));
+  store.deleteRange(deleteOf({ key: "1", rangeEnd: "2" }));
+  const [{ events, isPartial }] = notify.mock.lastCall!;
+  expect([events.length, isPartial]).toEqual([838, true]);
+  await close();
+});
+
+test("a start makes no strings of the keys in the notes before it needs them", async () => {
+  const place = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
+  const header = { version: 1, revision: 1, compactRevision: -1 } as const;
+  const source = { index: new TreeIndex(), sizes: new RecordSizes(), header };
+  const slice = async (work: () => void) => {
+    work();
+    return true;
+  };
+  await writeCheckpoint(place, { ...source, slice });
+  const noted = LONG_KEYS.map((key, sub) => ({ key, main: 5, sub }));
+  const notes = new TombstoneNotes(place, header, 0);
+  await notes.write(6, Readable.from([noted]));
+  await notes.close();
+  const text = vi.spyOn(PayloadReader.prototype, "text");
+  const loaded = (await loadCheckpoint(place, 6, new RecordSizes())) as LoadedCheckpoint;
+  expect(text).not.toHaveBeenCalled();
+  expect(loaded.tombstones.map(({ key }) => key).join() === LONG_KEYS.join()).toBe(true);
+});
+
+test("a loaded index has no more leaves of long keys than a running one", () => {
+  const append = vi.spyOn(KeyTree.prototype, "append");
+  const filler = new TreeFiller();
+  for (let i = 10; i < 42; i++) {
+    filler.characters.addText(`${i}`.padEnd(300_000, "x"));
+    filler.endKey(i);
+  }
+  expect(filler.end().get("41".padEnd(300_000, "x"))).toBe(41);
+  expect(append).toHaveBeenCalledTimes(4);
 });
 
 test("watched keys too long for V8 to hash are told apart, and are no keys of a map", () => {

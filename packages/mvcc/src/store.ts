@@ -262,7 +262,7 @@ export class Store implements WatchSource {
    * @param keys in byte order
    * @returns the revision for the header
    */
-  deleteKeys(keys: readonly string[]): MainRevision {
+  deleteKeys(keys: Iterable<string>): MainRevision {
     const transaction = new WriteTransaction(this.#state);
     for (const key of keys) if (this.#state.index.isLive(key)) transaction.delete(key);
     transaction.end();

@@ -38,6 +38,7 @@ export class WriteTransaction implements ReplyRoom {
   #events: StoreEvent[] | undefined;
   #isPartial = false;
   #sub = 0;
+  #deletedKeyBytes = 0;
 
   constructor(state: StoreState, isAnswered = true) {
     this.isAnswered = isAnswered;
@@ -129,9 +130,12 @@ export class WriteTransaction implements ReplyRoom {
     if (lease !== 0n) leases.detach({ key, lease });
     counters.deletes++;
     if (!this.#isWatched) return;
-    if (sub < limits.wholeRevisionEventsMax || watchSink!.wants(key)) {
-      this.#note(new DeleteEvent(key, main, sub));
-    } else this.#isPartial = true;
+    this.#deletedKeyBytes += key.length;
+    const isShort =
+      sub < limits.wholeRevisionEventsMax &&
+      this.#deletedKeyBytes <= limits.wholeRevisionKeyBytesMax;
+    if (isShort || watchSink!.wants(key)) this.#note(new DeleteEvent(key, main, sub));
+    else this.#isPartial = true;
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {

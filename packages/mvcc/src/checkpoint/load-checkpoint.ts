@@ -155,9 +155,7 @@ async function readTombstones(
     }
     const reader = new PayloadReader(payload);
     if (kind === "tombstones") {
-      while (!reader.isAtEnd) {
-        ofCompaction.push({ key: reader.text(), main: reader.number(), sub: reader.number() });
-      }
+      while (!reader.isAtEnd) ofCompaction.push(new NotedTombstone(reader));
     }
     if (kind !== "end") continue;
     const compactRevision = reader.number();
@@ -167,6 +165,25 @@ async function readTombstones(
     notes = { tombstones, end, compactRevision };
   }
   return notes === undefined ? undefined : { ...notes, tombstones: inOrder(tombstones) };
+}
+
+/** Its key stays in the file's bytes, outside the heap: the member that noted it never held all keys. */
+class NotedTombstone implements Tombstone {
+  readonly main: number;
+  readonly sub: number;
+  readonly #payload: Buffer;
+  readonly #keyAt: number;
+
+  constructor(reader: PayloadReader) {
+    this.#payload = reader.bytes;
+    this.#keyAt = reader.skipText();
+    this.main = reader.number();
+    this.sub = reader.number();
+  }
+
+  get key(): string {
+    return new PayloadReader(this.#payload, this.#keyAt).text();
+  }
 }
 
 /** By revision, each once: a compaction that was cut short notes its tombstones again. */

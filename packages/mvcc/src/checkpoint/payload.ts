@@ -50,10 +50,11 @@ export class PayloadWriter {
 /** Reads what a `PayloadWriter` wrote, in the same order. The bytes were checked before. */
 export class PayloadReader {
   readonly bytes: Buffer;
-  #at = 0;
+  #at: number;
 
-  constructor(bytes: Buffer) {
+  constructor(bytes: Buffer, at = 0) {
     this.bytes = bytes;
+    this.#at = at;
   }
 
   get isAtEnd(): boolean {
@@ -87,6 +88,14 @@ export class PayloadReader {
     const length = this.number();
     this.#at += length;
     return this.bytes.latin1Slice(this.#at - length, this.#at);
+  }
+
+  /** Passes a text. @returns where a new reader would find it */
+  skipText(): number {
+    const start = this.#at;
+    const length = this.number();
+    this.#at += length;
+    return start;
   }
 
   /** As `text`, without a string. */

@@ -27,7 +27,7 @@ test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
     }
     for (const [each, wanted] of model) {
       const sorted = [...wanted].sort();
-      expect(keys.of(each).join()).toBe(sorted.join());
+      expect([...keys.of(each)].join()).toBe(sorted.join());
       const span = sorted.length === 0 ? undefined : { first: sorted[0], last: sorted.at(-1) };
       expect(keys.spanOf(each)).toEqual(span);
     }
@@ -49,8 +49,8 @@ test("takes the keys of an index, but for those whose lease is lost", () => {
   for (const lease of LEASES) {
     keys.add(lease, "/later");
     const wanted = [...model.keys()].filter((key) => model.get(key) === lease);
-    expect(keys.of(lease)).toEqual([...wanted, "/later"].sort());
+    expect([...keys.of(lease)]).toEqual([...wanted, "/later"].sort());
   }
-  expect(keys.of(LOST)).toEqual([]);
+  expect([...keys.of(LOST)]).toEqual([]);
   expect(new KeysByLease(index, (lease) => lease !== LOST).hasLostLeases).toBe(false);
 });

@@ -1,7 +1,9 @@
 import { bigintToBytes, bytesToLatin1, type LeaseId } from "@kvorum/base";
 import { type KeyRange, KeyTree } from "../packed/key-tree.js";
 import { TreeFiller } from "../packed/tree-filler.js";
+import { keyAfter } from "../tree-index.js";
 import type { KeysByLease } from "./keys-by-lease.js";
+import { leaseLimits } from "./limits.js";
 
 /** The lowest and the highest of some keys, one character a byte. */
 export interface KeySpan {
@@ -36,23 +38,41 @@ export class LeasedKeys {
     this.#tree.delete(this.#headOf(lease) + key);
   }
 
-  /** In byte order. */
-  of(lease: LeaseId, keysMax = Number.POSITIVE_INFINITY): string[] {
-    const keys: string[] = [];
-    this.#tree.walk(this.#rangeOf(lease), (leaf, from, to) => {
-      for (let i = from; i < to && keys.length < keysMax; i++) {
-        keys.push(leaf.keyAt(i).slice(HEAD_LENGTH));
-      }
-      return keys.length < keysMax;
-    });
-    return keys;
+  /**
+   * In byte order; a key may be deleted once it was given. They are read in portions, since the
+   * strings of all might not fit into the heap, and a revocation is replayed at every start.
+   */
+  *of(lease: LeaseId): Generator<string, void, void> {
+    const { start, end } = this.#rangeOf(lease);
+    for (let from = start; ; ) {
+      const portion = this.#portion({ start: from, end }, leaseLimits.visitedKeyBytesMax);
+      if (portion.length === 0) return;
+      for (const key of portion) yield key.slice(HEAD_LENGTH);
+      from = keyAfter(portion.at(-1)!);
+    }
   }
 
   /** Undefined for a lease without keys. */
   spanOf(lease: LeaseId): KeySpan | undefined {
-    const [first] = this.of(lease, 1);
+    const range = this.#rangeOf(lease);
+    const [first] = this.#portion(range, 1);
     if (first === undefined) return undefined;
-    return { first, last: this.#tree.lastBelow(this.#rangeOf(lease).end)!.slice(HEAD_LENGTH) };
+    const last = this.#tree.lastBelow(range.end)!;
+    return { first: first.slice(HEAD_LENGTH), last: last.slice(HEAD_LENGTH) };
+  }
+
+  /** The first keys of the range, with their heads, until they have `bytes`. */
+  #portion(range: KeyRange, bytes: number): string[] {
+    const keys: string[] = [];
+    let left = bytes;
+    this.#tree.walk(range, (leaf, from, to) => {
+      for (let i = from; i < to && left > 0; i++) {
+        keys.push(leaf.keyAt(i));
+        left -= leaf.keyLengthAt(i);
+      }
+      return left > 0;
+    });
+    return keys;
   }
 
   #rangeOf(lease: LeaseId): KeyRange & { readonly end: string } {

@@ -110,8 +110,8 @@ class Run {
       return;
     }
     this.#lessor.revoke(id, (keys) => {
-      expect(keys).toEqual([...model.keys].sort());
-      for (const key of keys) this.#lessor.detach({ key, lease: id });
+      expect([...keys]).toEqual([...model.keys].sort());
+      for (const key of model.keys) this.#lessor.detach({ key, lease: id });
     });
     const settled = Array.from({ length: model.waiting }, () => `${id} leaseNotFound`);
     expect(this.#settled).toEqual(settled);

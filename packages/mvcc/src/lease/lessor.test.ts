@@ -36,8 +36,8 @@ function renew(id: LeaseId): unknown {
 function revoke(id: LeaseId): readonly string[] {
   let deleted: readonly string[] = [];
   lessor.revoke(id, (keys) => {
-    deleted = keys;
-    for (const key of keys) lessor.detach({ key, lease: id });
+    deleted = [...keys];
+    for (const key of deleted) lessor.detach({ key, lease: id });
   });
   return deleted;
 }

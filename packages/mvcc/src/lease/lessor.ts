@@ -133,7 +133,7 @@ export class Lessor implements LeaseAttachments {
    * transaction of the store (which detaches them); then the record is deleted, in the same batch.
    * @throws ApiError leaseNotFound
    */
-  revoke(id: LeaseId, deleteKeys: (keys: readonly string[]) => void): void {
+  revoke(id: LeaseId, deleteKeys: (keys: Iterable<string>) => void): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) throw apiError("leaseNotFound");
     deleteKeys(this.#keys.of(id));
@@ -194,6 +194,11 @@ export class Lessor implements LeaseAttachments {
 
   /** The attached keys in byte order, one character a byte; none of an unknown lease. */
   keysOf(id: LeaseId): string[] {
+    return [...this.eachKeyOf(id)];
+  }
+
+  /** The same, without holding all at once. */
+  eachKeyOf(id: LeaseId): Iterable<string> {
     return this.#keys.of(id);
   }
 

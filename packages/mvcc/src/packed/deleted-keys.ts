@@ -29,6 +29,7 @@ export function* deletedKeys(
     const range = { start: next, end: undefined };
     const found: DeletedKey[] = [];
     let left = keysMax;
+    let bytes = 0;
     next = undefined;
     tree.walk(range, (leaf, from, to) => {
       let hasAny = from > 0;
@@ -38,11 +39,12 @@ export function* deletedKeys(
         hasAny = true;
         if (rows.deletedAt(row) > upTo) continue;
         const key = leaf.keyAt(i);
-        if (found.length >= keysMax) {
+        if (found.length >= keysMax || bytes >= STEP_KEY_BYTES) {
           next = key;
           return false;
         }
         found.push({ key, row });
+        bytes += key.length;
       }
       left -= leaf.isMarked ? MARKED_LEAF_COST_KEYS : LEAF_COST_KEYS;
       leaf.isMarked &&= hasAny;
@@ -53,6 +55,8 @@ export function* deletedKeys(
   }
 }
 
+/** Long keys end a step early, since each becomes a string. */
+const STEP_KEY_BYTES = 1024 ** 2;
 /** Passing a leaf, and looking into one, take about as long as compacting so many keys. */
 const LEAF_COST_KEYS = 1 / 16;
 const MARKED_LEAF_COST_KEYS = 2;

@@ -29,8 +29,9 @@ export class TreeFiller {
   }
 
   endKey(value: number): void {
-    const isFull = this.#count === FILLED_KEYS || this.#starts[this.#count]! >= FILLED_BYTES_MAX;
-    if (isFull) this.#endLeaf(this.key);
+    const count = this.#count;
+    const isLong = count >= FILLED_KEYS_MIN && this.#starts[count]! >= FILLED_BYTES_MAX;
+    if (count === FILLED_KEYS || isLong) this.#endLeaf(this.key);
     this.#values[this.#count] = value;
     this.#starts[++this.#count] = this.characters.length;
   }
@@ -66,3 +67,5 @@ export class TreeFiller {
 const FILLED_KEYS = LEAF_KEYS_MAX * ASCENDING_FILL;
 /** A leaf of long keys ends sooner, since they are held whole until then. */
 const FILLED_BYTES_MAX = 256 * 1024;
+/** Each leaf keeps keys as strings for its bounds: a start must not need more of them than the member had. */
+const FILLED_KEYS_MIN = 8;

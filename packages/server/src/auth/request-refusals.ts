@@ -63,7 +63,12 @@ export class RequestRefusals {
     if (span === undefined) return undefined;
     const all = { key: latin1ToBytes(span.first), rangeEnd: latin1ToBytes(`${span.last}\0`) };
     if (this.#auth.accessRefusal(who, access, all) === undefined) return undefined;
-    return this.keys(who, access, this.#lessor().keysOf(lease).map(latin1ToBytes));
+    for (const key of this.#lessor().eachKeyOf(lease)) {
+      const one = { key: latin1ToBytes(key), rangeEnd: NO_BYTES };
+      const refusal = this.#auth.accessRefusal(who, access, one);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
   }
 
   keys(who: AuthInfo, access: Access, keys: readonly Uint8Array[]): Refusal {
