@@ -24,7 +24,7 @@ export interface SnapshotExchangeOptions {
   readonly received: ReceivedStores;
   readonly transport: Pick<
     PeerTransport,
-    "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "connectedSinceMs"
+    "sendSnapshot" | "snapshotForm" | "snapshotCoding" | "answersSinceMs"
   >;
   /** Wired after this. */
   readonly consensus: () => Consensus;
@@ -72,7 +72,7 @@ export class SnapshotExchange {
     this.#bound = new RecordBound(options.member.logger);
     this.#retries = new SnapshotRetries({
       clock: options.member.clock,
-      connectedSinceMs: (id) => options.transport.connectedSinceMs(id),
+      answersSinceMs: (id) => options.transport.answersSinceMs(id),
       onDue: (id) => this.#tellRaft(id, false),
     });
   }

@@ -7,10 +7,10 @@ const SECOND_MS = 1_000;
 
 function sender() {
   const clock = new SimulatedClock();
-  const state = { connectedSinceMs: undefined as number | undefined, due: 0 };
+  const state = { answersSinceMs: undefined as number | undefined, due: 0 };
   const retries = new SnapshotRetries({
     clock,
-    connectedSinceMs: () => state.connectedSinceMs,
+    answersSinceMs: () => state.answersSinceMs,
     onDue: () => void state.due++,
   });
   const fail = (seconds: number): void => {
@@ -45,23 +45,23 @@ test("a snapshot that arrives ends the series, and so does a long time without o
 });
 
 test.each([
-  { how: "it was cut off", connectedSinceMs: undefined },
-  { how: "it refused the store", connectedSinceMs: 0 },
-])("a member that has started again after $how does not wait", ({ connectedSinceMs }) => {
+  { how: "it was cut off", answersSinceMs: undefined },
+  { how: "it refused the store", answersSinceMs: 0 },
+])("a member that has started again after $how does not wait", ({ answersSinceMs }) => {
   const { state, clock, fail } = sender();
-  state.connectedSinceMs = connectedSinceMs;
+  state.answersSinceMs = answersSinceMs;
   for (const seconds of [60, 60]) fail(seconds);
-  state.connectedSinceMs = undefined;
+  state.answersSinceMs = undefined;
   clock.advance(10 * SECOND_MS);
   expect(state.due).toBe(1);
-  state.connectedSinceMs = clock.nowMs();
+  state.answersSinceMs = clock.nowMs();
   clock.advance(SECOND_MS);
   expect(state.due).toBe(2);
 });
 
 test("one that is in touch all along waits, as when the leader failed before it sent anything", () => {
   const { state, pauseAfter } = sender();
-  state.connectedSinceMs = 0;
+  state.answersSinceMs = 0;
   expect([5, 5].map(pauseAfter)).toEqual([0, 5]);
 });
 

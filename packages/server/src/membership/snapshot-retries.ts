@@ -2,8 +2,8 @@ import type { Clock, MemberId, Timer } from "@kvorum/base";
 
 export interface SnapshotRetriesOptions {
   readonly clock: Clock;
-  /** When the present connection to the member began; undefined while there is none. */
-  readonly connectedSinceMs: (id: MemberId) => number | undefined;
+  /** Since when the member has been reachable; undefined while it is not. */
+  readonly answersSinceMs: (id: MemberId) => number | undefined;
   /** The member may be sent its next snapshot. */
   readonly onDue: (id: MemberId) => void;
 }
@@ -28,7 +28,7 @@ interface Series {
  *
  * The first failure is retried at once. After that, the pause is the duration of the failed try
  * times the number of earlier failures, so tries take an ever smaller share of the time. The pause
- * ends early when the member connects anew, as after a restart.
+ * ends early when the member is reachable again, as after a restart.
  */
 export class SnapshotRetries {
   readonly #options: SnapshotRetriesOptions;
@@ -58,7 +58,7 @@ export class SnapshotRetries {
 
   /** @returns the milliseconds after which `onDue` is called at the latest */
   failed(id: MemberId): number {
-    const { clock, connectedSinceMs, onDue } = this.#options;
+    const { clock, answersSinceMs, onDue } = this.#options;
     const series = this.#series.get(id);
     if (series === undefined) {
       onDue(id);
@@ -66,11 +66,11 @@ export class SnapshotRetries {
     }
     const pauseMs = Math.min(PAUSE_MS_MAX, series.failures++ * (clock.nowMs() - series.sinceMs));
     const dueMs = clock.nowMs() + pauseMs;
-    const failedConnectionMs = connectedSinceMs(id);
+    const failedSinceMs = answersSinceMs(id);
     const look = (): void => {
       const leftMs = dueMs - clock.nowMs();
-      const connectionMs = connectedSinceMs(id);
-      const isBack = connectionMs !== undefined && connectionMs !== failedConnectionMs;
+      const sinceMs = answersSinceMs(id);
+      const isBack = sinceMs !== undefined && sinceMs !== failedSinceMs;
       if (leftMs > 0 && !isBack) {
         series.pause = clock.after(Math.min(leftMs, LOOK_MS), look);
         return;

@@ -240,6 +240,11 @@ export class PeerTransport {
     return this.#peers.get(id)?.status.activeSinceMs;
   }
 
+  /** Since when `id` has been reachable, even if it refuses requests. A restart changes it. */
+  answersSinceMs(id: MemberId): number | undefined {
+    return this.#peers.get(id)?.status.answersSinceMs;
+  }
+
   stat(): PeerTransportStat {
     const peers = [...this.#peers.values()].map((peer) => ({
       id: peer.id,

@@ -23,6 +23,7 @@ interface Attempt {
   readonly request: ClientRequest;
   lastByteMs: number;
   isOver: boolean;
+  isAnswered: boolean;
   isEstablished: boolean;
 }
 
@@ -94,7 +95,14 @@ export class StreamReader {
       return;
     }
     const lastByteMs = this.#lastDialMs;
-    const attempt = { url, request, lastByteMs, isOver: false, isEstablished: false };
+    const attempt = {
+      url,
+      request,
+      lastByteMs,
+      isOver: false,
+      isAnswered: false,
+      isEstablished: false,
+    };
     this.#attempt = attempt;
     request.once("response", (response) => this.#onResponse(attempt, response));
     request.on("error", (error) => this.#finish(attempt, messageOf(error)));
@@ -105,6 +113,8 @@ export class StreamReader {
   #onResponse(attempt: Attempt, response: IncomingMessage): void {
     response.on("error", (error) => this.#finish(attempt, messageOf(error)));
     if (attempt.isOver) return;
+    attempt.isAnswered = true;
+    this.#options.status.answersSinceMs ??= this.#options.clock.nowMs();
     if (!hasKnownStreams(headerOf(response.headers, "x-server-version"))) {
       this.#finish(attempt, "unsupported stream type");
     } else if (response.statusCode === 200) {
@@ -178,6 +188,8 @@ export class StreamReader {
     attempt.request.destroy();
     this.#attempt = undefined;
     if (this.#isStopped) return;
+    const isRefused = attempt.isAnswered && !attempt.isEstablished;
+    if (!isRefused) this.#options.status.answersSinceMs = undefined;
     if (attempt.isEstablished) this.#lose(reason);
     else this.#failDial(attempt.url, reason);
     this.#scheduleRedial();

@@ -1,0 +1,22 @@
+import { MessageType } from "@kvorum/raft";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { messageOf } from "./testing/messages.js";
+import { TestCluster } from "./testing/test-cluster.js";
+
+test("a joining member, which refuses streams, counts as reachable until it is gone", async () => {
+  const cluster = new TestCluster();
+  onTestFinished(() => cluster.stop());
+  const { transport, log } = await cluster.start({ id: 1n });
+  const joining = await cluster.start({ id: 2n });
+  transport.addPeer(2n, [joining.url]);
+  await expect.poll(() => transport.answersSinceMs(2n)).toBeDefined();
+  const sinceMs = transport.answersSinceMs(2n);
+  await vi.waitFor(() => {
+    transport.send([messageOf({ type: MessageType.Heartbeat, from: 1n, to: 2n, term: 3 })]);
+    const losses = log.filter(({ message }) => message.startsWith("peer became inactive"));
+    expect(losses.length).toBeGreaterThan(1);
+  }, 10_000);
+  expect(transport.answersSinceMs(2n)).toBe(sinceMs);
+  joining.listener.close();
+  await expect.poll(() => transport.answersSinceMs(2n), { timeout: 10_000 }).toBeUndefined();
+});
