@@ -70,7 +70,10 @@ interface Call {
    * failed the call: its client sent a bad message, or reads too slowly.
    */
   readonly cancelled: boolean;
-  /** Called once when `cancelled` becomes true. That never happens after the handler ended the call. */
+  /**
+   * Called once when `cancelled` becomes true, which never happens after the handler has ended the call.
+   * A host that fails a call from outside, as at a stop, calls it too.
+   */
   onCancel: (() => void) | undefined;
   /** Free for interceptors and handlers, for example a start time. */
   startMs: number;

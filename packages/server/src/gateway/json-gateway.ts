@@ -89,6 +89,8 @@ export class JsonGateway {
   }
 
   #call(route: Route, request: PageRequest, response: PageResponse): void {
+    // The page's host waits for a member before it passes a request on.
+    if (response.destroyed) return;
     const timeout = request.headers["grpc-timeout"]?.toString();
     const timeoutMs = readTimeoutMs(timeout);
     if (timeoutMs === undefined) {

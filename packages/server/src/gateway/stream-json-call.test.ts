@@ -201,14 +201,14 @@ describe("a call of streams", () => {
   });
 
   it("fails when its client goes on sending to a handler that has paused", async () => {
-    let cancels = 0;
+    const cancels: boolean[] = [];
     const stream: Open = (call) => {
-      call.onCancel = () => cancels++;
+      call.onCancel = () => cancels.push(call.cancelled);
       call.pause();
     };
     await serve({ [WATCH]: { stream } }, { limits: { streamWaitingBytesMax: 10_000 } });
     const answer = await ask("/v3/watch", "{}".repeat(1_000));
     expect(answer.body).toMatch(/"code":8,"message":"too many messages wait for the server/);
-    expect(cancels).toBe(1);
+    expect(cancels).toEqual([true]);
   });
 });

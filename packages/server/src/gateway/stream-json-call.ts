@@ -183,8 +183,8 @@ export class StreamJsonCall implements StreamCall {
   }
 
   #overflow(message: string): void {
-    this.fail(Status.RESOURCE_EXHAUSTED, message);
-    this.onCancel?.();
+    const code = Status.RESOURCE_EXHAUSTED;
+    if (this.callEnd.cancel(code)) this.#endWith({ code, message });
   }
 
   #deliver(): void {

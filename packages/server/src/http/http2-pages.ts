@@ -32,6 +32,10 @@ class Http2Response implements PageResponse {
     this.#clock = clock;
   }
 
+  get destroyed(): boolean {
+    return this.#exchange.cancelled;
+  }
+
   get writableLength(): number {
     return this.#exchange.queuedBytes;
   }

@@ -24,6 +24,8 @@ export interface PageRequest {
 /** What the pages do with a response; Node's ServerResponse is one. */
 export interface PageResponse {
   readonly headersSent: boolean;
+  /** Its client has gone. Look at this after any wait: a "close" listener added too late is never called. */
+  readonly destroyed: boolean;
   /** Bytes that were written and are not with the system yet. */
   readonly writableLength: number;
   /** Over HTTP/1.1, while it is this response's turn. */

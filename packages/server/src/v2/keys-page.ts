@@ -51,6 +51,7 @@ export class KeysPage {
       request = await this.#read(exchange);
       if (access.standing().isAuthEnabled) throw new V2Error(110, "Insufficient credentials");
       await replica.loaded();
+      if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
       else this.#answer(exchange, request, await this.#do(request, giveUp));
     } catch (error) {

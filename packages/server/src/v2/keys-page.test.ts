@@ -1,0 +1,28 @@
+import { SimulatedClock } from "@kvorum/base";
+import type { Http2Exchange } from "@kvorum/grpc";
+import { expect, test, vi } from "vitest";
+import { createHttp2Pages } from "../http/http2-pages.js";
+import { KeysPage, type KeysPageOptions } from "./keys-page.js";
+
+test.each([true, false])("a watch begins only if its client is still there: %s", async (stays) => {
+  const path = "/v2/keys/a";
+  const exchange = {
+    ...{ method: "GET", path, headers: new Map(), body: Buffer.alloc(0), peer: {} },
+    ...{ cancelled: false, begin: () => {}, write: () => true },
+  };
+  const watch = vi.fn();
+  const loaded = async () => {
+    exchange.cancelled = !stays;
+  };
+  const page = new KeysPage({
+    access: { clusterId: "1", standing: () => ({}) },
+    replica: { loaded, basis: { index: 1, nowMs: 0 }, watchers: { watch } },
+  } as unknown as KeysPageOptions);
+  await new Promise((resolve) => {
+    const handle = createHttp2Pages((request, response) => {
+      resolve(page.serve({ request, response, method: "GET", path, query: "wait=true" }));
+    }, new SimulatedClock());
+    handle(exchange as unknown as Http2Exchange);
+  });
+  expect(watch).toHaveBeenCalledTimes(stays ? 1 : 0);
+});
