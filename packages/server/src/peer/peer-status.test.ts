@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { MessageType } from "@kvorum/raft";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { messageOf } from "./testing/messages.js";
@@ -19,4 +22,22 @@ test("a joining member, which refuses streams, counts as reachable until it is g
   expect(transport.answersSinceMs(2n)).toBe(sinceMs);
   joining.listener.close();
   await expect.poll(() => transport.answersSinceMs(2n), { timeout: 10_000 }).toBeUndefined();
+});
+
+test("a proxy that answers for a member that is down does not make it reachable", async () => {
+  let refusals = 0;
+  const proxy = createServer((request, response) => {
+    if (request.url?.startsWith("/raft/stream/")) refusals++;
+    response.writeHead(502).end();
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const cluster = new TestCluster();
+  onTestFinished(async () => {
+    await cluster.stop();
+    proxy.close();
+  });
+  const { transport } = await cluster.start({ id: 1n });
+  transport.addPeer(2n, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
+  await expect.poll(() => refusals, { timeout: 10_000 }).toBeGreaterThan(4);
+  expect(transport.answersSinceMs(2n)).toBeUndefined();
 });

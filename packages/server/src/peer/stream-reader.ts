@@ -113,15 +113,15 @@ export class StreamReader {
   #onResponse(attempt: Attempt, response: IncomingMessage): void {
     response.on("error", (error) => this.#finish(attempt, messageOf(error)));
     if (attempt.isOver) return;
-    attempt.isAnswered = true;
-    this.#options.status.answersSinceMs ??= this.#options.clock.nowMs();
+    // The answer of a proxy whose member is down has no version, either.
     if (!hasKnownStreams(headerOf(response.headers, "x-server-version"))) {
       this.#finish(attempt, "unsupported stream type");
-    } else if (response.statusCode === 200) {
-      this.#read(attempt, response);
-    } else {
-      void this.#takeRefusal(attempt, response);
+      return;
     }
+    attempt.isAnswered = true;
+    this.#options.status.answersSinceMs ??= this.#options.clock.nowMs();
+    if (response.statusCode === 200) this.#read(attempt, response);
+    else void this.#takeRefusal(attempt, response);
   }
 
   #read(attempt: Attempt, response: IncomingMessage): void {
