@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { loadEngine } from "./load-engine.js";
 import type { Backend, Engine } from "./port.js";
@@ -16,9 +16,11 @@ const WHOLE = KEYS.join("");
 const put = (store: Backend, key: string) =>
   store.commit([{ bucket: "meta", key: Buffer.from(key), value: Buffer.alloc(5_000, key) }]);
 
+/** Without the links of leveldb's background check, which may go at any moment. */
 function copyOf(directory: string): string {
   const copy = fs.mkdtempSync(join(parent, "copy-"));
-  fs.cpSync(directory, copy, { recursive: true });
+  const filter = (path: string) => !basename(path).startsWith("unverified-");
+  fs.cpSync(directory, copy, { recursive: true, filter });
   return copy;
 }
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { GatheredRead } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { revisionKeyMain } from "./revision-key.js";
-import { type OpenedStore, openStore } from "./testing/open-store.js";
+import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
 const KEYS = 600;
@@ -19,7 +19,7 @@ beforeEach(async () => {
   const filling = await openStore();
   for (let i = 0; i < KEYS; i++) filling.store.put(putOf(keyOf(i), "value"));
   await filling.close();
-  opened = await openStore({ disk: filling.disk });
+  opened = await openStore({ ...UNTIMED, disk: filling.disk });
   const { backend } = opened;
   const numberOf = (key: Uint8Array) => revisionKeyMain(key) - 2;
   const get = backend.get.bind(backend);
