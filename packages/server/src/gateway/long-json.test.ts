@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
-import { Status, type UnaryCall } from "@kvorum/grpc";
-import { afterEach, expect, test } from "vitest";
+import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
+import { afterEach, expect, test, vi } from "vitest";
 import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
 
 afterEach(stopServing);
@@ -50,10 +50,25 @@ test.each([false, true])("reads lack room until it is done or given up (%s)", as
   expect([room.isShort, ended]).toEqual([false, [[RANGE, givesUp ? Status.CANCELLED : Status.OK]]]);
 });
 
-test("a long answer that is no message fails its call", async () => {
+const refused = { status: 500, body: expect.stringContaining("no valid") };
+
+test.each([50, -3])("an answer that is cut at %i fails its call", async (end) => {
   const { call, answer } = await held();
-  call.respond(longRange().subarray(0, -3));
-  expect(await answer).toMatchObject({ status: 500, body: expect.stringContaining("no valid") });
+  call.respond(longRange().subarray(0, end));
+  expect(await answer).toMatchObject(refused);
+});
+
+test.each([50, -3])("a stream's message that is cut at %i cancels its handler", async (end) => {
+  const events = kvs.map((kv) => ({ kv }));
+  const message = WatchResponse.encode(WatchResponse.fromPartial({ events })).finish();
+  const onCancel = vi.fn();
+  const stream = (call: StreamCall) => {
+    call.onCancel = onCancel;
+    call.write(message.subarray(0, end));
+  };
+  await serve({ [WATCH]: { stream } }, { limits });
+  expect(await ask("/v3/watch", "{}")).toMatchObject(refused);
+  expect(onCancel).toHaveBeenCalledOnce();
 });
 
 test("a stream keeps its order, goes on behind a line above its bound, and ends behind the last", async () => {

@@ -1,7 +1,8 @@
-import { type JsonMethod, messageToJsonPieces, WireError } from "@kvorum/api";
+import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
 import { type Clock, Fifo } from "@kvorum/base";
-import { type ConnectionRoom, Status, type StatusCode } from "@kvorum/grpc";
+import type { ConnectionRoom } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
+import { malformedAnswer, type Refusal } from "./refusal.js";
 
 /** A message that is to become JSON. */
 export interface LongMessage {
@@ -10,7 +11,7 @@ export interface LongMessage {
   readonly message: Uint8Array;
   readonly call: {
     readonly callEnd: { readonly isOver: boolean };
-    fail(code: StatusCode, message: string): void;
+    abort(refusal: Refusal): void;
   };
   /** Not called when the call has ended meanwhile. */
   readonly onMade: (pieces: readonly Buffer[]) => void;
@@ -83,9 +84,7 @@ function addPiece({ call, texts, pieces }: Job): boolean {
     if (!done && value !== "") pieces.push(Buffer.from(value));
     return !done;
   } catch (error) {
-    // The web UI relays messages from other servers, which may be malformed.
-    if (!(error instanceof WireError)) throw error;
-    call.fail(Status.INTERNAL, `the answer is no valid message: ${error.message}`);
+    call.abort(malformedAnswer(error));
     return false;
   }
 }

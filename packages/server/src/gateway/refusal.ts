@@ -1,4 +1,4 @@
-import { ApiError, JsonError } from "@kvorum/api";
+import { ApiError, JsonError, WireError } from "@kvorum/api";
 import { Status, type StatusCode } from "@kvorum/grpc";
 
 /** Why a call is not made, or how it ended: a gRPC status. */
@@ -18,6 +18,15 @@ export function refusalOf(error: unknown): Refusal {
     return { code: error.code as StatusCode, message: error.message };
   }
   throw error;
+}
+
+/**
+ * The status for an answer that can't be converted to JSON: the web UI relays messages from other
+ * servers, which may be malformed. Rethrows any other error.
+ */
+export function malformedAnswer(error: unknown): Refusal {
+  if (!(error instanceof WireError)) throw error;
+  return { code: Status.INTERNAL, message: `the answer is no valid message: ${error.message}` };
 }
 
 /** Source: google.rpc.Code, https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */

@@ -1,4 +1,3 @@
-import { messageToJson } from "@kvorum/api";
 import { Fifo } from "@kvorum/base";
 import {
   type MessagePart,
@@ -14,6 +13,7 @@ import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.js";
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
+import { shortJson } from "./short-json.js";
 
 /** What a message that waits takes beside its bytes, about. */
 const MESSAGE_OVERHEAD_BYTES = 128;
@@ -107,7 +107,8 @@ export class StreamJsonCall implements StreamCall {
     traffic.sentBytes += message.length;
     const { output } = route.json;
     if (message.length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
-      return this.#send(`{"result":${messageToJson(output, message)}}\n`);
+      const json = shortJson(output, message, this);
+      return json !== undefined && this.#send(`{"result":${json}}\n`);
     }
     const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
@@ -166,6 +167,11 @@ export class StreamJsonCall implements StreamCall {
     if (this.callEnd.finish(code)) this.#endWith({ code, message });
   }
 
+  /** Like `fail`, but also notifies the handler. */
+  abort(refusal: Refusal): void {
+    if (this.callEnd.cancel(refusal.code)) this.#endWith(refusal);
+  }
+
   #sendLate(json: readonly Buffer[], bytes: number): void {
     this.#unsentBytes -= bytes;
     const mayGoOn = this.#send(Buffer.concat([LINE_START, ...json, LINE_END]));
@@ -183,8 +189,7 @@ export class StreamJsonCall implements StreamCall {
   }
 
   #overflow(message: string): void {
-    const code = Status.RESOURCE_EXHAUSTED;
-    if (this.callEnd.cancel(code)) this.#endWith({ code, message });
+    this.abort({ code: Status.RESOURCE_EXHAUSTED, message });
   }
 
   #deliver(): void {

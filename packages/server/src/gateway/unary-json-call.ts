@@ -1,4 +1,3 @@
-import { messageToJson } from "@kvorum/api";
 import {
   type MessagePart,
   type Metadata,
@@ -13,6 +12,7 @@ import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, tooLongText } from "./message-parts.js";
 import type { Refusal } from "./refusal.js";
 import { respondJson, respondRefusal } from "./reply.js";
+import { shortJson } from "./short-json.js";
 
 /** A unary call whose answer becomes the JSON body of a response. */
 export class UnaryJsonCall implements UnaryCall {
@@ -48,8 +48,12 @@ export class UnaryJsonCall implements UnaryCall {
     // The handler is done, whatever becomes of the call.
     this.onCancel = undefined;
     const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
-    if (message.length <= limits.jsonPieceBytes) onMade([messageToJson(output, message)]);
-    else longJson.add({ output, message, call: this, onMade });
+    if (message.length > limits.jsonPieceBytes) {
+      longJson.add({ output, message, call: this, onMade });
+      return;
+    }
+    const json = shortJson(output, message, this);
+    if (json !== undefined) onMade([json]);
   }
 
   respondParts(parts: readonly MessagePart[]): void {
@@ -68,6 +72,10 @@ export class UnaryJsonCall implements UnaryCall {
 
   fail(code: StatusCode, message: string): void {
     if (this.callEnd.finish(code)) respondRefusal(this.#context.response, { code, message });
+  }
+
+  abort({ code, message }: Refusal): void {
+    this.fail(code, message);
   }
 
   refusesReply(length: number): boolean {

@@ -1,0 +1,16 @@
+import { type JsonMethod, messageToJson } from "@kvorum/api";
+import { malformedAnswer, type Refusal } from "./refusal.js";
+
+/** @returns undefined if the message is malformed; its call has then been aborted */
+export function shortJson(
+  output: JsonMethod["output"],
+  message: Uint8Array,
+  call: { abort(refusal: Refusal): void },
+): string | undefined {
+  try {
+    return messageToJson(output, message);
+  } catch (error) {
+    call.abort(malformedAnswer(error));
+    return undefined;
+  }
+}
