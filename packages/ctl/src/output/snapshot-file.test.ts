@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { claimFile } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { writeSnapshotFile } from "./snapshot-file.js";
@@ -41,4 +42,22 @@ test("a file that has taken its place does not become the backup", async () => {
   });
   await expect(saving).rejects.toThrow("another process has replaced");
   expect(readFileSync(path, "utf8")).toBe("older");
+});
+
+test("a save that loses its new file to another one closes it", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const { open } = nodeFileSystem;
+  const opening = vi.spyOn(nodeFileSystem, "open");
+  onTestFinished(() => opening.mockRestore());
+  let closing: unknown;
+  opening.mockImplementationOnce(async (path, mode) => {
+    const file = await open(path, mode);
+    closing = vi.spyOn(file, "close");
+    onTestFinished(claimFile(path)!);
+    return file;
+  });
+  const saving = writeSnapshotFile(join(directory, "backup.db"), async function* () {});
+  await expect(saving).rejects.toThrow("another process is saving to");
+  expect(closing).toHaveBeenCalledOnce();
 });

@@ -60,7 +60,12 @@ async function createPartial(partial: string): Promise<{ file: File; release: ()
     const why = `open ${partial}: ${systemText(cause)}`;
     throw new CtlError("interrupted", `could not open ${partial} (${why})`, { cause });
   });
-  return { file, release: claim() };
+  try {
+    return { file, release: claim() };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
 }
 
 async function writePartial(
