@@ -1,4 +1,5 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
+export { checkOptions, type OptionKinds, warnOfMisuse } from "./node/check-options.js";
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";

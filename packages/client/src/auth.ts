@@ -1,7 +1,15 @@
 import { authpb, etcdserverpb } from "@kvorum/api";
-import type { CallOptions } from "./client-options.js";
+import { checkOptions } from "@kvorum/base/node";
+import { CALL_KINDS, type CallOptions } from "./client-options.js";
 import { method } from "./method.js";
-import { type Bytes, type KeyRange, keyRange } from "./ops.js";
+import {
+  type Bytes,
+  type KeyRange,
+  keyRange,
+  RANGE_KINDS,
+  strictKeyRange,
+  wrongType,
+} from "./ops.js";
 import {
   type AuthResponse,
   type AuthStatusResponse,
@@ -75,7 +83,10 @@ export class Auth {
     password: string | undefined,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
+    checkOptions("userAdd", options, CALL_KINDS);
+    requireText("a user's name", name);
     const noPassword = password === undefined;
+    if (!noPassword) requireText("a password", password);
     const request = { name, password: password ?? "", options: { noPassword }, hashedPassword: "" };
     return received(await this.#transport.unary(USER_ADD, request, "write", options));
   }
@@ -99,6 +110,7 @@ export class Auth {
     password: string,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
+    requireText("a password", password);
     const request = { name, password, hashedPassword: "" };
     return received(await this.#transport.unary(USER_CHANGE_PASSWORD, request, "write", options));
   }
@@ -121,6 +133,7 @@ export class Auth {
   }
 
   async roleAdd(name: string, options: CallOptions = {}): Promise<AuthResponse> {
+    requireText("a role's name", name);
     return received(await this.#transport.unary(ROLE_ADD, { name }, "write", options));
   }
 
@@ -145,7 +158,8 @@ export class Auth {
     options: CallOptions = {},
   ): Promise<AuthResponse> {
     const permType = PERMISSION_TYPES[permission.access];
-    const perm = { permType, ...keyRange(permission.key, permission) };
+    checkOptions("a permission", permission, { access: "other", key: "other", ...RANGE_KINDS });
+    const perm = { permType, ...strictKeyRange("grant", permission.key, permission) };
     const request = { name, perm };
     return received(await this.#transport.unary(ROLE_GRANT_PERMISSION, request, "write", options));
   }
@@ -159,4 +173,10 @@ export class Auth {
     const request = { role, ...keyRange(permission.key, permission) };
     return received(await this.#transport.unary(ROLE_REVOKE_PERMISSION, request, "write", options));
   }
+}
+
+/** The encoder makes a text of anything, so a variable that is not set would become a password. */
+function requireText(what: string, value: unknown): void {
+  const isText = !["object", "undefined", "function"].includes(typeof value);
+  if (!isText && !Buffer.isBuffer(value)) throw wrongType(what, value, "a text");
 }

@@ -26,7 +26,10 @@ export class Authenticator {
   #fetched: { readonly token: string | undefined } | undefined;
 
   constructor(auth: AuthOptions | undefined) {
-    this.#auth = auth;
+    // A program may fill in all three from variables, of which some are not set.
+    const { username, password = "", token } = Object(auth);
+    const hasUnsetToken = username !== undefined && token === undefined && "token" in Object(auth);
+    this.#auth = hasUnsetToken ? { username, password } : auth;
   }
 
   /**

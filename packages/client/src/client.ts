@@ -1,5 +1,12 @@
+import { checkOptions } from "@kvorum/base/node";
 import { Auth } from "./auth.js";
-import type { CallOptions, ClientOptions } from "./client-options.js";
+import {
+  AUTH_KINDS,
+  type CallOptions,
+  CLIENT_KINDS,
+  type ClientOptions,
+  TLS_KINDS,
+} from "./client-options.js";
 import { Cluster } from "./cluster.js";
 import type { Election } from "./election.js";
 import { ALL_KEYS } from "./key-prefix.js";
@@ -37,6 +44,9 @@ export class Client {
 
   /** @throws ClientError "OPTIONS" */
   constructor(options: ClientOptions) {
+    checkOptions("new Client", options, CLIENT_KINDS);
+    checkOptions("the client's tls", options.tls, TLS_KINDS);
+    checkOptions("the client's auth", options.auth, AUTH_KINDS);
     this.endpoints = options.endpoints;
     this.#transport = new Transport(options);
     this.#hub = new WatchHubs(this.#transport);

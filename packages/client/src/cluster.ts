@@ -1,7 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { isPeerUrl } from "@kvorum/base";
+import { checkOptions } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
-import type { CallOptions } from "./client-options.js";
+import { CALL_KINDS, type CallOptions } from "./client-options.js";
 import { method } from "./method.js";
 import {
   type MemberAddResponse,
@@ -32,6 +33,7 @@ export class Cluster {
   async memberList(
     options: { readonly serializable?: boolean } & CallOptions = {},
   ): Promise<MemberListResponse> {
+    checkOptions("memberList", options, { serializable: "switch", ...CALL_KINDS });
     const request = { linearizable: !(options.serializable ?? false) };
     return received(await this.#transport.unary(MEMBER_LIST, request, "read", options));
   }
@@ -40,6 +42,11 @@ export class Cluster {
     peerUrls: readonly string[],
     options: { readonly isLearner?: boolean } & CallOptions = {},
   ): Promise<MemberAddResponse> {
+    // kvorumctl's word for it. Ignored, it would add a voter, which may cost the cluster its quorum.
+    if ("learner" in Object(options) && options.isLearner === undefined) {
+      throw new ClientError("OPTIONS", "memberAdd has no option learner: write isLearner");
+    }
+    checkOptions("memberAdd", options, { isLearner: "switch", ...CALL_KINDS });
     const request = { peerURLs: [...peerUrls], isLearner: options.isLearner ?? false };
     return received(await this.#transport.unary(MEMBER_ADD, request, "write", options));
   }

@@ -12,12 +12,18 @@ export function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): Ch
   if (!isTls) return ChannelCredentials.createInsecure();
   const [ca, key, cert] = [pemOf(tls, "ca"), pemOf(tls, "key"), pemOf(tls, "cert")];
   try {
-    const rejectUnauthorized = !(tls?.insecureSkipVerify ?? false);
+    const rejectUnauthorized = !skipsVerification(tls);
     return namingNoAddress(ChannelCredentials.createSsl(ca, key, cert, { rejectUnauthorized }));
   } catch (cause) {
     const reason = messageOf(cause);
     throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
   }
+}
+
+/** From an environment variable the option comes as a text, and "false" is truthy. */
+function skipsVerification(tls: TlsOptions | undefined): boolean {
+  const given = tls?.insecureSkipVerify;
+  return Boolean(given) && !/^(false|0|no|off)$/i.test(String(given));
 }
 
 /**

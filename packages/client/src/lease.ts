@@ -1,10 +1,12 @@
 import { etcdserverpb } from "@kvorum/api";
+import { checkOptions, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError, canceledError } from "./client-error.js";
-import type { CallOptions } from "./client-options.js";
+import { CALL_KINDS, type CallOptions } from "./client-options.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { LeaseKeepAlive } from "./lease-keep-alive.js";
 import type { KeepListener, LeaseKeeper } from "./lease-keeper.js";
 import { method } from "./method.js";
+import { milliseconds } from "./milliseconds.js";
 import {
   type LeaseGrantResponse,
   type LeaseKeepAliveResponse,
@@ -40,6 +42,7 @@ export class Lease {
     ttlSeconds: number,
     options: { readonly id?: bigint } & CallOptions = {},
   ): Promise<LeaseGrantResponse> {
+    checkOptions("grant", options, { id: "other", ...CALL_KINDS });
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
     // A spare lease whose id nobody knows has no keys, and runs out.
     const safety = request.ID === 0n ? "read" : "write";
@@ -56,6 +59,7 @@ export class Lease {
     id: bigint,
     options: { readonly keys?: boolean } & CallOptions = {},
   ): Promise<LeaseTimeToLiveResponse> {
+    checkOptions("timeToLive", options, { keys: "switch", ...CALL_KINDS });
     const request = { ID: id, keys: options.keys ?? false };
     const response = received(await this.#transport.unary(TIME_TO_LIVE, request, "read", options));
     const own = response.keys.filter((key) => this.#keys.has(key));
@@ -72,8 +76,9 @@ export class Lease {
    *   lease counts as lost
    */
   keepAlive(id: bigint, options: { readonly ttlSeconds?: number } = {}): LeaseKeepAlive {
-    const { ttlSeconds = Number.POSITIVE_INFINITY } = options;
-    return new LeaseKeepAlive(this.#keeper, id, ttlSeconds * 1_000);
+    checkOptions("keepAlive", options, { ttlSeconds: "other" });
+    const leftMs = (options.ttlSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
+    return new LeaseKeepAlive(this.#keeper, renewedId(id), leftMs);
   }
 
   /**
@@ -84,18 +89,20 @@ export class Lease {
    */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
     const { clock } = this.#transport;
-    const { signal, timeoutMs } = options;
+    const { signal } = options;
+    const timeoutMs = milliseconds(options.timeoutMs);
     if (signal?.aborted) throw canceledError(signal.reason);
     const deadlineMs = timeoutMs === undefined ? undefined : clock.nowMs() + timeoutMs;
     let listener!: KeepListener;
     const renewed = new Promise<LeaseKeepAliveResponse>((resolve, reject) => {
       listener = { onResponse: resolve, onEnd: (error) => reject(error ?? leaseNotFound()) };
     });
-    this.#keeper.keep(id, listener);
+    const lease = renewedId(id);
+    this.#keeper.keep(lease, listener);
     try {
       return await unlessGivenUp(renewed, { signal, deadlineMs }, clock);
     } finally {
-      this.#keeper.release(id, listener);
+      this.#keeper.release(lease, listener);
     }
   }
 
@@ -103,6 +110,14 @@ export class Lease {
   close(): void {
     this.#keeper.close();
   }
+}
+
+/** Answers are matched by their bigint, so an id in another form would never get one. */
+function renewedId(id: bigint): bigint {
+  if (typeof id === "bigint") return id;
+  if (/^-?\d+$/.test(String(id))) return BigInt(String(id));
+  warnOfMisuse(`a lease id of the type ${typeof id} is not renewed: give the ID of its grant`);
+  return id;
 }
 
 /** What is said of a lease that has expired or was revoked. */

@@ -1,6 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { prefixEnd, utf8 } from "@kvorum/base";
+import { checkOptions, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
+import { CALL_KINDS, type CallOptions } from "./client-options.js";
 
 const { RangeRequest, PutRequest, DeleteRangeRequest } = etcdserverpb;
 const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;
@@ -17,6 +19,12 @@ export interface KeyRange {
   /** All keys greater than or equal to the given key. */
   readonly fromKey?: boolean | undefined;
 }
+
+export const RANGE_KINDS: OptionKinds<KeyRange> = {
+  prefix: "switch",
+  fromKey: "switch",
+  rangeEnd: "other",
+};
 
 export interface GetOptions extends KeyRange {
   /** Most keys to return; 0 means all. */
@@ -35,6 +43,22 @@ export interface GetOptions extends KeyRange {
   readonly maxCreateRevision?: number;
 }
 
+const GET_KINDS: OptionKinds<GetOptions & CallOptions> = {
+  ...RANGE_KINDS,
+  limit: "other",
+  revision: "other",
+  order: ["none", "ascend", "descend"],
+  sortBy: ["key", "version", "create", "mod", "value"],
+  serializable: "switch",
+  keysOnly: "switch",
+  countOnly: "switch",
+  minModRevision: "other",
+  maxModRevision: "other",
+  minCreateRevision: "other",
+  maxCreateRevision: "other",
+  ...CALL_KINDS,
+};
+
 export interface PutOptions {
   /** The lease to attach the key to; 0n for none. */
   readonly lease?: bigint;
@@ -46,10 +70,24 @@ export interface PutOptions {
   readonly ignoreLease?: boolean;
 }
 
+const PUT_KINDS: OptionKinds<PutOptions & CallOptions> = {
+  lease: "other",
+  prevKv: "switch",
+  ignoreValue: "switch",
+  ignoreLease: "switch",
+  ...CALL_KINDS,
+};
+
 export interface DeleteOptions extends KeyRange {
   /** Return the pairs that were deleted. */
   readonly prevKv?: boolean;
 }
+
+const DELETE_KINDS: OptionKinds<DeleteOptions & CallOptions> = {
+  ...RANGE_KINDS,
+  prevKv: "switch",
+  ...CALL_KINDS,
+};
 
 const ORDERS = {
   none: RangeRequest_SortOrder.NONE,
@@ -70,12 +108,20 @@ const EMPTY = Buffer.alloc(0);
 
 /**
  * Text as UTF-8; bytes as they are, not copied.
- * @throws ClientError for a text that has no UTF-8: replaced, two keys could become one
+ * @throws ClientError for anything else, since `[]` would pass for the empty key; and for a text
+ *   that has no UTF-8: replaced, two keys could become one
  */
 export function toBytes(value: Bytes): Uint8Array {
-  if (typeof value !== "string") return value;
+  if (ArrayBuffer.isView(value)) return value;
+  if (typeof value !== "string") throw wrongType("a key or value", value, "a text or a Buffer");
   if (!value.isWellFormed()) throw new ClientError("INVALID_ARGUMENT", HALF_PAIR);
   return utf8(value);
+}
+
+/** The error for an argument that the types forbid. */
+export function wrongType(what: string, given: unknown, wanted: string): ClientError {
+  const type = Object.prototype.toString.call(given).slice(8, -1);
+  return new ClientError("INVALID_ARGUMENT", `${what} is of the type ${type}: give ${wanted}`);
 }
 
 const HALF_PAIR =
@@ -86,14 +132,24 @@ const HALF_PAIR =
 export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
   const start = toBytes(key);
   const isOpen = range.fromKey === true || range.prefix === true;
-  if (!isOpen) {
-    return { key: start, rangeEnd: range.rangeEnd === undefined ? EMPTY : toBytes(range.rangeEnd) };
-  }
+  if (!isOpen) return { key: start, rangeEnd: toBytes(range.rangeEnd ?? EMPTY) };
   if (start.length === 0) return { key: ZERO, rangeEnd: ZERO };
   return { key: start, rangeEnd: range.prefix === true ? prefixEnd(start) : ZERO };
 }
 
+/**
+ * The same for a call that must not reach further than it was told.
+ * @throws ClientError "OPTIONS" if `prefix` or `fromKey` overrides `rangeEnd`
+ */
+export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyRange) {
+  const found = keyRange(key, range);
+  if (Buffer.compare(toBytes(range.rangeEnd ?? found.rangeEnd), found.rangeEnd) === 0) return found;
+  const text = `prefix and fromKey would ${verb} beyond rangeEnd: give one of them`;
+  throw new ClientError("OPTIONS", text);
+}
+
 export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
+  checkOptions("get", options, GET_KINDS);
   const ascendsByKey = options.order === "ascend" && (options.sortBy ?? "key") === "key";
   return RangeRequest.create({
     ...keyRange(key, options),
@@ -113,9 +169,13 @@ export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.Rang
 }
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcdserverpb.PutRequest {
+  checkOptions("put", options, PUT_KINDS);
+  if ((value === undefined || value === null) && !options.ignoreValue) {
+    warnOfMisuse(`put stores an empty value in place of ${value}: give a text or a Buffer`);
+  }
   return PutRequest.create({
     key: toBytes(key),
-    value: toBytes(value),
+    value: toBytes(value ?? EMPTY),
     lease: options.lease ?? 0n,
     prevKv: options.prevKv ?? false,
     ignoreValue: options.ignoreValue ?? false,
@@ -124,11 +184,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcds
 }
 
 export function deleteRequest(key: Bytes, options: DeleteOptions): etcdserverpb.DeleteRangeRequest {
-  if (options.rangeEnd !== undefined && (options.prefix === true || options.fromKey === true)) {
-    throw new ClientError(
-      "OPTIONS",
-      "prefix and fromKey would delete beyond rangeEnd: give one of them",
-    );
-  }
-  return DeleteRangeRequest.create({ ...keyRange(key, options), prevKv: options.prevKv ?? false });
+  checkOptions("delete", options, DELETE_KINDS);
+  const range = strictKeyRange("delete", key, options);
+  return DeleteRangeRequest.create({ ...range, prevKv: options.prevKv ?? false });
 }

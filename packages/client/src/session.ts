@@ -1,4 +1,4 @@
-import { nodeClock } from "@kvorum/base/node";
+import { checkOptions, nodeClock, type OptionKinds } from "@kvorum/base/node";
 import { asClientError } from "./client-error.js";
 import { despiteOverload } from "./despite-overload.js";
 import type { Kv } from "./kv.js";
@@ -18,6 +18,8 @@ export interface SessionOptions {
   /** Aborts the wait. Has no effect once the lock or leadership has been acquired. */
   readonly signal?: AbortSignal | undefined;
 }
+
+const SESSION_KINDS: OptionKinds<SessionOptions> = { ttlSeconds: "other", signal: "other" };
 
 /** The parts of a client that locks and elections are made of. */
 export interface RecipeClient {
@@ -61,9 +63,11 @@ export class Session {
    */
   static async use<Result>(
     client: RecipeClient,
-    { ttlSeconds, signal: given }: SessionOptions,
+    options: SessionOptions,
     use: (session: Session, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
+    checkOptions("a lock or campaign", options, SESSION_KINDS);
+    const { ttlSeconds, signal: given } = options;
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
     const granted = await despiteOverload(() => client.lease.grant(ttl, { signal: given }));
     const session = new Session(client, granted);

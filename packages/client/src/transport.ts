@@ -12,7 +12,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { Authenticator } from "./authenticator.js";
 import {
   asClientError,
-  ClientError,
+  type ClientError,
   canceledError,
   closedError,
   deadlineError,
@@ -25,6 +25,7 @@ import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
+import { milliseconds } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
 import { mayRetry, type Safety, whyLate } from "./retries.js";
 import { unlessGivenUp } from "./unless-given-up.js";
@@ -61,7 +62,7 @@ export class Transport {
     this.clock = options.clock ?? nodeClock;
     this.#connections = new Connections(options);
     this.#authenticator = new Authenticator(options.auth);
-    this.dialTimeoutMs = options.dialTimeoutMs ?? limits.dialTimeoutMs;
+    this.dialTimeoutMs = milliseconds(options.dialTimeoutMs) ?? limits.dialTimeoutMs;
     this.#requestTimeoutMs = options.requestTimeoutMs;
   }
 
@@ -251,9 +252,7 @@ export class Transport {
   #begin(options: RelayedOptions, wantsLeader = () => true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
-    const givenMs = options.timeoutMs ?? this.#requestTimeoutMs;
-    if (Number.isNaN(givenMs))
-      throw new ClientError("OPTIONS", "a time-out is NaN: give milliseconds");
+    const givenMs = milliseconds(options.timeoutMs ?? this.#requestTimeoutMs);
     const timeoutMs = givenMs !== undefined && givenMs > limits.timeoutMsMax ? Infinity : givenMs;
     const now = this.clock.nowMs();
     return {

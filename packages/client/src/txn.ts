@@ -1,4 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
+import { checkOptions, type OptionKinds } from "@kvorum/base/node";
+import { ClientError } from "./client-error.js";
 import {
   type Bytes,
   type DeleteOptions,
@@ -8,6 +10,7 @@ import {
   keyRange,
   type PutOptions,
   putRequest,
+  RANGE_KINDS,
   rangeRequest,
   toBytes,
 } from "./ops.js";
@@ -60,6 +63,8 @@ export interface Txn<
   readonly success?: Success;
   readonly failure?: Failure;
 }
+
+const TXN_KINDS: OptionKinds<Txn> = { compare: "other", success: "other", failure: "other" };
 
 /** The answers to a list of requests, each with its type. */
 export type Answers<Ops extends readonly Op[]> = {
@@ -115,8 +120,23 @@ export const compare = {
   },
 } as const;
 
-export function txnRequest({ compare = [], success = [], failure = [] }: Txn) {
+/** @throws ClientError "INVALID_ARGUMENT" if its conditions or all its requests would be lost */
+export function txnRequest(txn: Txn) {
+  const { compare = [], success = [], failure = [] } = txn;
+  if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
+  if (txn.success === undefined && txn.failure === undefined) refuseMisplaced(txn, "request");
+  checkOptions("a transaction", txn, TXN_KINDS);
   return { compare: [...compare], success: [...success], failure: [...failure] };
+}
+
+/** @param mark the field by which a condition or a request is known */
+function refuseMisplaced(txn: Txn, mark: "targetUnion" | "request"): void {
+  for (const [name, value] of Object.entries(txn)) {
+    if (name in TXN_KINDS || [value].flat()[0]?.[mark] === undefined) continue;
+    const wrong = Array.isArray(txn) ? "is no list" : `has no part ${JSON.stringify(name)}`;
+    const text = `a transaction ${wrong}: write { compare: […], success: […], failure: […] }`;
+    throw new ClientError("INVALID_ARGUMENT", text);
+  }
 }
 
 /** Whether the transaction changes nothing whichever way it goes, and so may be sent twice. */
@@ -142,6 +162,7 @@ function comparison(
   targetUnion: Comparison["targetUnion"],
   range: KeyRange,
 ): Comparison {
+  checkOptions("compare", range, RANGE_KINDS);
   return { result: SIGNS[sign], target, targetUnion, ...keyRange(key, range) };
 }
 

@@ -269,3 +269,17 @@ test("workers of node:cluster don't share a port", () => {
   writeFileSync(file, program);
   expect(run(file)).toBe("2\n");
 }, 30_000);
+
+test("an unknown option, and TLS that no URL uses, are warned of", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const options = { backend: "memory", dataDir: scratch(), flags: { "auto-tls": true } };
+  await (await startEmbedded({ ...options, listenClientUrl: "https://127.0.0.1:0" })).stop();
+  expect(warn).not.toHaveBeenCalled();
+  const misspelt = { ...options, listenClientUrls: "https://127.0.0.1:0" };
+  await (await startEmbedded(misspelt)).stop();
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([
+    expect.stringContaining('ignores the option "listenClientUrls"'),
+    expect.stringContaining("serves without TLS"),
+  ]);
+});

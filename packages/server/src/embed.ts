@@ -1,8 +1,9 @@
 import { resolve } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { checkOptions, nodeClock, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
+import type { ListenUrl } from "./config/listen-url.js";
 import { type ProgramOptions, readProgramOptions } from "./config/program-options.js";
 import { createLogger } from "./observe/logger.js";
 import { REMOVED } from "./serve/start-member.js";
@@ -26,6 +27,16 @@ export interface EmbedOptions extends ProgramOptions {
   readonly signal?: AbortSignal;
 }
 
+const OPTION_KINDS: OptionKinds<EmbedOptions> = {
+  dataDir: "other",
+  backend: "other",
+  listenClientUrl: "other",
+  flags: "other",
+  onLogLine: "other",
+  onFault: "other",
+  signal: "other",
+};
+
 /** An etcd-compatible server inside this process. */
 export interface EmbeddedServer {
   /** "host:port" for clients. */
@@ -42,8 +53,10 @@ export interface EmbeddedServer {
  *   and none is given
  */
 export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServer> {
+  checkOptions("startEmbedded", options, OPTION_KINDS);
   const { onLogLine, signal } = options;
   const { config, hasDataDir, commandLine } = readProgramOptions(options);
+  warnOfUnusedTls(config);
   const disk = hasDataDir ? undefined : await memoryDisk(config);
   const logger = createLogger({
     config: config.logging,
@@ -82,6 +95,17 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
   });
   const node = await started;
   return { endpoints: node.addresses, stop: () => node.stop() };
+}
+
+/** The log says the same, but by default nobody reads it. */
+function warnOfUnusedTls({ clientTls, listen }: Config): void {
+  const wantsTls =
+    clientTls.certFile !== undefined || clientTls.autoTls || clientTls.clientCertAuth;
+  const isSecure = ({ scheme }: ListenUrl) => scheme === "https" || scheme === "unixs";
+  if (!wantsTls || [...listen.clientUrls, ...listen.clientHttpUrls].some(isSecure)) return;
+  warnOfMisuse(
+    "startEmbedded serves without TLS despite its flags: give an https:// listenClientUrl",
+  );
 }
 
 /** An error here would break off a start or a stop, and leave a member that nobody can end. */

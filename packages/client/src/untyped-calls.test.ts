@@ -1,0 +1,142 @@
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
+import { Client } from "./client.js";
+import { credentials } from "./credentials.js";
+import { parseEndpoint } from "./endpoint.js";
+import { type FakeServer, headerAt, startFakeServer } from "./test-support.js";
+import { Transport } from "./transport.js";
+import { compare, op } from "./txn.js";
+
+/** Calls as a program without types makes them. */
+
+const header = headerAt(1);
+/** What the types forbid. */
+const untyped = (value: unknown) => value as never;
+
+let server: FakeServer;
+let client: Client;
+let warnings: string[];
+let logins: string[];
+
+beforeAll(async () => {
+  server = await startFakeServer({
+    range: (_, answer) => answer(null, { header, kvs: [], more: false, count: 0 }),
+    userAdd: (_, answer) => answer(null, { header }),
+    authenticate: ({ request }, answer) => {
+      logins.push(request.name);
+      answer(null, { header, token: "t" });
+    },
+    leaseKeepAlive: (call) => call.on("data", ({ ID }) => call.write({ header, ID, TTL: 60 })),
+  });
+  client = new Client({ endpoints: [server.endpoint] });
+});
+afterAll(() => {
+  client.close();
+  server.stop();
+});
+beforeEach(() => {
+  [warnings, logins] = [[], []];
+  vi.spyOn(process, "emitWarning").mockImplementation((text) => void warnings.push(`${text}`));
+});
+afterEach(() => vi.restoreAllMocks());
+
+const endpoints = ["127.0.0.1:1"];
+const signal = AbortSignal.abort();
+
+test.each<[string, () => unknown]>([
+  ['put ignores the option "ttl": it takes { lease,', () => op.put("k", "v", untyped({ ttl: 5 }))],
+  ["put ignores a bigint in place of its options", () => op.put("k", "v", untyped(7n))],
+  ["put stores an empty value in place of undefined", () => op.put("k", untyped(undefined))],
+  ['get ignores order: "desc"', () => op.get("k", untyped({ order: "desc" }))],
+  ["prefix of get is of the type string", () => op.get("k", untyped({ prefix: "true" }))],
+  ['delete ignores the option "limit"', () => op.delete("k", untyped({ limit: 1 }))],
+  ['compare ignores the option "end"', () => compare.version("k", "=", 0, untyped({ end: "l" }))],
+  ['ignores the option "undo"', () => op.txn(untyped({ success: [], undo: [op.get("k")] }))],
+  [
+    'watch ignores the option "revision"',
+    () => client.watch("k", untyped({ revision: 1, signal })),
+  ],
+  ['campaign ignores the option "ttl"', () => client.lock("k", untyped({ ttl: 5, signal }))],
+  ["campaign ignores an AbortSignal", () => client.lock("k", untyped(signal))],
+  ["defragment ignores a string", () => client.maintenance.defragment(untyped("a:1"))],
+  ["of the type object is not renewed", () => client.lease.keepAlive(untyped({ ID: 1n })).stop()],
+  ['Client ignores the option "ssl"', () => new Client(untyped({ endpoints, ssl: {} })).close()],
+  ['"servername"', () => new Client({ endpoints, tls: untyped({ servername: "a" }) }).close()],
+])("is warned of once: %s", async (text, call) => {
+  // What the server lacks is refused; the warning comes before that.
+  await Promise.allSettled([call(), call()]);
+  expect(warnings).toEqual([expect.stringContaining(text)]);
+});
+
+test("options that are known, or not set, are not warned of", async () => {
+  await client.kv.get(
+    "k",
+    untyped({ prefix: true, order: "descend", limit: null, ttl: undefined }),
+  );
+  op.put("k", untyped(undefined), { ignoreValue: true });
+  expect(warnings).toEqual([]);
+});
+
+const guard = [compare.version("k", "=", 0)];
+const work = [op.put("k", "v")];
+const wide = { access: "read", key: "a", rangeEnd: "b", fromKey: true } as const;
+
+test.each<[string, () => unknown]>([
+  ["a key or value is of the type Array", () => client.kv.delete(untyped([]), { prefix: true })],
+  ["a key or value is of the type Function", () => client.kv.put("k", untyped(Date.now))],
+  ["a key or value is of the type Array", () => client.lock(untyped(["k"]))],
+  ['no part "compares"', () => client.kv.txn(untyped({ compares: guard, success: work }))],
+  ['no part "yes"', () => client.kv.txn(untyped({ compare: guard, yes: work }))],
+  ["a transaction is no list", () => client.kv.txn(untyped(work))],
+  [
+    "password is of the type Undefined",
+    () => client.auth.userChangePassword("u", untyped(undefined)),
+  ],
+  ["password is of the type Null", () => client.auth.userAdd("u", untyped(null))],
+  ["password is of the type Object", () => client.auth.userAdd("u", untyped({ password: "p" }))],
+  ["name is of the type Undefined", () => client.auth.roleAdd(untyped(undefined))],
+  ["would grant beyond rangeEnd", () => client.auth.roleGrantPermission("r", wide)],
+  ["write isLearner", () => client.cluster.memberAdd(["http://a:1"], untyped({ learner: true }))],
+  ["a time-out is 5s", () => client.kv.get("k", untyped({ timeoutMs: "5s" }))],
+  ["a time-out is NaN", () => new Client({ endpoints, dialTimeoutMs: Number.NaN })],
+])("is refused: %s", async (text, call) => {
+  await expect(async () => call()).rejects.toThrow(text);
+});
+
+test("numbers that come as texts are read as numbers", async () => {
+  const transport = new Transport({ endpoints, dialTimeoutMs: untyped("1500") });
+  onTestFinished(() => transport.close());
+  expect(transport.dialTimeoutMs).toBe(1_500);
+  expect((await client.lease.keepAliveOnce(untyped("7"), untyped({ timeoutMs: "30000" }))).ID).toBe(
+    7n,
+  );
+});
+
+test("a keep-alive without a TTL lasts", async () => {
+  await using keeping = client.lease.keepAlive(8n, untyped({ ttlSeconds: null }));
+  expect((await keeping[Symbol.asyncIterator]().next()).value).toMatchObject({ ID: 8n });
+});
+
+test("a user logs in beside a token that is not set", async () => {
+  const auth = { username: "ann", password: "secret", token: undefined };
+  await using own = new Client({ endpoints: [server.endpoint], auth });
+  await own.authenticate();
+  expect(logins).toEqual(["ann"]);
+});
+
+test.each([
+  ["false", true],
+  ["0", true],
+  ["true", false],
+])("insecureSkipVerify %j verifies: %s", (given, rejectUnauthorized) => {
+  const made = credentials(parseEndpoint("https://a:1"), { insecureSkipVerify: untyped(given) });
+  expect(made).toMatchObject({ verifyOptions: { rejectUnauthorized } });
+});
