@@ -222,3 +222,26 @@ test("nothing is closed under a scan", async () => {
   await Promise.allSettled([scanning, opened.close(), store.close()]);
   expect(calls).toEqual(["scanned", "view", "store"]);
 });
+
+test.each([
+  ["get must be synchronous", { get: async () => undefined }],
+  ["a store with scan", { scan: undefined }],
+  ["write is a generator", { *write() {} }],
+  ["name it compact", { defragment() {} }],
+  ["stat must return", { stat: async () => ({ sizeBytes: 1, sizeInUseBytes: 1 }) }],
+  ["stat must return", { stat: () => ({ size: 1, used: 1 }) }],
+])("an author's mistake is named: %s", async (text, mistake) => {
+  const open = () => ({ ...storeInMemory(), compact: undefined, ...mistake }) as unknown as Store;
+  const engine = defineEngine({ name: "mistaken", persistent: false, open });
+  const reading = engine.open({ directory: parent }).then(async (backend) => {
+    try {
+      backend.get("meta", Buffer.from("a"));
+    } finally {
+      await backend.close();
+    }
+  });
+  await expect(reading).rejects.toMatchObject({
+    code: "ENGINE",
+    message: expect.stringContaining(text),
+  });
+});

@@ -3,6 +3,7 @@ import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
+import { checkStore } from "./check-store.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
@@ -72,7 +73,9 @@ async function open(
   let writer: Writer | undefined;
   try {
     if (capabilities.persistent) await prepareDirectory(directory);
-    store = withLongKeys(await definition.open({ directory, settings }), definition.keyBytesMax);
+    store = await definition.open({ directory, settings });
+    checkStore(engineName, store);
+    store = withLongKeys(store, definition.keyBytesMax);
     if (store.copy !== undefined) await removeCopies(directory);
     const workerData = module && { module, engineName, directory, settings };
     writer = workerData ? await writerInThread(workerData) : writerHere(store);

@@ -13,10 +13,14 @@ interface Found {
   readonly file: string;
 }
 
-/** The value without its checksum. @throws BackendError "CORRUPT" */
+/** The value without its checksum. @throws BackendError "CORRUPT" | "ENGINE" */
 export function checkedValue({ bucket, key, stored, file }: Found): Uint8Array {
-  if (!isBytes(stored)) throw damagedRecord(file, bucket, key);
-  return unseal({ bucket, key, stored, file });
+  if (isBytes(stored)) return unseal({ bucket, key, stored, file });
+  if (!(stored instanceof Promise)) throw damagedRecord(file, bucket, key);
+  throw new BackendError(
+    "ENGINE",
+    `${file}: the engine returned a promise; get must be synchronous`,
+  );
 }
 
 function isBytes(value: unknown): value is Uint8Array {
