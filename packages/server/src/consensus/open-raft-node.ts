@@ -25,6 +25,7 @@ export function openRaftNode(options: {
   readonly backlog: Backlog["read"];
 }): RawNode {
   const { member, log } = options;
+  const queuedBytesMax = member.proposalsQueuedBytesMax ?? serverLimits.proposalsQueuedBytesMax;
   return createRawNode({
     id: log.memberId,
     electionTicks: electionTicksOf(member),
@@ -34,7 +35,7 @@ export function openRaftNode(options: {
     messageBytesMax: serverLimits.raftMessageBytesMax,
     inflightMessagesMax: serverLimits.raftInflightMessagesMax,
     inflightBytesMax: serverLimits.raftInflightBytesMax,
-    uncommittedBytesMax: 0,
+    uncommittedBytesMax: queuedBytesMax * serverLimits.uncommittedShare + member.requestBytesMax,
     committedBytesMax: serverLimits.raftCommittedBytesMax,
     disableForwarding: false,
     prng: member.prng,

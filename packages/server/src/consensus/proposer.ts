@@ -12,6 +12,7 @@ import { Slab } from "@kvorum/mvcc";
 import type { RawNode } from "@kvorum/raft";
 import { isUnwanted, PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
 import { serverLimits } from "../limits.js";
+import { BytesUnderWay } from "./bytes-under-way.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { ProposalQueue } from "./proposal-queue.js";
 import { type Proposals, SentProposals } from "./sent-proposals.js";
@@ -40,9 +41,9 @@ export interface ProposerStat {
 
 /**
  * Turns requests into entries. Proposals made in one turn of the event loop go to the core, and so
- * to the WAL, together; the Ready loop calls `flush` once a turn. While many proposals are in
- * flight, new requests wait unprocessed, so that no batch takes long and each request can still be
- * abandoned.
+ * to the WAL, together; the Ready loop calls `flush` once a turn. While many or large proposals
+ * are in flight, new requests wait unprocessed, so that no batch takes long and each request can
+ * still be abandoned.
  *
  * A proposal waits here while there is no leader, or while the leader is handing over. On time-out
  * it fails with "context deadline exceeded" if it was never accepted, and otherwise with
@@ -52,6 +53,8 @@ export interface ProposerStat {
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #pending = new PendingProposals();
+  readonly #underWay = new BytesUnderWay();
+  readonly #underWayBytesMax: number;
   readonly #queuedBytesMax: number;
   readonly #waiting: ProposalQueue;
   readonly #sent: SentProposals;
@@ -70,6 +73,7 @@ export class Proposer {
   constructor(options: ProposerOptions) {
     this.#options = options;
     this.#queuedBytesMax = options.queuedBytesMax ?? serverLimits.proposalsQueuedBytesMax;
+    this.#underWayBytesMax = this.#queuedBytesMax * serverLimits.proposalsUnderWayShare;
     this.#waiting = new ProposalQueue(this.#queuedBytesMax);
     const isPending = (id: number) => this.#pending.ownerOf(id) !== undefined;
     const bytesMax = this.#queuedBytesMax * serverLimits.proposalsKeptShare;
@@ -94,7 +98,7 @@ export class Proposer {
     owner: ProposalOwner,
     user?: ProposalUser,
   ): void {
-    if (this.#pending.size < serverLimits.proposalsUnderWayMax && this.#waiting.size === 0) {
+    if (this.#hasRoom() && this.#waiting.size === 0) {
       this.#propose(field, request, owner, user);
       return;
     }
@@ -168,7 +172,9 @@ export class Proposer {
 
   /** The owner that waits for an applied entry with this id on this member. */
   take(high: number, low: number): ProposalOwner | undefined {
-    const owner = high === this.#options.ids.high ? this.#pending.take(low) : undefined;
+    if (high !== this.#options.ids.high) return undefined;
+    this.#underWay.applied(low);
+    const owner = this.#pending.take(low);
     // The client has seen a failure, so etcd counts it as one.
     if (owner?.isOver === true) this.#failed++;
     return owner;
@@ -176,7 +182,14 @@ export class Proposer {
 
   /** Fails what has waited too long; called every `timeoutCheckMs`. */
   expire(): void {
-    const { clock, requestTimeoutMs, timeoutCause = () => "timeout" as const } = this.#options;
+    const {
+      node,
+      clock,
+      requestTimeoutMs,
+      timeoutCause = () => "timeout" as const,
+    } = this.#options;
+    // A leader's proposals are in its log, but a forwarded one can be lost without a sign.
+    if (!node.isLeader) this.#underWay.forgetBefore(clock.nowMs() - requestTimeoutMs);
     this.#waiting.expire(clock.nowMs() - requestTimeoutMs);
     let neverAccepted = 0;
     this.#pending.expire(clock.nowMs() - requestTimeoutMs, (owner, accepted, startMs) => {
@@ -209,9 +222,16 @@ export class Proposer {
     this.proposeEncoded(low, data, owner);
   }
 
+  #hasRoom(): boolean {
+    return (
+      this.#pending.size < serverLimits.proposalsUnderWayMax &&
+      this.#queuedBytes + this.#underWay.bytes < this.#underWayBytesMax
+    );
+  }
+
   /** Fills the room that applied proposals have left. */
   #proposeWaiting(): void {
-    while (this.#pending.size < serverLimits.proposalsUnderWayMax) {
+    while (this.#hasRoom()) {
       const next = this.#waiting.take();
       if (next === undefined) return;
       try {
@@ -224,7 +244,7 @@ export class Proposer {
   }
 
   #offer(proposals: Proposals): "taken" | "later" | "refused" {
-    const { node } = this.#options;
+    const { node, clock } = this.#options;
     const result = node.propose(proposals.data);
     if (!result.ok) {
       return result.reason === "no-leader" || result.reason === "transferring"
@@ -232,6 +252,8 @@ export class Proposer {
         : "refused";
     }
     this.#sent.add(proposals, node.term);
+    const { ids, bytes } = proposals;
+    this.#underWay.add({ lastId: ids[ids.length - 1]!, bytes, takenMs: clock.nowMs() });
     return "taken";
   }
 
@@ -270,6 +292,7 @@ export class Proposer {
 
   #beginTerm(term: Term): void {
     this.#term = term;
+    this.#underWay.forgetBefore(Number.POSITIVE_INFINITY);
     this.#pending.endTerm((owner) => owner.failed(apiError("leaderChanged")));
   }
 

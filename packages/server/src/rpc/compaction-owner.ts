@@ -24,6 +24,10 @@ export class CompactionOwner implements ProposalOwner {
     this.#options = options;
   }
 
+  get client(): object {
+    return this.#call.peer;
+  }
+
   get isOver(): boolean {
     return this.#call.cancelled;
   }

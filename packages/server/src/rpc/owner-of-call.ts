@@ -8,6 +8,7 @@ export type Answer = Pick<ProposalOwner, "applied">;
 /** Waits for a proposal in the name of `call`: fails it, and is over when its client has gone. */
 export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
   return {
+    client: call.peer,
     get isOver() {
       return call.cancelled;
     },

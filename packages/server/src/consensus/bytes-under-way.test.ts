@@ -1,0 +1,94 @@
+import { ProposalField } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
+import type { UnaryCall } from "@kvorum/grpc";
+import { beforeEach, expect, test, vi } from "vitest";
+import type { ProposalOwner } from "../apply/pending-proposals.js";
+import { serverLimits } from "../limits.js";
+import { CompactionOwner } from "../rpc/compaction-owner.js";
+import { ownerOfCall } from "../rpc/owner-of-call.js";
+import { ProposalIds } from "./proposal-ids.js";
+import { Proposer } from "./proposer.js";
+import { FakeNode } from "./testing/fake-node.js";
+
+const TIMEOUT_MS = 7_000;
+const REQUEST_BYTES = 1_000;
+/** The requests that fit. */
+const ROOM = 3;
+
+let node: FakeNode;
+let clock: SimulatedClock;
+let ids: ProposalIds;
+let proposer: Proposer;
+let lows: () => number[];
+
+beforeEach(() => {
+  [node, clock] = [new FakeNode(), new SimulatedClock()];
+  ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
+  const nextLow = vi.spyOn(ids, "nextLow");
+  lows = () => nextLow.mock.results.map(({ value }) => value);
+  proposer = new Proposer({
+    ...{ node, ids, clock, wake() {}, requestBytesMax: 2_000, requestTimeoutMs: TIMEOUT_MS },
+    queuedBytesMax: (ROOM * REQUEST_BYTES) / serverLimits.proposalsUnderWayShare,
+  });
+});
+
+const NOBODY: ProposalOwner = { applied() {}, failed() {} };
+
+/** Asks in a turn each. @returns how many requests the core has got since the start */
+function ask(count: number, owner = NOBODY, fill = "x"): number {
+  for (let i = 0; i < count; i++) {
+    proposer.propose(ProposalField.put, Buffer.alloc(REQUEST_BYTES, fill), owner);
+    proposer.flush();
+  }
+  proposer.flush();
+  return node.proposed.flat().length;
+}
+
+function timeOut(): void {
+  clock.advance(TIMEOUT_MS + 1);
+  proposer.expire();
+}
+
+test("large requests wait until earlier ones are applied", () => {
+  expect(ask(ROOM + 4)).toBe(ROOM);
+  proposer.take(ids.high + 1, lows()[1]!);
+  expect(ask(0), "another member's entry makes no room").toBe(ROOM);
+  proposer.take(ids.high, lows()[1]!);
+  expect(ask(0), "the first was lost").toBe(ROOM + 2);
+});
+
+test("at a leader, those that have timed out keep their room", () => {
+  ask(ROOM);
+  timeOut();
+  expect(ask(2)).toBe(ROOM);
+  proposer.take(ids.high, lows()[0]!);
+  expect(ask(0)).toBe(ROOM + 1);
+});
+
+test("at a follower they don't, since they may be lost", () => {
+  Object.assign(node, { isLeader: false, leader: 2n });
+  ask(ROOM);
+  proposer.expire();
+  expect(ask(1)).toBe(ROOM);
+  timeOut();
+  expect(ask(ROOM + 1)).toBe(2 * ROOM);
+});
+
+test("nor do those of an earlier term", () => {
+  expect(ask(ROOM + 1)).toBe(ROOM);
+  node.term++;
+  expect(ask(0)).toBe(ROOM + 1);
+});
+
+const callOf = (peer: object) => ({ peer, cancelled: false }) as UnaryCall;
+
+test.each([
+  ["a grant", (peer: object) => ownerOfCall(callOf(peer), NOBODY)],
+  ["a compaction", (peer: object) => new CompactionOwner(callOf(peer), false, {} as never)],
+])("%s waits in the line of its client", (_, ownerOf) => {
+  ask(ROOM + 5, ownerOf({}));
+  ask(1, ownerOf({}), "quiet");
+  proposer.take(ids.high, lows()[1]!);
+  ask(0);
+  expect(node.proposed.flat().at(-1)).toContain("quiet");
+});
