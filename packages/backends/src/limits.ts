@@ -256,7 +256,7 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
  */
 export const IDLE_CHECK_MS = 12_000;
 
-/** How often, and how far apart, a commit tries to start its thread at the limit of processes: a minute. */
+/** How often, and how far apart, a commit tries to start its thread during a shortage: a minute. */
 export const THREAD_START_TRIES = 600;
 export const THREAD_START_PAUSE_MS = 100;
 

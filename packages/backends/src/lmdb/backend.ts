@@ -1,5 +1,3 @@
-import { messageOf } from "@kvorum/base";
-import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
@@ -17,12 +15,7 @@ import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
 import { explainWrite } from "../common/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import {
-  LMDB_DELETED_BYTES_MAX,
-  THREAD_START_PAUSE_MS,
-  THREAD_START_TRIES,
-  VIEWS_MAX,
-} from "../limits.js";
+import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
   BackendError,
   type BackendStat,
@@ -40,7 +33,7 @@ import { isLongKey, splitLong, storedKey } from "./key-codec.js";
 import type { Commits, Result } from "./messages.js";
 import { readRecordsAhead } from "./read-records-ahead.js";
 import { RecordFinder } from "./record-finder.js";
-import { startCommits } from "./start-commits.js";
+import { awaitCommits } from "./start-commits.js";
 import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
 import type { ScanThreadData } from "./worker.js";
@@ -234,18 +227,12 @@ export class LmdbBackend implements FastBackend {
 
   /** Gives the commit to the thread, after those that were called before. */
   #handOver(ops: AnyOps): Promise<{ readonly written: Promise<Result> }> {
-    const handOver = this.#lastHandOver.then(async () => {
-      this.#health.check();
-      // A commit changes pages, so all of them must be known to be whole.
-      if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
-      if (this.#startedCommits === undefined) await this.#awaitCommits();
-      const written = this.#commits().commit(ops);
+    return this.#withCommits((commits) => {
+      const written = commits.commit(ops);
       // Whoever waits for it does so a few turns later.
       written.catch(() => {});
       return { written };
     });
-    this.#lastHandOver = handOver.catch(() => {});
-    return handOver;
   }
 
   /** Each takes as much memory as all the rest of a small store. */
@@ -262,25 +249,22 @@ export class LmdbBackend implements FastBackend {
     this.#startedThread = undefined;
   }
 
-  /** Started with the first commit, and with the next one after a while without any. */
-  #commits(): Commits {
-    this.#idleCheck.used();
-    const { file } = this.#environment;
-    this.#startedCommits ??= startCommits({ file, isKnownForm: true }, this.#warn);
-    return this.#startedCommits;
-  }
-
-  /** A commit that fails ends the member, and other processes may hold the limit only for a moment. */
-  async #awaitCommits(): Promise<Commits> {
-    for (let tries = 1; ; tries++) {
-      try {
-        return this.#commits();
-      } catch (error) {
-        if (!isOutOfThreads(error) || tries === THREAD_START_TRIES) throw error;
-        if (tries === 1) this.#warn?.(`commits wait: ${messageOf(error)}`);
-        await new Promise<void>((resolve) => nodeClock.after(THREAD_START_PAUSE_MS, resolve));
-      }
-    }
+  /**
+   * Calls `use` with the commit thread, after those who asked before. The thread is started with
+   * the first commit, and with the next one after a while without any.
+   */
+  #withCommits<Value>(use: (commits: Commits) => Value): Promise<Value> {
+    const turn = this.#lastHandOver.then(async () => {
+      this.#health.check();
+      // A commit changes pages, so all of them must be known to be whole.
+      if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
+      const { file } = this.#environment;
+      this.#startedCommits ??= await awaitCommits({ file, isKnownForm: true }, this.#warn);
+      this.#idleCheck.used();
+      return use(this.#startedCommits);
+    });
+    this.#lastHandOver = turn.catch(() => {});
+    return turn;
   }
 
   /** Started with the first use, as that for commits is: a store that is only written needs none. */
@@ -306,12 +290,12 @@ export class LmdbBackend implements FastBackend {
   }
 
   async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
-    if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
+    const commits = await this.#withCommits((started) => started);
     let resume = (): void => {};
     const host: DefragmentHost = {
       directory: this.#directory,
       environment: this.#environment,
-      commits: this.#commits(),
+      commits,
       check: () => {
         this.#health.check();
         this.#defragmentation.check();

@@ -57,6 +57,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   }
 
   work(work: Work): Result {
+    if (work.kind === "open") return this.#result();
     if (work.kind === "move") {
       void this.#opened?.root.close();
       this.#opened = undefined;
@@ -83,7 +84,7 @@ class CommittingStore implements ServedStore<Work, Result> {
     readRecordsAhead(this.#readAhead, { path: this.#file, purpose: "delete" }, keys);
   }
 
-  #copyWork(work: Exclude<Work, { kind: "move" }>): Result["copied"] {
+  #copyWork(work: Exclude<Work, { kind: "open" | "move" }>): Result["copied"] {
     switch (work.kind) {
       case "beginCopy":
         this.#copy = new StoreCopy(this.#environment(), this.#copyFile(), {

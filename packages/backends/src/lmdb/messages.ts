@@ -4,6 +4,8 @@ import type { BackendStat } from "../port.js";
 
 /** What the store asks of its writing thread besides commits. */
 export type Work =
+  /** Opens the store, and changes nothing. */
+  | { readonly kind: "open" }
   /** Creates an empty copy of the store. */
   | { readonly kind: "beginCopy" }
   /** Copies some more. */

@@ -4,13 +4,15 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "./engine.js";
 
-const refusals = vi.hoisted(() => ({ left: 0 }));
+const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0 }));
 
 vi.mock("node:worker_threads", async (original) => {
   const threads = await original<typeof import("node:worker_threads")>();
   const Worker = new Proxy(threads.Worker, {
     construct(target, args) {
       if (refusals.left-- > 0) throw new Error("EAGAIN");
+      const lateFailure = 'throw new Error("Worker initialization failure: EMFILE")';
+      if (refusals.lateLeft-- > 0) return new target(lateFailure, { eval: true });
       return Reflect.construct(target, args);
     },
   });
@@ -29,5 +31,18 @@ test("at the limit of processes a commit waits for its thread, and a scan names 
   expect(warn.mock.calls).toEqual([[expect.stringContaining("ulimit -u")]]);
   refusals.left = 1;
   await expect(store.view()).rejects.toThrow("raise the limit of processes");
+  await store.close();
+});
+
+test("so does a commit whose thread ends at its start for lack of descriptors", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const warn = vi.fn();
+  const store = await engine.open({ directory, warn });
+  const key = Buffer.from("k");
+  refusals.lateLeft = 2;
+  await store.commit([{ bucket: "key", key, value: key }]);
+  expect(store.get("key", key)).toEqual(key);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("EMFILE")]]);
   await store.close();
 });

@@ -1,4 +1,7 @@
+import { messageOf } from "@kvorum/base";
+import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import { CommitThread } from "../common/commit-thread.js";
+import { THREAD_START_PAUSE_MS, THREAD_START_TRIES } from "../limits.js";
 import type { OpenOptions } from "../port.js";
 import { ExitGate } from "./exit-gate.js";
 import type { Commits, CommitThreadData } from "./messages.js";
@@ -23,3 +26,28 @@ export function startCommits(
     throw error;
   }
 }
+
+/**
+ * Resolves once the thread has opened the store. Waits out a shortage of threads or descriptors:
+ * it may last only a moment, while a commit that fails ends the member.
+ */
+export async function awaitCommits(...start: Parameters<typeof startCommits>): Promise<Commits> {
+  const [, warn] = start;
+  for (let tries = 1; ; tries++) {
+    let commits: Commits | undefined;
+    try {
+      commits = startCommits(...start);
+      await commits.ask({ kind: "open" });
+      return commits;
+    } catch (error) {
+      await commits?.close();
+      const isShortage = isOutOfThreads(error) || NO_DESCRIPTOR.test(messageOf(error));
+      if (!isShortage || tries === THREAD_START_TRIES) throw error;
+      if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);
+      await new Promise<void>((resolve) => nodeClock.after(THREAD_START_PAUSE_MS, resolve));
+    }
+  }
+}
+
+/** From a thread, a module's loader or LMDB, only the text of the system's error arrives. */
+const NO_DESCRIPTOR = /E[MN]FILE|too many open files/i;
