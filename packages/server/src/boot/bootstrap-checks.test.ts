@@ -113,7 +113,7 @@ describe("a member that joins a cluster", () => {
 
   test("while a downgrade runs the cluster is one minor version above", async () => {
     await expect(check([undefined, "3.8.0"], { downgrading: true })).resolves.toBe(undefined);
-    await expect(check(["3.7.0"], { downgrading: true })).rejects.toThrow(INCOMPATIBLE);
+    await expect(check(["3.7.0"], { downgrading: true })).rejects.toThrow("downgrade cancel");
     await expect(check(["3.9.0"], { downgrading: true })).rejects.toThrow(INCOMPATIBLE);
   });
 

@@ -26,9 +26,10 @@ export async function checkCompatible(
   const versions = await Promise.all(
     others.map(async (member) => ({ member, version: await firstAnswer(member, versionAt) })),
   );
-  const [lowest, highest] = allowedVersions(
-    await isDowngrading(others, (url) => peerClient.getDowngradeEnabled({ url, timeoutMs })),
+  const downgrading = await isDowngrading(others, (url) =>
+    peerClient.getDowngradeEnabled({ url, timeoutMs }),
   );
+  const [lowest, highest] = allowedVersions(downgrading);
   let isKnown = false;
   for (const { member, version } of versions) {
     if (version === undefined) continue;
@@ -44,7 +45,7 @@ export async function checkCompatible(
     const [major, minor] = [Number(found[1]), Number(found[2])];
     if (isBelow([major, minor], lowest)) {
       logger.warn("cluster version of remote member is not compatible; too low", fields);
-      throw new Error(INCOMPATIBLE);
+      throw new Error(downgrading ? `${INCOMPATIBLE}: ${DOWNGRADING}` : INCOMPATIBLE);
     }
     if (isBelow(highest, [major, minor])) {
       logger.warn("cluster version of remote member is not compatible; too high", fields);
@@ -61,6 +62,7 @@ export async function checkCompatible(
 }
 
 const INCOMPATIBLE = "incompatible with current running cluster";
+const DOWNGRADING = "a downgrade is enabled; end it with `kvorumctl downgrade cancel`";
 type Version = readonly [major: number, minor: number];
 
 function allowedVersions(downgrading: boolean): readonly [Version, Version] {
