@@ -102,3 +102,18 @@ test("a stream keeps its order, goes on behind a line above its bound, and ends 
   ]);
   expect(isShort, "a stream takes no room from reads").toBe(false);
 });
+
+test("a stream's long message is joined only in its turn", async () => {
+  const events = kvs.map((kv) => ({ kv }));
+  const message = WatchResponse.encode(WatchResponse.fromPartial({ events })).finish();
+  const copyNext = vi.fn((into: Uint8Array, at: number) => into.set(message, at));
+  let joinedAtOnce: number | undefined;
+  const stream = (call: StreamCall) => {
+    call.writeParts([{ length: message.length, copyNext }]);
+    joinedAtOnce = copyNext.mock.calls.length;
+    call.end();
+  };
+  await serve({ [WATCH]: { stream } }, { limits });
+  const { result } = JSON.parse((await ask("/v3/watch", "{}")).body);
+  expect([joinedAtOnce, result.events.length]).toEqual([0, kvs.length]);
+});

@@ -1,14 +1,15 @@
 import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
 import { type Clock, Fifo } from "@kvorum/base";
-import type { ConnectionRoom } from "@kvorum/grpc";
+import type { ConnectionRoom, MessagePart } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
+import { bytesOfParts, lengthOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";
 
 /** A message that is to become JSON. */
 export interface LongMessage {
   readonly output: JsonMethod["output"];
-  /** Is copied. */
-  readonly message: Uint8Array;
+  /** Must not change. They are joined only in their turn, since many watchers may share them. */
+  readonly parts: readonly MessagePart[];
   readonly call: {
     readonly callEnd: { readonly isOver: boolean };
     abort(refusal: Refusal): void;
@@ -48,11 +49,23 @@ export class LongJson implements ConnectionRoom {
     this.#onFree.push(callback);
   }
 
-  add({ output, message, call, onMade }: LongMessage): void {
-    const texts = messageToJsonPieces(output, Buffer.from(message), this.#limits.jsonPieceBytes);
-    this.#jobs.push({ call, onMade, texts, pieces: [], messageBytes: message.length });
-    this.#waitingBytes += message.length;
+  add({ output, parts, call, onMade }: LongMessage): void {
+    const messageBytes = lengthOfParts(parts);
+    this.#jobs.push({
+      call,
+      onMade,
+      texts: this.#textsOf(output, parts),
+      pieces: [],
+      messageBytes,
+    });
+    this.#waitingBytes += messageBytes;
     this.#schedule();
+  }
+
+  *#textsOf(output: LongMessage["output"], parts: LongMessage["parts"]): Generator<string, void> {
+    const [first] = parts;
+    const message = parts.length === 1 && first instanceof Uint8Array ? first : bytesOfParts(parts);
+    yield* messageToJsonPieces(output, message, this.#limits.jsonPieceBytes);
   }
 
   #schedule(): void {

@@ -97,6 +97,10 @@ export class StreamJsonCall implements StreamCall {
   }
 
   write(message: Uint8Array): boolean {
+    return this.writeParts([message]);
+  }
+
+  writeParts(parts: readonly MessagePart[]): boolean {
     if (this.callEnd.isOver) return false;
     const { route, traffic, limits, longJson } = this.#context;
     // Before it is written: the JSON of one message may be above the bound, however quick the client is.
@@ -104,21 +108,18 @@ export class StreamJsonCall implements StreamCall {
       this.#overflow("too many messages wait for the client");
       return false;
     }
-    traffic.sentBytes += message.length;
+    const length = lengthOfParts(parts);
+    traffic.sentBytes += length;
     const { output } = route.json;
-    if (message.length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
-      const json = shortJson(output, message, this);
+    if (length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
+      const json = shortJson(output, bytesOfParts(parts), this);
       return json !== undefined && this.#send(`{"result":${json}}\n`);
     }
-    const bytes = message.length + MESSAGE_OVERHEAD_BYTES;
+    const bytes = length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
     const onMade = (json: readonly Buffer[]) => this.#sendLate(json, bytes);
-    longJson.add({ output, message, call: this, onMade });
+    longJson.add({ output, parts: [...parts], call: this, onMade });
     return false;
-  }
-
-  writeParts(parts: readonly MessagePart[]): boolean {
-    return this.write(bytesOfParts(parts));
   }
 
   refusesReply(length: number): boolean {
@@ -140,7 +141,8 @@ export class StreamJsonCall implements StreamCall {
 
   writeFramed(scratch: Uint8Array, length: number): boolean {
     let mayGoOn = true;
-    for (const message of messagesOfFrames(scratch, length)) mayGoOn = this.write(message);
+    const copy = Buffer.from(scratch.subarray(0, length));
+    for (const message of messagesOfFrames(copy, length)) mayGoOn = this.write(message);
     return mayGoOn;
   }
 

@@ -49,7 +49,7 @@ export class UnaryJsonCall implements UnaryCall {
     this.onCancel = undefined;
     const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
     if (message.length > limits.jsonPieceBytes) {
-      longJson.add({ output, message, call: this, onMade });
+      longJson.add({ output, parts: [Buffer.from(message)], call: this, onMade });
       return;
     }
     const json = shortJson(output, message, this);
