@@ -66,3 +66,8 @@ export function viewOf(facts: NodeFacts, nowMs: number): NodeView {
 function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.?0+Z$/, "Z");
 }
+
+/** About what the event takes on the heap. */
+export function charactersOf({ node, prevNode }: V2Event): number {
+  return (node.key?.length ?? 0) + (node.value?.length ?? 0) + (prevNode?.value?.length ?? 0);
+}

@@ -34,17 +34,21 @@ interface NodeRecord {
 export function txnOf(index: number, event: V2Event, effects: Effects): etcdserverpb.TxnRequest {
   const next = event.node.modifiedIndex!;
   const { removed, put } = effects;
-  const slot = String(next % v2Limits.historyEvents).padStart(3, "0");
   return {
     compare: [isAt(index)],
     success: [
       putOf(INDEX, String(next)),
-      putOf(EVENTS + slot, JSON.stringify(event)),
+      putOf(eventKeyOf(next), JSON.stringify(event)),
       ...(removed === undefined ? [] : removalOf(removed)),
       ...put.flatMap(putsOf),
     ],
     failure: [rangeOf({ key: utf8(INDEX) })],
   };
+}
+
+/** Where the change with this index is stored, until a later one takes its place. */
+export function eventKeyOf(index: number): string {
+  return EVENTS + String(index % v2Limits.historyEvents).padStart(3, "0");
 }
 
 /** The index that a range over `INDEX` has found; 0: none. */
@@ -53,11 +57,10 @@ export function indexOf(kvs: readonly mvccpb.KeyValue[]): number {
   return Number.isSafeInteger(index) ? index : 0;
 }
 
-/** Gathers records, in the order of their keys, to the content of the v2 API. */
+/** Gathers records, in the order of their keys, to the keys and the index of the v2 API. */
 export class Content {
   readonly tree = new Tree();
   index = 0;
-  readonly #events: V2Event[] = [];
   readonly #values = new Map<string, string>();
 
   /** Records that somebody else has put there, and that mean nothing here, are left out. */
@@ -67,18 +70,6 @@ export class Content {
     else if (key.startsWith(`${KEYS}/`))
       this.#values.set(key.slice(KEYS.length), utf8Text(kv.value));
     else if (key.startsWith(`${NODES}/`)) this.#addNode(key.slice(NODES.length), kv.value);
-    else if (key.startsWith(EVENTS)) {
-      const event = eventOf(kv.value);
-      if (event !== undefined) this.#events.push(event);
-    }
-  }
-
-  /** The newest ones up to the index, without a gap. */
-  history(): V2Event[] {
-    const byIndex = new Map(this.#events.map((event) => [event.node.modifiedIndex, event]));
-    const found: V2Event[] = [];
-    for (let at = this.index; byIndex.has(at); at--) found.push(byIndex.get(at)!);
-    return found.reverse();
   }
 
   #addNode(path: string, json: Uint8Array): void {

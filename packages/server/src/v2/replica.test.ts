@@ -1,8 +1,9 @@
-import { SimulatedClock, utf8 } from "@kvorum/base";
+import { SimulatedClock, utf8, utf8Text } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import type { PutWatch, V2Access } from "./access.js";
-import { INDEX } from "./records.js";
+import { v2Limits } from "./limits.js";
+import { EVENTS, INDEX } from "./records.js";
 import { Replica } from "./replica.js";
 
 /** A replica that has begun to read the content when a change is made. */
@@ -37,4 +38,27 @@ test("a stop confirms nothing", async () => {
   const confirmed = replica.confirm(0);
   replica.stop();
   await expect(confirmed).rejects.toThrow("server stopped");
+});
+
+test("a start reads no more events than the history keeps", async () => {
+  const value = "x".repeat(v2Limits.historyCharactersMax / 8);
+  const read: number[] = [];
+  const access = {
+    standing: () => ({ isAuthEnabled: false }),
+    async range({ key }: { key: Uint8Array }) {
+      const modifiedIndex = Number(utf8Text(key).slice(EVENTS.length));
+      const found = utf8Text(key).startsWith(EVENTS) && read.push(modifiedIndex) > 0;
+      const kv = found
+        ? { key, value: utf8(JSON.stringify({ node: { key: "/a", value, modifiedIndex } })) }
+        : { key: utf8(INDEX), value: utf8("500") };
+      return { header: { revision: 1 }, kvs: [kv], more: false };
+    },
+    watchPuts: ({ signal }: PutWatch) =>
+      new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason))),
+  } as unknown as V2Access;
+  const clock = new SimulatedClock();
+  const replica = new Replica({ access, clock, logger: recordingLogger(() => {}) });
+  await replica.confirm(0);
+  expect(read).toEqual([500, 499, 498, 497, 496, 495, 494, 493]);
+  replica.stop();
 });

@@ -2,9 +2,10 @@ import { ApiError, apiError } from "@kvorum/api";
 import { type Clock, prefixEnd, utf8 } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import type { V2Access } from "./access.js";
+import { charactersOf, type V2Event } from "./event.js";
 import type { Basis } from "./key-change.js";
 import { v2Limits } from "./limits.js";
-import { Content, EVENTS, eventOf, INDEX, indexOf, PREFIX } from "./records.js";
+import { Content, EVENTS, eventKeyOf, eventOf, INDEX, indexOf, PREFIX } from "./records.js";
 import { effectsOf } from "./tree.js";
 import { Watchers } from "./watchers.js";
 
@@ -138,7 +139,8 @@ export class Replica {
   async #load(): Promise<number> {
     const content = new Content();
     const rangeEnd = prefixEnd(utf8(PREFIX));
-    let key: Uint8Array = utf8(PREFIX);
+    // The events come before all other records.
+    let key: Uint8Array = prefixEnd(utf8(EVENTS));
     let revision = 0;
     for (;;) {
       const page = { key, rangeEnd, revision, limit: v2Limits.loadKeys, serializable: true };
@@ -148,12 +150,27 @@ export class Replica {
       if (!more) break;
       key = Buffer.concat([kvs.at(-1)!.key, Buffer.alloc(1)]);
     }
+    const history = await this.#readHistory(content.index, revision);
     this.#watch = new AbortController();
     this.#content = content;
     this.#isLoaded = true;
-    this.watchers.replaceHistory(content.history());
+    this.watchers.replaceHistory(history);
     this.#wake();
     return revision;
+  }
+
+  /** The newest events up to `index`, without a gap. One by one, as all may not fit the heap. */
+  async #readHistory(index: number, revision: number): Promise<V2Event[]> {
+    const events: V2Event[] = [];
+    for (let at = index, left = v2Limits.historyCharactersMax; at > 0 && left >= 0; at--) {
+      const key = utf8(eventKeyOf(at));
+      const { kvs } = await this.#options.access.range({ key, revision, serializable: true });
+      const event = kvs[0] && eventOf(kvs[0].value);
+      if (event?.node.modifiedIndex !== at) break;
+      events.push(event);
+      left -= charactersOf(event);
+    }
+    return events.reverse();
   }
 
   /** Never resolves. @throws ApiError */

@@ -51,3 +51,14 @@ describe("watches", () => {
     expect(tooOld).toThrow(new V2Error(401, "the requested history has been cleared [6/5]"));
   });
 });
+
+it("large changes are forgotten earlier", () => {
+  const watchers = new Watchers();
+  const value = "x".repeat(v2Limits.historyCharactersMax / 4);
+  for (let index = 1; index <= 10; index++) {
+    const event = setOf("/a", index);
+    watchers.add({ ...event, node: { ...event.node, value } }, []);
+  }
+  expect(watched(watchers, { since: 8 }).indexes).toEqual([8, 9, 10]);
+  expect(() => watched(watchers, { since: 7 })).toThrow(V2Error);
+});

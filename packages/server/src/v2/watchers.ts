@@ -1,4 +1,4 @@
-import type { V2Event } from "./event.js";
+import { charactersOf, type V2Event } from "./event.js";
 import { v2Limits } from "./limits.js";
 import { V2Error } from "./v2-error.js";
 
@@ -19,6 +19,7 @@ interface Watcher extends WatchRequest {
 export class Watchers {
   /** Their indexes have no gap. */
   #history: V2Event[] = [];
+  #characters = 0;
   readonly #waiting = new Map<string, Set<Watcher>>();
   #count = 0;
 
@@ -29,7 +30,9 @@ export class Watchers {
   /** When the content was read anew. Watches go on, with those that they have missed. */
   replaceHistory(events: readonly V2Event[]): void {
     const last = this.#history.at(-1)?.node.modifiedIndex ?? Number.POSITIVE_INFINITY;
-    this.#history = [...events];
+    this.#history = [];
+    this.#characters = 0;
+    for (const event of events) this.#remember(event);
     for (const event of events) {
       if (event.node.modifiedIndex! > last) this.#tell(event, goneBy(event));
     }
@@ -37,8 +40,7 @@ export class Watchers {
 
   /** @param gone the paths that the event has removed */
   add(event: V2Event, gone: readonly string[]): void {
-    this.#history.push(event);
-    if (this.#history.length > v2Limits.historyEvents) this.#history.shift();
+    this.#remember(event);
     this.#tell(event, gone);
   }
 
@@ -65,6 +67,16 @@ export class Watchers {
     this.#waiting.set(path, others.add(watcher));
     this.#count++;
     return () => this.#remove(watcher);
+  }
+
+  #remember(event: V2Event): void {
+    const history = this.#history;
+    history.push(event);
+    this.#characters += charactersOf(event);
+    const isTooLarge = () => history.length > 1 && this.#characters > v2Limits.historyCharactersMax;
+    while (history.length > v2Limits.historyEvents || isTooLarge()) {
+      this.#characters -= charactersOf(history.shift()!);
+    }
   }
 
   #remove(watcher: Watcher): void {
