@@ -3,6 +3,7 @@ import { BackendError } from "../port.js";
 import { checkBoltFile } from "./check.js";
 import { formatError } from "./format.js";
 import { keyOfRecord } from "./key-of-record.js";
+import { KeySet } from "./key-set.js";
 import { type BoltFile, readBoltFile } from "./read.js";
 import { RunCrc } from "./run-crc.js";
 
@@ -88,28 +89,4 @@ async function storageVersion(bolt: BoltFile): Promise<string> {
     }
   }
   return "";
-}
-
-/** A set of keys in several parts, because one JavaScript `Set` ends at 2^24 entries. */
-class KeySet {
-  readonly #parts = Array.from({ length: 64 }, () => new Set<string>());
-
-  get size(): number {
-    return this.#parts.reduce((sum, part) => sum + part.size, 0);
-  }
-
-  add(key: Uint8Array): void {
-    this.#part(key).add(bytesToLatin1(key));
-  }
-
-  delete(key: Uint8Array): void {
-    this.#part(key).delete(bytesToLatin1(key));
-  }
-
-  #part(key: Uint8Array): Set<string> {
-    // All bytes count: the keys of a store may all end alike.
-    let sum = 0;
-    for (const byte of key) sum = (Math.imul(sum, 31) + byte) | 0;
-    return this.#parts[sum & 63]!;
-  }
 }
