@@ -11,6 +11,8 @@ export type NumberedLine = FeedLine & { readonly id: number };
 
 /** Lines that are kept; older ones go. */
 const LINES_MAX = 5_000;
+/** The same in bytes of their keys and of their new and old values. */
+const BYTES_MAX = 128 * 1024 * 1024;
 /** Changes are shown this often at most, however many come. */
 const SHOW_EVERY_MS = 100;
 
@@ -33,6 +35,7 @@ export class LiveState {
   readonly #watch: WatchFeedOptions["watch"];
   readonly #rate = new Rate();
   #all: NumberedLine[] = [];
+  #bytes = 0;
   #count = 0;
   #feed: WatchFeed | undefined;
   #timers: Timer[] = [];
@@ -83,6 +86,7 @@ export class LiveState {
 
   clear(): void {
     this.#all = [];
+    this.#bytes = 0;
     this.lines.value = [];
     this.waiting.value = 0;
   }
@@ -90,15 +94,27 @@ export class LiveState {
   #add(lines: readonly FeedLine[]): void {
     const changes = lines.filter(({ kind }) => kind !== "note" && kind !== "gap");
     this.#rate.add(changes.length, this.#clock.nowMs());
-    for (const line of lines) this.#all.push({ ...line, id: ++this.#count });
+    for (const line of lines) {
+      this.#all.push({ ...line, id: ++this.#count });
+      this.#bytes += bytesOf(line);
+    }
     // In larger steps, as each moves all lines.
-    if (this.#all.length > 1.2 * LINES_MAX) this.#all = this.#all.slice(-LINES_MAX);
+    if (this.#all.length > 1.2 * LINES_MAX || this.#bytes > 1.2 * BYTES_MAX) this.#dropOldest();
     if (this.#isDue) return;
     this.#isDue = true;
     this.#clock.after(SHOW_EVERY_MS, () => {
       this.#isDue = false;
       this.#show();
     });
+  }
+
+  #dropOldest(): void {
+    const all = this.#all;
+    let first = 0;
+    while (all.length - first > LINES_MAX || this.#bytes > BYTES_MAX) {
+      this.#bytes -= bytesOf(all[first++]!);
+    }
+    this.#all = all.slice(first);
   }
 
   #show(): void {
@@ -114,6 +130,10 @@ export class LiveState {
   #measure(): void {
     this.counts.value = this.#rate.counts(this.#clock.nowMs());
   }
+}
+
+function bytesOf(line: FeedLine): number {
+  return "key" in line ? line.key.length + line.value.length + (line.before?.value.length ?? 0) : 0;
 }
 
 /** Changes of keys that contain the text; notes stay, as they say what the list can't. */
