@@ -89,6 +89,6 @@ test.each([
   ask(ROOM + 5, ownerOf({}));
   ask(1, ownerOf({}), "quiet");
   proposer.take(ids.high, lows()[1]!);
-  ask(0);
+  expect(ask(0)).toBe(ROOM + 2);
   expect(node.proposed.flat().at(-1)).toContain("quiet");
 });
