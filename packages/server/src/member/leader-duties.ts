@@ -28,7 +28,7 @@ export interface LeaderDuties {
   stop(): void;
 }
 
-/** Starts them; each looks by itself whether this member leads. */
+/** Starts the duties. Each checks for itself whether this member is the leader. */
 export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
   const { id, member, opened, cluster, consensus } = options;
   const { clock, logger, peerClient } = member;
@@ -70,7 +70,7 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
 function wireStallWatch({ member, consensus, transfer }: LeaderDutiesOptions): StallWatch {
   const { node, requestTimeoutMs: stallMs } = consensus;
   const onStall = ({ standsStill, appliedMin }: Stall): void => {
-    // Where all members are as slow, none is to blame.
+    // If all members are equally slow, this one is not to blame.
     if (!standsStill && transfer.successor(appliedMin) === undefined) return;
     const fields = { "applied-index": node.appliedIndex, "commit-index": node.committedIndex };
     const reason = standsStill

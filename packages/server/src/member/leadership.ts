@@ -15,7 +15,7 @@ export interface LeadershipOptions {
   readonly leases: () => LeaseAuthority;
 }
 
-/** What follows on this member when the cluster's leader changes, and when it leads itself. */
+/** Reacts to a change of the cluster's leader, and to this member becoming the leader. */
 export class Leadership {
   readonly #options: LeadershipOptions;
   #leader: MemberId = 0n;
@@ -26,7 +26,7 @@ export class Leadership {
     this.#options = options;
   }
 
-  /** The core's role or its leader is another. */
+  /** Called when the Raft core's role or its leader has changed. */
   softStateChanged({ role, leader }: SoftState): void {
     const { opened, consensus, membership, leases } = this.#options;
     if (role !== "leader") opened.lessor.demote();

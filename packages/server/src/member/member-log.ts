@@ -3,7 +3,7 @@ import type { MemberParts } from "../boot/open-member.js";
 import { etcdVersion, majorMinor } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
 
-/** How far a member is that waits to serve. */
+/** The progress of a member that is waiting to serve. */
 interface Standing {
   readonly hasLeader: boolean;
   readonly committedIndex: LogIndex;

@@ -11,7 +11,7 @@ export class NoSpaceAlarm {
   readonly #proposer: Proposer;
   readonly #alarms: Alarms;
   readonly #request: Uint8Array;
-  /** Who waits for the proposal under way; undefined without one. */
+  /** Callbacks that wait for the pending proposal; undefined if none is pending. */
   #waiting: (() => void)[] | undefined;
 
   constructor(proposer: Proposer, alarms: Alarms, memberID: MemberId) {
@@ -23,8 +23,9 @@ export class NoSpaceAlarm {
   }
 
   /**
-   * Tells of an entry's refusal; of one for space when the alarm is up, so that a script which then
-   * lists the alarms finds it. Source: etcd's applyEntryNormal.
+   * Tells the owner that its entry was refused. A refusal for lack of space waits until the alarm
+   * is raised, so that a script that lists the alarms next finds it. Source: etcd's
+   * applyEntryNormal.
    */
   refuse(owner: ProposalOwner, error: ApiError): void {
     const isNew = apiErrorName(error.message) === "noSpace" && !this.#alarms.has(AlarmType.NOSPACE);

@@ -44,8 +44,8 @@ export class StoreMaintenance {
   }
 
   /**
-   * Gives unused space back; where the engine allows it, requests are served meanwhile. Those who ask
-   * while one runs share the next, since this one may have begun before their compaction.
+   * Frees unused space; requests are served meanwhile if the engine allows it. Calls made during a
+   * run share the next run, since the current one may have begun before their compaction.
    * @throws BackendError of the engine; ApiError "stopped"
    */
   defragment(): Promise<void> {
@@ -59,7 +59,7 @@ export class StoreMaintenance {
       return this.#running;
     };
     if (this.#running === undefined) return begin();
-    // A failure is told to those who asked for that one.
+    // If the current run fails, only its own callers get the error.
     this.#next = this.#running.then(begin, begin);
     return this.#next;
   }
@@ -89,7 +89,7 @@ export class StoreMaintenance {
     this.#endWait();
   }
 
-  /** `--physical` waits only at the member that was asked; here the history may still be there. */
+  /** `--physical` waits only on the member that was asked; this one may still be compacting. */
   async #compactionsDone(): Promise<void> {
     this.#refuseWhenStopping();
     await new Promise<void>((resolve) => {
@@ -104,8 +104,8 @@ export class StoreMaintenance {
   }
 
   /**
-   * The store as it is now as a snapshot file of etcd. However slowly that is read, the engine is
-   * free again in a time that follows from its size, see `runAhead`.
+   * The store's current state as an etcd snapshot file. However slow the reader is, the engine is
+   * released within a time that depends on the snapshot's size; see `runAhead`.
    */
   async openSnapshot(): Promise<SnapshotStream> {
     const { member, opened, snapDirectory } = this.#options;
@@ -120,7 +120,7 @@ export class StoreMaintenance {
     return this.#paced(startMs, await saveSnapshot(view, { fs: member.fs, path }, bounded));
   }
 
-  /** The same with rests for requests; the metrics are told when it is read to its end or given up. */
+  /** Adds pauses for client requests. Records the duration when the stream ends or is abandoned. */
   #paced(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
     const { counters } = this.#options.opened.store;

@@ -11,7 +11,7 @@ export interface RaftParts {
 }
 
 /**
- * The core, with the readers of entries that it has left to the disk.
+ * Creates the Raft core and the readers for entries that it no longer holds in memory.
  * @param wake asks the Ready loop for a turn
  */
 export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {

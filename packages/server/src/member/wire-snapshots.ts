@@ -18,7 +18,7 @@ export interface SnapshotsWiring {
   readonly received: ReceivedStores;
 }
 
-/** Both sides of a snapshot: what lets the log be short, and what takes the leader's. */
+/** Both uses of snapshots: compacting the log, and installing the leader's snapshot. */
 export interface SnapshotParts {
   readonly compactor: LogCompactor;
   readonly taker: SnapshotTaker;

@@ -45,9 +45,8 @@ export interface AuthServiceOptions {
 }
 
 /**
- * etcdserverpb.Auth. Every call goes through the log, those that only look included; who may make it
- * is decided where it is applied. Passwords are hashed and compared here, so that none gets into the
- * log.
+ * etcdserverpb.Auth. Every call goes through the log, even a read-only one, and permissions are
+ * checked when it is applied. Passwords are hashed and compared here, so they never enter the log.
  */
 export class AuthService {
   readonly #options: AuthServiceOptions;
@@ -131,7 +130,7 @@ export class AuthService {
     return { authUserAdd: { ...request, password: "", hashedPassword } };
   }
 
-  /** An empty password leaves what the client hashed itself. */
+  /** If the password is empty, the hash that the client supplied is kept. */
   async #changePassword(message: Buffer, call: UnaryCall): Promise<Request> {
     const request = decodeMessage(etcdserverpb.AuthUserChangePasswordRequest, message);
     if (request.password === "") return { authUserChangePassword: request };
@@ -153,8 +152,8 @@ export class AuthService {
   };
 
   /**
-   * The password is compared here and not where the login is applied, so it has to be compared again
-   * when users changed in between.
+   * The password is checked here, before the login is applied, so it must be checked again if users
+   * changed in between.
    */
   #logIn(call: UnaryCall, request: etcdserverpb.AuthenticateRequest): void {
     if (call.cancelled) return;
@@ -188,7 +187,7 @@ export class AuthService {
     return revision;
   }
 
-  /** A signed token takes its time; its header is that of the time when the login was applied. */
+  /** Signing a token takes time; the header has the revision at which the login was applied. */
   #respondToken(call: UnaryCall, applied: AuthApplied): void {
     assert(applied.answer === "token", `a login answers with a token, not ${applied.answer}`);
     const { replier } = this.#options;
@@ -230,7 +229,7 @@ function bodyOf(applied: AuthApplied): Uint8Array {
   }
 }
 
-/** Before it is proposed: a member of etcd ends at a name that is too long for a key. */
+/** Checked before proposing: an etcd member crashes on a name that is too long for a key. */
 function fitting<Named extends { readonly name: string }>(request: Named): Named {
   if (!fitsAsKey(request.name)) throw apiError("requestTooLarge");
   return request;

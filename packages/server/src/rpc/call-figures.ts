@@ -99,7 +99,7 @@ export class CallFigures {
   }
 }
 
-/** What etcd_server_request_duration_seconds says of a call: the field of its proposal, in Go. */
+/** A call's type in etcd_server_request_duration_seconds: the Go name of its proposal field. */
 const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
   ["/etcdserverpb.KV/Compact", "Compaction"],
   ...["Range", "Put", "DeleteRange", "Txn"].map(named("KV")),

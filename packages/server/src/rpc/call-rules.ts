@@ -34,7 +34,7 @@ export interface CallRulesOptions {
   readonly identities: Identities;
 }
 
-/** Puts the check before the handlers of those methods; with authentication off it asks a boolean. */
+/** Adds the permission check to the methods in `RULES`. With auth off it only tests a boolean. */
 export function applyCallRules(
   methods: readonly [string, Method][],
   options: CallRulesOptions,
@@ -76,7 +76,7 @@ function ruled(
   };
 }
 
-/** What depends on the request itself: everybody may look at alarms, and bad URLs are refused first. */
+/** Rules that depend on the request: any user may list alarms, and bad URLs are refused first. */
 function needs(path: string, message: Buffer, rule: Rule): Rule {
   if (path === `${MAINTENANCE}/Alarm`) {
     const { AlarmRequest, AlarmRequest_AlarmAction: Action } = etcdserverpb;
@@ -91,8 +91,8 @@ function needs(path: string, message: Buffer, rule: Rule): Rule {
 }
 
 /**
- * For a stream with one request. The check is made when that comes, as in etcd: a client may open the
- * stream long before, while it still has the right.
+ * For a stream with one request. As in etcd, permission is checked when the request arrives: a
+ * client may have opened the stream long before, while it still had permission.
  */
 function openAtRequest(
   call: StreamCall,

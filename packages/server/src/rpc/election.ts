@@ -92,7 +92,7 @@ export class ElectionService {
       isWaiting = true;
       await queue.waitUntilFirst(caller, createRevision);
     } catch (error) {
-      // When nothing but the wait has failed the key stays: its owner may campaign again.
+      // If only the wait failed, the key stays: its owner may campaign again.
       if (!isWaiting || caller.signal.aborted) await leaveQueue(client, caller, own);
       throw error;
     }
@@ -109,7 +109,7 @@ export class ElectionService {
     return v3electionpb.ProclaimResponse.encode({ header }).finish();
   }
 
-  /** Puts a candidate's value, unless its key is no more or was made anew. */
+  /** Puts a candidate's value, unless its key was deleted or recreated. */
   async #announce(
     caller: LastingCaller,
     { key, createRevision, lease }: Candidate,
@@ -131,7 +131,7 @@ export class ElectionService {
     return v3electionpb.LeaderResponse.encode({ header, kv: kvs[0] }).finish();
   }
 
-  /** Resigning has no effect for a candidate that does not lead any more. */
+  /** Deletes the candidate's key, unless it was deleted or recreated meanwhile. */
   async #resign(
     { leader }: v3electionpb.ResignRequest,
     caller: LastingCaller,

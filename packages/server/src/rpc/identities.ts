@@ -15,9 +15,8 @@ type Found = AuthInfo | undefined;
 const FINGERPRINT_DIGITS = 12;
 
 /**
- * Says who makes a call: the user whom its token stands for, or whom its certificate names. Asked
- * by the services where etcd asks, because the order of refusals is seen by clients, and only while
- * authentication is on.
+ * Identifies a caller by its token or its certificate. The services ask only while authentication
+ * is on, and at the same points as etcd, because clients can see the order of refusals.
  */
 export class Identities {
   readonly #auth: AuthStore;
@@ -36,15 +35,15 @@ export class Identities {
     this.#logger = options.logger;
   }
 
-  /** False: authentication is off, and nobody needs to be asked for. */
+  /** False while authentication is off: callers need not be identified. */
   get areNeeded(): boolean {
     return this.#auth.isEnabled;
   }
 
   /**
-   * Calls `next` with the caller, undefined for one who said nothing: before it returns, or later
-   * when a signature or the log has to be waited for. What goes wrong then, in `next` as well, ends
-   * the call.
+   * Calls `next` with the caller, or with undefined if the call has no credentials. It does so
+   * synchronously unless it must wait for a signature check or the log. After such a wait, any
+   * error ends the call, including one from `next`.
    * @throws ApiError invalidAuthToken, and what `next` throws
    */
   identify(call: Call, next: (who: Found) => void): void {

@@ -24,8 +24,8 @@ interface Request {
 }
 
 /**
- * One call of LeaseKeepAlive. Requests are answered in order, and none waits for those before it to be
- * renewed: a client has one stream for all its leases, and at a follower each takes a round trip.
+ * One LeaseKeepAlive call. Leases are renewed concurrently, but requests are answered in order. A
+ * client uses one stream for all its leases, and on a follower each renewal takes a round trip.
  */
 export class KeepAlive {
   readonly #call: StreamCall;
@@ -55,7 +55,7 @@ export class KeepAlive {
     const request: Request = { id: 0n, revision: replier.currentRevision(), renewed: undefined };
     const done = (renewed: Renewed) => {
       if (typeof renewed !== "number") {
-        // Thrown while the answer was sent: no failure of the request.
+        // The error came from sending the answer; the request itself did not fail.
         if (request.renewed !== undefined) throw renewed.error;
         this.#isFailing = true;
       }
@@ -78,7 +78,7 @@ export class KeepAlive {
     for (let next = this.#open[0]; next?.renewed !== undefined; next = this.#open[0]) {
       const { id: ID, renewed, revision } = next;
       if (typeof renewed !== "number") {
-        // It stays first in the line, and keeps what is behind it from being answered.
+        // The failed request stays at the head of the queue, so no later one is answered.
         next.renewed = undefined;
         failWith(call, renewed.error);
         return;

@@ -29,12 +29,12 @@ const {
 const SESSION_TTL_SECONDS = 60;
 
 /**
- * The keys of those who want a lock, or to lead: `name/` and the lease's id in hexadecimal. They
- * stand in a queue, in the order of their create revisions, and the first of them has it. A key goes
- * with its lease. The same rules as those of etcd's clients, which may stand in the same queue.
+ * The queue for a lock or an election. Each waiter has a key, `name/` plus its lease id in hex,
+ * that is deleted with the lease. Keys are ordered by create revision; the first holds the lock or
+ * leads. etcd's clients follow the same rules and may wait in the same queue.
  *
- * `client/src/key-queue.ts` keeps them, too, by calls over the network: the two share a loop of ten
- * lines, and a port for it would take as many.
+ * `client/src/key-queue.ts` implements these rules too, over the network. The two have a ten-line
+ * loop in common, and an interface for sharing it would be just as long.
  */
 export class KeyQueue {
   readonly #name: Uint8Array;
@@ -47,7 +47,7 @@ export class KeyQueue {
     this.#hub = hub;
   }
 
-  /** The key of who holds this lease. */
+  /** The queue key for this lease's holder. */
   keyOf(lease: LeaseId): Buffer {
     return lastingCopy(this.#name, Buffer.from(`/${lease.toString(16)}`));
   }
@@ -97,15 +97,15 @@ export async function leaseOf(
 }
 
 /**
- * Takes a key out of its queue for a caller who has gone or was refused, unless it was made anew
- * since. That it can't be done changes nothing: the key goes with its lease.
+ * Removes the key of a caller that has gone or was refused, unless the key has been recreated
+ * since. A failure is ignored: the key is deleted with its lease anyway.
  */
 export async function leaveQueue(
   client: LocalClient,
   { metadata, peer }: Caller,
   own: { readonly key: Uint8Array; readonly createRevision: MainRevision },
 ): Promise<void> {
-  // Without the signal, by which the request would be dropped.
+  // Omit the signal: once aborted, it would cause the request to be dropped.
   const caller = { metadata, peer };
   try {
     await client.txn(caller, {
@@ -144,7 +144,7 @@ export function deletion(key: Uint8Array): etcdserverpb.RequestOp {
   return { request: { $case: "requestDeleteRange", value } };
 }
 
-/** What the range at this place of a transaction has found. */
+/** The first key found by the range at this index of a transaction. */
 export function foundBy(
   { responses }: etcdserverpb.TxnResponse,
   place: number,

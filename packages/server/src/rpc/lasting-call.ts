@@ -25,9 +25,9 @@ export interface LastingCaller extends Caller {
 }
 
 /**
- * A unary method that asks the member for several things in turn and may wait for others between
- * them. What `serve` throws is answered as etcd does, see `asLocalError`.
- * @param serve makes the encoded reply; the request and what it holds are its own
+ * A unary method that makes several requests to this member and may wait for other clients in
+ * between. Errors from `serve` are reported as in etcd; see `asLocalError`.
+ * @param serve returns the encoded reply; it owns the request and the bytes in it
  */
 export function lastingUnary<Request>(
   requestType: DecodableType<Request>,
@@ -64,16 +64,16 @@ export function lastingCaller(
 }
 
 /**
- * The error as a client of etcd gets it. etcd's services for locks and elections call the server by
- * its Go client, which replaces the errors whose texts it knows by ones without a gRPC code: they
- * reach the caller as UNKNOWN.
+ * The error as an etcd client would get it. etcd's lock and election services call the server
+ * through the Go client, which strips the gRPC code from errors whose text it recognizes. Those
+ * errors reach the caller as UNKNOWN.
  */
 function asLocalError(error: unknown): unknown {
   if (!(error instanceof ApiError) || KEEPING_THEIR_CODE.has(error.message)) return error;
   return new ApiError(Status.UNKNOWN, error.message, { cause: error });
 }
 
-/** What etcd's Go client has no text for. Source: errStringToError of etcd's rpctypes. */
+/** Errors that etcd's Go client doesn't recognize. Source: errStringToError of etcd's rpctypes. */
 const UNKNOWN_TO_THE_CLIENT: readonly ApiErrorName[] = [
   "canceled",
   "contextCanceled",

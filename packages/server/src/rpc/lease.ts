@@ -83,14 +83,16 @@ export class LeaseService {
   #revoke(call: UnaryCall, message: Buffer): void {
     const { replier } = this.#options;
     const { LeaseRevokeRequest } = etcdserverpb;
-    // Encoded anew, so that nothing behind an end-group tag gets into the entry.
+    // Re-encoded, so that no bytes after an end-group tag get into the entry.
     const request = LeaseRevokeRequest.encode(decodeMessage(LeaseRevokeRequest, message)).finish();
     this.#propose(call, ProposalField.leaseRevoke, request, {
       applied: () => call.respond(replier.withHeader(NO_BYTES)),
     });
   }
 
-  /** Any user may ask; whether the keys of a lease stand against it is seen when it is applied. */
+  /**
+   * Any user may propose; permissions on the lease's keys are checked when the entry is applied.
+   */
   #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, answer: Answer): void {
     const { proposer, opened } = this.#options;
     this.#identified(call, (who) => {
@@ -99,7 +101,7 @@ export class LeaseService {
     });
   }
 
-  /** Calls `next` with who calls; at once, and with nobody, while authentication is off. */
+  /** Calls `next` with the caller; with authentication off, immediately and with undefined. */
   #identified(call: UnaryCall, next: (who: AuthInfo | undefined) => void): void {
     const { identities } = this.#options;
     if (identities.areNeeded) identities.identify(call, next);
@@ -143,7 +145,7 @@ export class LeaseService {
           fail(call, apiError("authOldRevision"));
           return;
         }
-        // These are the leader's keys, of which a member that is behind has not checked all.
+        // These keys come from the leader; a lagging member may not have checked them all.
         const refusal = request.keys ? refusals.keys(who, "read", found?.keys ?? []) : undefined;
         if (refusal !== undefined) {
           fail(call, apiError(refusal));
@@ -174,7 +176,7 @@ export class LeaseService {
     });
   }
 
-  /** @throws ApiError for who may not read, or write, all keys of the lease */
+  /** @throws ApiError unless the caller has this access to every key of the lease */
   #refuseUnpermitted(who: AuthInfo | undefined, access: Access, id: LeaseId): void {
     const { opened, refusals } = this.#options;
     if (!opened.auth.isEnabled) return;

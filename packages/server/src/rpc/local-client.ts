@@ -26,20 +26,19 @@ export interface Caller {
 }
 
 export interface LocalClientOptions {
-  /** As they are before the guard; at least those of KV and Lease. */
+  /** The methods without the guard; at least those of KV and Lease. */
   readonly methods: ReadonlyMap<string, Method>;
   readonly clock: Clock;
 }
 
 /**
- * The member as a client of itself, for services that are made of other requests. A request goes to
- * the same handler as one from the network, which checks the caller's rights, the quota and the
- * request itself. The guard before the handlers is passed once, by the caller's own call. The
- * counterpart of etcd's v3client.
+ * The member as a client of itself, for services built from other requests; the counterpart of
+ * etcd's v3client. A request goes to the same handler as one from the network, which checks the
+ * caller's permissions, the quota and the request. The guard runs only once, for the outer call.
  *
- * A write that was proposed runs to its end even if its caller has gone, so that what it did is
- * known and can be undone. One that still waits is dropped: it could undo what the caller did next.
- * Every method rejects with an ApiError.
+ * A proposed write completes even if its caller has gone, so that its effect is known and can be
+ * undone. A write not yet proposed is dropped, since it could undo what the caller did next. Every
+ * method rejects with an ApiError.
  */
 export class LocalClient {
   readonly #options: LocalClientOptions;
@@ -118,7 +117,7 @@ interface LocalCallOptions {
   readonly reject: (error: ApiError) => void;
 }
 
-/** What a handler sees of such a request: a call that nobody cancels, and whose answer may be kept long. */
+/** A local request as its handler sees it: never cancelled, and its answer may be kept long. */
 class LocalCall implements UnaryCall {
   readonly path: string;
   readonly metadata: Metadata;

@@ -13,8 +13,8 @@ import {
 import { type LastingCaller, lastingUnary } from "./lasting-call.js";
 
 /**
- * v3lockpb.Lock: locks that are made of keys, one for each who wants it, in a queue. The holder's key
- * is the first of the queue, and an unlock deletes it. Source: etcd's v3lock and concurrency.Mutex.
+ * v3lockpb.Lock: a lock is a queue of keys, one per contender. The first key is the holder's, and
+ * Unlock deletes it. Source: etcd's v3lock and concurrency.Mutex.
  */
 export class LockService {
   readonly #options: QueueServiceOptions;
@@ -40,7 +40,7 @@ export class LockService {
     ];
   }
 
-  /** The holder has the lock at once; a second request by the same lease keeps its place. */
+  /** Answers at once if the caller holds the lock. A lease that asks again keeps its place. */
   async #lock(request: v3lockpb.LockRequest, caller: LastingCaller): Promise<Uint8Array> {
     const { client } = this.#options;
     const lease = await leaseOf(client, caller, request.lease);

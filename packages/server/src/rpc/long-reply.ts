@@ -4,7 +4,7 @@ import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import { Pace } from "./pace.js";
 import { RecordsSource } from "./records-source.js";
 
-/** A reply of which some records are still in the store, in its order. */
+/** The parts of a reply, in order. A gap stands for records that are still in the store. */
 export type LongReply = readonly (MessagePart | Gap)[];
 
 /** The encoded reply from `start` on, with its gaps between the bytes. */
@@ -14,8 +14,8 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
 }
 
 /**
- * Sends it at the pace of its client. One that is too long for the call is refused before any more
- * of it is read.
+ * Sends the reply at the client's pace. A reply that is too long for the call is refused before any
+ * more of it is read.
  * @throws as `UnreadList.batches`
  */
 export async function sendLongReply(
@@ -39,7 +39,7 @@ export async function sendLongReply(
     return;
   }
   const pace = new Pace(pieces);
-  // Leaving the loop returns the generator, which gives the revisions free.
+  // Leaving the loop closes the generator, which releases the revisions.
   for (const part of partsOf(reply)) {
     await (pieces.writePieces([part]) ? turn() : pace.drained());
     if (pace.isOver) return;
@@ -59,7 +59,7 @@ function* partsOf(reply: LongReply): Generator<MessagePart, void, void> {
   }
 }
 
-/** The message's length was told beforehand, so the records must come to it exactly. */
+/** The message's length was announced in advance, so the records must add up to it exactly. */
 function* sourcesOf({ unread, tag }: Gap): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches()) {

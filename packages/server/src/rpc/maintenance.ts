@@ -74,7 +74,7 @@ export class MaintenanceService {
   }
 
   #alarm(call: UnaryCall, message: Buffer): void {
-    // Encoded anew, so that nothing behind an end-group tag gets into the entry.
+    // Re-encoded, so that no bytes after an end-group tag get into the entry.
     const request = AlarmRequest.encode(decodeMessage(AlarmRequest, message)).finish();
     const { proposer, replier } = this.#options;
     const owner = ownerOfCall(call, {
@@ -167,7 +167,7 @@ export class MaintenanceService {
     });
   }
 
-  /** Ends a call with what went wrong in the background: an engine's error is the client's to know. */
+  /** Fails a call with an error from background work. Engine errors are passed on to the client. */
   #failLate(call: UnaryCall | StreamCall, error: unknown): void {
     rethrowInvariant(error);
     if (error instanceof BackendError && error.code === "CLOSED") {

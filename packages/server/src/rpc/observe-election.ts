@@ -37,7 +37,7 @@ export function openObserve(call: StreamCall, options: QueueServiceOptions): voi
     const { name } = decodeMessage(LeaderRequest, lastingCopy(message));
     const queue = new KeyQueue(name, options);
     observe(call, caller, { ...options, queue }).catch((error: unknown) => {
-      // etcd ends the stream in good order, whatever kept it from going on.
+      // etcd ends the stream with OK, whatever the error.
       if (error instanceof ApiError) call.end();
       else failWith(call, error);
     });

@@ -10,8 +10,8 @@ const LEADERLESS_TICKS_MAX = 3;
 export type Lasting = Pick<StreamCall, "fail"> & Partial<Pick<StreamCall, "onCancel">>;
 
 /**
- * The calls under way that need not end by themselves: those that asked for a leader end when it is
- * lost, and all when the member stops.
+ * The open calls that may never end by themselves. Those that require a leader are ended when the
+ * leader is lost, and all are ended when the member stops.
  */
 export class OpenStreams {
   readonly #streams = new Map<Lasting, { readonly needsLeader: boolean }>();

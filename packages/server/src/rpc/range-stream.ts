@@ -21,7 +21,7 @@ export interface RangeStreamOptions {
   readonly refusals: RequestRefusals;
   readonly reads: ReadIndexQueue;
   readonly replier: Replier;
-  /** --max-request-bytes: the measure of a chunk. */
+  /** --max-request-bytes, which chunks are sized by. */
   readonly requestBytesMax: number;
 }
 
@@ -68,7 +68,7 @@ async function send(
   },
   chunks: Iterable<RangeChunk>,
 ): Promise<void> {
-  // Leaving the loop returns the chunks, which gives their revision free.
+  // Leaving the loop closes the iterator, which releases the chunks' revision.
   for (const { kvs, last } of chunks) {
     if (pace.isOver) return;
     const { revision, more, count } = last ?? NOT_LAST;

@@ -15,14 +15,18 @@ export function readInTurn(
   if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }
 
-/** None for the member's own reads: their replies join no queue, and others wait for a lock's. */
+/**
+ * Undefined for local reads: their replies join no queue, and delaying a lock's read would hold up
+ * other clients.
+ */
 export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
   return isLocal(call) ? undefined : call.peer.room;
 }
 
 /**
- * For a read that took several turns, in which others may have filled the room. Few wait so, since no
- * more begin meanwhile. Its revision is kept as for a client that reads slowly.
+ * Answers once the reply queue has room: other replies may have filled it while this read took
+ * several turns. Few reads wait here, since no new ones begin while the queue is full. The read's
+ * revision is retained as it is for a slow client.
  * @throws what `answer` throws at once; what it throws later fails the call
  */
 export function answerWithRoom(
@@ -37,7 +41,7 @@ export function answerWithRoom(
     return;
   }
   const releases = unreadOf(response).map((unread) => unread.keep());
-  // Not from within the transport, which is sending when it calls back.
+  // Go through a promise: the transport is in the middle of sending when it calls back.
   new Promise<void>((resolve) => room.whenFree(resolve))
     .then(() => answerWithRoom(call, response, answer))
     .catch((error: unknown) => failRead(call, error))

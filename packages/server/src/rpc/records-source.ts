@@ -2,7 +2,7 @@ import type { RawKeyValue } from "@kvorum/api";
 import { varintSize, writeVarint } from "@kvorum/base";
 import type { MessageSource } from "@kvorum/grpc";
 
-/** A length of 4 GiB and more is no message's. */
+/** A tag and a varint length; no message reaches 4 GiB. */
 const FIELD_HEAD_BYTES_MAX = 6;
 
 const TAG_KVS = 0x12;
@@ -20,7 +20,7 @@ export class RecordsSource implements MessageSource {
   readonly #tag: number;
   /** The first record of which something is left. */
   #next = 0;
-  /** Bytes of it, with its head, that are gone already. */
+  /** How many of its bytes, head included, have been copied. */
   #gone = 0;
 
   /** @param records stored bytes, which nobody changes */
@@ -38,7 +38,7 @@ export class RecordsSource implements MessageSource {
     let offset = this.#gone === 0 ? at : this.#copyPart(into, at, end);
     while (offset < end) {
       const record = records[this.#next]!;
-      // No record that may not fit in whole is written past the room.
+      // A record that might not fit is copied in part, so nothing is written past `end`.
       if (offset + FIELD_HEAD_BYTES_MAX + record.length > end) {
         offset = this.#copyPart(into, offset, end);
         continue;

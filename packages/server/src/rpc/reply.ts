@@ -21,8 +21,8 @@ import { type LongReply, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
- * A reply above this is given to the transport in bytes of its own instead of being copied by it,
- * and the records of a range above it are copied while they are sent.
+ * Above this size, a reply is handed to the transport in its own buffer instead of being copied,
+ * and a range's records are copied as they are sent.
  */
 const COPIED_BYTES_MAX = 16 * 1024;
 
@@ -58,9 +58,9 @@ export class Replier {
   }
 
   /**
-   * Ends a call with a key-value reply. One with unread records ends it later, at the client's pace,
-   * or fails it: a range as `UnreadList.batches` says, anything else with a time-out, since another
-   * error would say that nothing was written.
+   * Ends a call with a key-value reply. A reply with unread records is sent at the client's pace
+   * and may still fail. A range then fails with the error of `UnreadList.batches`. Anything else
+   * fails with a timeout, since any other error would imply that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
     if (response.kind === "txn" && response.isCut === true) {
@@ -98,8 +98,8 @@ export class Replier {
   }
 
   /**
-   * Ends a range of one key with its record, which is copied, or with none. The header's bytes are
-   * made once a revision.
+   * Answers a single-key range with a copy of its record, if there is one. The header is encoded
+   * once per revision.
    */
   respondRecord(call: UnaryCall, revision: MainRevision, record: LatestRecord | undefined): void {
     const reply = this.#recordReply;
@@ -213,7 +213,10 @@ export function fail(
   call.fail(error.code as StatusCode, error.message);
 }
 
-/** As `fail`; what is no refusal is thrown on, but for a fault that the store has told already. */
+/**
+ * Like `fail` for an ApiError. Rethrows other errors, except a fault that the store has already
+ * reported.
+ */
 export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
   if (error instanceof ApiError) fail(call, error);
   // With this status a client turns to another member.
@@ -222,7 +225,7 @@ export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
   else throw error;
 }
 
-/** The status of a request message that is no valid protobuf, in grpc-go's words for either kind. */
+/** Fails a call whose request is not valid protobuf, with grpc-go's unary or stream message. */
 export function failUndecodable(call: UnaryCall | StreamCall, error: unknown): void {
   // A handler of a stream sets this before anything can fail.
   const isStream = "onMessage" in call && call.onMessage !== undefined;

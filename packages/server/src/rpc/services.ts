@@ -60,7 +60,7 @@ export interface WiredServices {
   readonly local: LocalClient;
 }
 
-/** Every service of a member, guarded, for clients of gRPC and of its form in JSON. */
+/** Builds all of a member's services, behind the guard, for gRPC and the JSON gateway. */
 export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids } = options;
   const { proposer, reads } = consensus;
@@ -120,7 +120,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   return { ...serve([...methods, ...healthMethods()], options), local };
 }
 
-/** Keys, leases, and what is made of requests to them. */
+/** KV, Lease, and the services built on them. */
 function keyServices(
   options: ServicesOptions,
   { identities, replier }: { readonly identities: Identities; readonly replier: Replier },
@@ -156,7 +156,7 @@ function keyServices(
   return [kv, lease, ...recipeServices([kv, lease], options)];
 }
 
-/** Guards the methods and puts them behind both ways to call them. */
+/** Guards the methods and serves them over gRPC and the JSON gateway. */
 function serve(
   methods: Iterable<[string, Method]>,
   { member, consensus, openStreams }: ServicesOptions,

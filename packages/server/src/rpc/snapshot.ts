@@ -19,9 +19,9 @@ export interface SnapshotSource {
 }
 
 /**
- * Maintenance.Snapshot: messages of 32 KiB with the count of bytes that remain, then one with the
- * SHA-256 of all before it. The bytes of the file are copied once, into the output's own memory when
- * there is room in it.
+ * Maintenance.Snapshot: sends 32 KiB messages, each with the number of bytes remaining, then one
+ * with the SHA-256 of the preceding bytes. The file's bytes are copied once, into the output's own
+ * buffer when it has room.
  */
 export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Promise<void> {
   const pace = new Pace(call);
@@ -29,7 +29,7 @@ export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Pr
   const snapshot = await source.openSnapshot();
   let remainingBytes = snapshot.totalBytes - TRAILER_BYTES;
   let sent: Buffer | undefined;
-  // Leaving the loop early returns the chunks, which releases what they stand on.
+  // Leaving the loop early closes the iterator, which releases the frozen state.
   for await (const chunk of snapshot.chunks) {
     for (let start = 0; start < chunk.length; ) {
       let mayGoOn = true;
@@ -46,7 +46,7 @@ export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Pr
       }
       if (!mayGoOn) await pace.drained();
     }
-    // What waits still is of this chunk, so the one before has been copied.
+    // Once all queued bytes belong to this chunk, the previous chunk has been copied.
     if (call.queuedBytes > chunk.length) continue;
     if (sent !== undefined) snapshot.memory.give(sent);
     sent = chunk;
@@ -73,7 +73,10 @@ class BytesSource implements MessageSource {
   }
 }
 
-/** The message up to the bytes of its blob; by hand, because a snapshot has tens of thousands. */
+/**
+ * The fields before the blob's bytes, encoded by hand because a snapshot has tens of thousands of
+ * messages.
+ */
 function fieldsBefore(blob: Buffer, remainingBytes: number): Uint8Array {
   const hasRemaining = remainingBytes > 0;
   const before = hasRemaining ? 1 + varintSize(remainingBytes) : 0;
@@ -99,8 +102,8 @@ const REMAINING_TAG = 2 << 3;
 const BLOB_TAG = (3 << 3) | 2;
 
 /**
- * What is written before the client's pace is looked at, and so about what a connection holds of a
- * snapshot: fewer, larger writes to the socket cost less.
+ * Bytes written between checks for backpressure, and so roughly how much of a snapshot a connection
+ * buffers. Fewer, larger socket writes cost less.
  */
 const PORTION_BYTES = 8 * limits.snapshotChunkBytes;
 

@@ -137,7 +137,10 @@ function repeats({ puts, deletes }: Writes, keys: Set<string>): boolean {
   return false;
 }
 
-/** Takes over both, and adds the smaller to the larger: otherwise each level would copy all below it. */
+/**
+ * Consumes both and adds the smaller to the larger, or each nesting level would copy all those
+ * below it.
+ */
 function union(left: Writes, right: Writes): Writes {
   const [fewer, puts] = bySize(left.puts, right.puts);
   for (const key of fewer) puts.add(key);

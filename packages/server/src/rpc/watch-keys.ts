@@ -10,7 +10,7 @@ export interface KeyWatch {
   readonly rangeEnd?: Uint8Array;
   readonly startRevision: MainRevision;
   readonly filters?: etcdserverpb.WatchCreateRequest_FilterType[];
-  /** Its reason is an ApiError, and what the watch then ends with. */
+  /** Aborting it ends the watch with its reason, which is an ApiError. */
   readonly signal: AbortSignal;
   /**
    * Given each response with events: "done" ends the watch, "wait" holds it until `resume` is called.
@@ -23,8 +23,8 @@ export interface KeyWatch {
 }
 
 /**
- * A watch by the member itself, on a stream of its own in the hub, so that one that waits holds up
- * no other. Nobody's rights are looked at: whoever asks has just read these keys for the caller.
+ * A watch by the member itself. Each has its own stream in the hub, so a waiting watch blocks no
+ * other. Permissions are not checked: these keys have just been read on the client's behalf.
  * @throws ApiError "compacted" when what it must read is gone; the signal's reason
  */
 export function watchKeys(hub: WatchHub, watch: KeyWatch): Promise<void> {

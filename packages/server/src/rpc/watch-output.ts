@@ -5,8 +5,8 @@ import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
 import { failRead } from "./reply.js";
 
 /**
- * Answers to a client's requests that may wait behind a long response. Source: about as many as fit
- * into what the transport queues for a stream.
+ * How many answers to a client's requests may queue behind a long response. Source: about as many
+ * as fit into the transport's queue for a stream.
  */
 const WAITING_RESPONSES_MAX = 100_000;
 
@@ -20,8 +20,8 @@ export interface CallWatchOutputOptions {
 }
 
 /**
- * A watch stream's responses on their way into its call, whose `onDrain` and `onCancel` it owns. A long
- * one goes a piece a turn, as far as the client takes them, and holds up those behind it.
+ * Writes a watch stream's responses to its call, and owns the call's `onDrain` and `onCancel`. A
+ * long response is sent one piece per turn, at the client's pace, and later responses wait for it.
  */
 export class CallWatchOutput implements WatchOutput {
   readonly #options: CallWatchOutputOptions;
@@ -52,7 +52,7 @@ export class CallWatchOutput implements WatchOutput {
 
   writeLong(pieces: Generator<ResponsePiece, void, void>): void {
     this.#long = pieces;
-    // At once, so that no compaction comes before its old values are kept.
+    // Start now, so that the response's old values are retained before a compaction can run.
     this.#goOn();
   }
 
@@ -92,7 +92,7 @@ export class CallWatchOutput implements WatchOutput {
       if (next.done) this.#sendWaiting();
       else this.#send(next.value);
     } catch (error) {
-      // After this status a client watches again from where it stands, and learns of a compaction then.
+      // On this status a client resumes its watch, and then learns of any compaction.
       failRead(this.#call, error instanceof ApiError ? apiError("timeout") : error);
       this.end();
     }

@@ -22,7 +22,7 @@ export interface WatchServiceOptions {
   readonly clock: Clock;
 }
 
-/** etcdserverpb.Watch: the hub's streams on the transport's. */
+/** etcdserverpb.Watch: connects the hub's streams to the transport's streams. */
 export class WatchService {
   readonly #options: WatchServiceOptions;
 
@@ -111,9 +111,9 @@ export class WatchService {
   }
 
   /**
-   * Go's client gives a refused watch up for good, so a member that is merely behind must not call a
-   * token invalid.
-   * @throws ApiError `refusal` if that was right; UNAVAILABLE if the member can't catch up
+   * The Go client never retries a refused watch, so a member that is merely behind must not report
+   * a token as invalid.
+   * @throws ApiError `refusal` if it was justified; UNAVAILABLE if the member can't catch up
    */
   async #identifyCaughtUp(call: StreamCall, refusal: unknown): Promise<AuthInfo | undefined> {
     const { identities, reads } = this.#options;

@@ -3,10 +3,10 @@ import { rethrowInvariant, utf8 } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import type { Asker, ClusterAccess } from "./cluster-access.js";
 
-/** Only a cluster with users refuses so. */
+/** Errors that only a cluster with authentication enabled returns. */
 const REFUSALS_OF_USERS = new Set(["userEmpty", "permissionDenied", "invalidAuthToken"]);
 
-/** Whether the cluster asks who calls; null when that can't be found out. */
+/** Whether authentication is enabled; null if that can't be determined. */
 export async function readAuthState(cluster: ClusterAccess, asker: Asker): Promise<boolean | null> {
   const { AuthStatusRequest, AuthStatusResponse, RangeRequest, RangeResponse } = etcdserverpb;
   try {
@@ -18,7 +18,7 @@ export async function readAuthState(cluster: ClusterAccess, asker: Asker): Promi
     if (!(error instanceof ApiError)) throw error;
     if (error.code !== Status.UNIMPLEMENTED) return isOfUsers(error) || null;
   }
-  // Before 3.5 nobody says it: a read in nobody's name is refused where there are users.
+  // etcd before 3.5 has no AuthStatus, so try an anonymous read: it is refused if auth is on.
   const empty = RangeRequest.decode(new Uint8Array(0));
   const request = encodeMessage(RangeRequest, { ...empty, key: utf8("health") });
   const nobody = { get: () => "", getAll: () => [""] };

@@ -53,7 +53,7 @@ export function readFigures(page: string): Figures {
   return {
     engine,
     isDefragmenting: defragmentations === null ? null : defragmentations > 0,
-    // Nothing to do has no part that is done.
+    // With a total of zero there is no progress to report.
     defragmentation: totalBytes
       ? { doneBytes: gauge("kvorum_defrag_done_bytes") ?? 0, totalBytes }
       : null,
@@ -72,7 +72,7 @@ export function readFigures(page: string): Figures {
 
 function labelOf(labels: string, name: string): string | null {
   const [, value] = new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels) ?? [];
-  // The escapes are those of JSON, of which it has three.
+  // Prometheus labels have three escapes, all of them valid in JSON.
   return value === undefined ? null : String(JSON.parse(`"${value}"`));
 }
 

@@ -4,9 +4,9 @@ export const uiLimits = {
   sampleIntervalMs: 5_000,
   /** What is kept of each member: 15 minutes. */
   samplesMax: 180,
-  /** Nobody looks at the page any more when it was not asked for samples for this long. */
+  /** The page counts as unwatched after this long without a request for samples. */
   unseenMs: 60_000,
-  /** Questions under way, each of which may ask every member; more are refused. */
+  /** Concurrent requests from the page, each of which may query every member; more are refused. */
   questionsMax: 64,
   /** For one question to another member; etcdctl's --command-timeout. */
   askTimeoutMs: 5_000,

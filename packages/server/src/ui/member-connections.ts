@@ -15,8 +15,9 @@ export interface MemberConnectionsOptions {
 }
 
 /**
- * Connections to single members, one an address. An address counts as a member's once a server there
- * said that it is that member: what members publish may lead elsewhere, such as "localhost".
+ * Connections to individual members, one per address. An address counts as a member's only once the
+ * server there has identified itself as that member: a published URL, such as "localhost", may lead
+ * elsewhere.
  */
 export class MemberConnections {
   readonly #options: MemberConnectionsOptions;
@@ -37,7 +38,7 @@ export class MemberConnections {
       // A new member may have taken the address of one that was removed.
       if (member.clientURLs.includes(address)) this.#ids.delete(address);
       const id = await this.#idAt(address, asker).catch((error: unknown) => {
-        // Of the endpoints only those are of interest that may be this member's.
+        // Report failures only for addresses that this member has published.
         if (member.clientURLs.includes(address)) reasons.push(`${address}: ${messageOf(error)}`);
         throw error;
       });

@@ -7,7 +7,10 @@ export interface MemberList {
   readonly members: readonly etcdserverpb.Member[];
 }
 
-/** As the asked member knows them: the page must show them without a leader, too. @throws ApiError */
+/**
+ * The queried member's own list, since the page must show it even without a leader.
+ * @throws ApiError
+ */
 export async function listMembers(cluster: ClusterAccess, asker: Asker): Promise<MemberList> {
   const { MemberListRequest, MemberListResponse } = etcdserverpb;
   const request = encodeMessage(MemberListRequest, { linearizable: false });

@@ -11,11 +11,11 @@ interface Found {
   readonly member: etcdserverpb.Member;
   readonly status: etcdserverpb.StatusResponse | string;
   readonly figures: Figures | string;
-  /** Of reading through the cluster there; undefined: it worked. */
+  /** Why a linearizable read on this member failed; undefined if it worked. */
   readonly readProblem: string | undefined;
 }
 
-/** Asks every member for itself, all at once. @throws ApiError when the list can't be read */
+/** Asks all members about themselves, in parallel. @throws ApiError when the list can't be read */
 export async function readMembers(cluster: ClusterAccess, asker: Asker): Promise<MembersAnswer> {
   const { clusterId, members } = await listMembers(cluster, asker);
   const found = await Promise.all(members.map((member) => readMember(cluster, asker, member)));
@@ -55,7 +55,7 @@ async function readThrough(access: MemberAccess, asker: Asker): Promise<undefine
   try {
     await access.ask(asker, "/etcdserverpb.KV/Range", request, etcdserverpb.RangeResponse);
   } catch (error) {
-    // A user without permission was refused by a member that works.
+    // "Permission denied" still shows that the member works.
     if (messageOf(error) !== apiErrorText("permissionDenied")) throw error;
   }
 }
@@ -101,7 +101,7 @@ function memberAnswer({ member, status, figures, readProblem }: Found, leader: b
 
 function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | string) {
   const known = typeof figures === "string" ? undefined : figures;
-  // Only etcd 3.6 and later say it in the status. Below 0 there is none.
+  // Only etcd 3.6 and later report the quota in the status. A negative value means no quota.
   const quotaBytes = status.dbSizeQuota || (known?.quotaBytes ?? 0);
   const answer: MemberStatus = {
     version: status.version,
@@ -117,7 +117,7 @@ function memberStatus(status: etcdserverpb.StatusResponse, figures: Figures | st
   return answer;
 }
 
-/** As a status writes one that is raised. Asking for alarms by their own method takes a quorum. */
+/** Matches a raised alarm in a status's errors. The Alarm method would need a quorum. */
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/;
 
 function alarmsOf(found: readonly Found[]): readonly AlarmAnswer[] {

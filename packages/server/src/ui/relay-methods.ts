@@ -20,17 +20,17 @@ const SERVICES = [
   v3lockpb.LockDefinition,
 ];
 
-/** They may be sent again to another endpoint, whatever became of them at the first. */
+/** Methods that are safe to retry on another endpoint, whatever happened on the first. */
 const READS =
   /\/(Range|Status|AuthStatus|HashKV|Hash|Leader|\w+(List|Get)|Lease(TimeToLive|Leases))$/;
 
 export interface RelayMethodsOptions {
   readonly relay: Relay;
-  /** What goes along with a call that came with this. */
+  /** The metadata to forward, given that of the incoming call. */
   readonly metadata: (given: Metadata) => Readonly<Record<string, string>>;
 }
 
-/** Every method of the API, each of which passes its calls on as the bytes that they are. */
+/** Every method of the API, each forwarding its calls as raw bytes. */
 export function relayMethods(options: RelayMethodsOptions): MethodTable {
   const table = new Map<string, Method>();
   for (const { fullName, methods } of SERVICES) {
@@ -58,14 +58,14 @@ function relayOne(options: RelayMethodsOptions, call: UnaryCall, message: Buffer
   );
 }
 
-/** The call waits with its messages until the other stream is open. */
+/** The incoming call is paused until the outgoing stream is open. */
 function relayStream(options: RelayMethodsOptions, call: StreamCall): void {
   let far: RelayedStream | undefined;
   call.pause();
   call.onMessage = (message) => {
     if (far?.write(message) === false) call.pause();
   };
-  // A watch goes on behind its last request, but etcd's grpc-proxy would end it there.
+  // A watch outlives a half-close, but etcd's grpc-proxy would end it, so don't forward one.
   call.onHalfClose = () => {
     if (call.path !== "/etcdserverpb.Watch/Watch") far?.end();
   };

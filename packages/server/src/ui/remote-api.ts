@@ -12,8 +12,8 @@ export interface RemoteApiOptions {
   readonly relay: Relay;
   readonly clock: Clock;
   /**
-   * Whether the host calls with a certificate of its own, which says nothing about who asks: without
-   * a token the caller is nobody then.
+   * Whether the host connects with its own certificate, which says nothing about the page's user. A
+   * caller without a token is then anonymous.
    */
   readonly isGateway: boolean;
 }

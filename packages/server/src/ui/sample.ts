@@ -44,8 +44,8 @@ function durationsBetween(from: Distribution | null, to: Distribution | null): D
 }
 
 /**
- * Within a bucket the durations are taken for evenly spread; beyond the last bound nothing is known
- * but that. Source: Prometheus' histogram_quantile.
+ * Assumes that durations are evenly spread within a bucket. A quantile beyond the last finite bound
+ * is reported as that bound. Source: Prometheus' histogram_quantile.
  */
 function quantile(buckets: readonly (readonly [bound: number, total: number])[], share: number) {
   const rank = share * (buckets.at(-1)?.[1] ?? 0);

@@ -14,15 +14,15 @@ interface Record {
 }
 
 /**
- * The members' metrics of the last minutes, read as long as somebody looks at them: the first answer
- * begins it, and it ends a minute after the last.
+ * The members' metrics for the last few minutes, collected only while somebody is looking. Sampling
+ * starts with the first request and stops a minute after the last.
  */
 export class Sampler {
   readonly #cluster: ClusterAccess;
   readonly #clock: Clock;
   readonly #records = new Map<string, Record>();
   #members: MemberList["members"] = [];
-  /** The last one, in whose name the members are found. */
+  /** The most recent asker, whose credentials are used to reach the members. */
   #asker: Asker | undefined;
   #timer: Timer | undefined;
   #askedMs = 0;
@@ -71,7 +71,7 @@ export class Sampler {
     else this.stop();
   }
 
-  /** Once at a time: a member that does not answer takes as long as an interval. */
+  /** One round at a time: an unresponsive member can take a whole interval. */
   #read(asker: Asker): Promise<void> {
     const readings = () => this.#members.map((member) => this.#readOne(member, asker));
     this.#reading ??= Promise.all(readings()).then(() => {

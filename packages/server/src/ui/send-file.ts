@@ -3,8 +3,8 @@ import { acceptsGzip } from "../http/respond.js";
 import type { PageFile } from "./page-files.js";
 
 /**
- * Nothing runs or is shown in the page but its own files, and no other site sees it: not in a frame,
- * not by a link's referrer, not as another type than it is.
+ * The page may run and show only its own files. No other site can see it through a frame, a link's
+ * referrer or MIME sniffing.
  */
 export const SAFE_HEADERS: Readonly<Record<string, string>> = {
   "Content-Security-Policy": [
@@ -26,7 +26,7 @@ export const SAFE_HEADERS: Readonly<Record<string, string>> = {
   "Cross-Origin-Resource-Policy": "same-origin",
 };
 
-/** Answers with a file, or with "not changed" to who has it. */
+/** Answers with the file, or with 304 Not Modified if the client already has it. */
 export function sendFile(request: PageRequest, response: PageResponse, file: PageFile): void {
   for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
   response.setHeader("ETag", file.tag);

@@ -22,7 +22,7 @@ export interface UiHostOptions {
   readonly cluster: ClusterAccess;
   readonly files: PageFiles;
   readonly clock: Clock;
-  /** Told of what is nobody's refusal. */
+  /** Called with any error that is not an ApiError. */
   readonly onError: (error: unknown) => void;
 }
 
@@ -35,14 +35,14 @@ interface Exchange {
   readonly asker: Asker;
 }
 
-/** In a workspace that was compiled and no more. */
+/** Shown in a workspace that was compiled but not fully built. */
 const NOT_BUILT = "The files of the page are missing: make them with npm run build.";
 
 const MAINTENANCE = /^api\/members\/([0-9]{1,20})(\/v3\/maintenance\/[a-z-]+)$/;
 
 /**
- * What stands under /ui/: the page's files, and what it asks beside the API in JSON
- * (`packages/ui/src/host-api.ts`). The same for a member and for `kvorumctl ui`.
+ * Serves /ui/: the page's files, and the requests that the page makes besides those to the JSON API
+ * (`packages/ui/src/host-api.ts`). Used by both a member and `kvorumctl ui`.
  */
 export class UiHost {
   readonly #options: UiHostOptions;
@@ -93,7 +93,7 @@ export class UiHost {
       const asked = this.#ask(exchange).finally(() => this.#questions--);
       answer(response, await asked);
     } else if (request.url === "/ui") {
-      // Relative, as the page may stand in a folder of somebody else's.
+      // Relative, because the page may be served under another site's path prefix.
       response.writeHead(308, { Location: "ui/", "Content-Length": 0 });
       response.end();
     } else {
