@@ -6,7 +6,7 @@ import {
   foundBy,
   KeyQueue,
   leaseOf,
-  leaveQueue,
+  mayHaveRetried,
   putOf,
   type QueueServiceOptions,
   rangeOf,
@@ -14,6 +14,7 @@ import {
 } from "./key-queue.js";
 import { type LastingCaller, lastingUnary } from "./lasting-call.js";
 import { openObserve } from "./observe-election.js";
+import { QueuePlaces } from "./queue-places.js";
 
 /** A key in the queue of an election, and the lease that it goes with. */
 interface Candidate {
@@ -28,9 +29,11 @@ interface Candidate {
  */
 export class ElectionService {
   readonly #options: QueueServiceOptions;
+  readonly #places: QueuePlaces;
 
   constructor(options: QueueServiceOptions) {
     this.#options = options;
+    this.#places = new QueuePlaces(options.client);
   }
 
   methods(): [string, Method][] {
@@ -77,27 +80,30 @@ export class ElectionService {
     const lease = await leaseOf(client, caller, asked);
     const queue = new KeyQueue(name, this.#options);
     const key = queue.keyOf(lease);
-    const joined = await client.txn(caller, {
-      compare: [wasCreatedAt(key, 0)],
-      success: [putOf({ key, value, lease })],
-      failure: [rangeOf({ key })],
+    return this.#places.use(key, caller, async (place) => {
+      const joined = await client.txn(caller, {
+        compare: [wasCreatedAt(key, 0)],
+        success: [putOf({ key, value, lease })],
+        failure: [rangeOf({ key })],
+      });
+      const before = foundBy(joined, 0);
+      const createRevision = before?.createRevision ?? joined.header!.revision;
+      if (mayHaveRetried(caller, asked)) place.keep(createRevision);
+      let isWaiting = false;
+      try {
+        const isNews = before !== undefined && Buffer.compare(before.value, value) !== 0;
+        if (isNews) await this.#announce(caller, { key, createRevision, lease }, value);
+        isWaiting = true;
+        await queue.waitUntilFirst(caller, createRevision);
+      } catch (error) {
+        // If only the wait failed, the key stays: its owner may campaign again.
+        if (!isWaiting || caller.signal.aborted) place.leave(createRevision);
+        throw error;
+      }
+      place.keep(createRevision);
+      const leader = { name, key, rev: createRevision, lease };
+      return v3electionpb.CampaignResponse.encode({ header: joined.header, leader }).finish();
     });
-    const before = foundBy(joined, 0);
-    const createRevision = before?.createRevision ?? joined.header!.revision;
-    const own = { key, createRevision, lease };
-    let isWaiting = false;
-    try {
-      const isNews = before !== undefined && Buffer.compare(before.value, value) !== 0;
-      if (isNews) await this.#announce(caller, own, value);
-      isWaiting = true;
-      await queue.waitUntilFirst(caller, createRevision);
-    } catch (error) {
-      // If only the wait failed, the key stays: its owner may campaign again.
-      if (!isWaiting || caller.signal.aborted) await leaveQueue(client, caller, own);
-      throw error;
-    }
-    const leader = { name, key, rev: createRevision, lease };
-    return v3electionpb.CampaignResponse.encode({ header: joined.header, leader }).finish();
   }
 
   async #proclaim(

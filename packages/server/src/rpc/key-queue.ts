@@ -1,8 +1,8 @@
-import { ApiError, etcdserverpb, type mvccpb } from "@kvorum/api";
+import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import { type LeaseId, lastingCopy, type MainRevision } from "@kvorum/base";
 import type { WatchHub } from "@kvorum/mvcc";
 import type { LastingCaller } from "./lasting-call.js";
-import type { Caller, LocalClient } from "./local-client.js";
+import type { LocalClient } from "./local-client.js";
 import type { OpenStreams } from "./open-streams.js";
 import { watchKeys } from "./watch-keys.js";
 
@@ -97,25 +97,12 @@ export async function leaseOf(
 }
 
 /**
- * Removes the key of a caller that has gone or was refused, unless the key has been recreated
- * since. A failure is ignored: the key is deleted with its lease anyway.
+ * Whether a caller gave up while its key was being written. As in etcd the key then stays: a retry
+ * at another member may have taken it over by now.
+ * @param asked the lease in the request; with 0 nobody knows the key
  */
-export async function leaveQueue(
-  client: LocalClient,
-  { metadata, peer }: Caller,
-  own: { readonly key: Uint8Array; readonly createRevision: MainRevision },
-): Promise<void> {
-  // Omit the signal: once aborted, it would cause the request to be dropped.
-  const caller = { metadata, peer };
-  try {
-    await client.txn(caller, {
-      compare: [wasCreatedAt(own.key, own.createRevision)],
-      success: [deletion(own.key)],
-      failure: [],
-    });
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-  }
+export function mayHaveRetried(caller: LastingCaller, asked: LeaseId): boolean {
+  return caller.signal.aborted && asked !== 0n;
 }
 
 /** @param revision 0: the key does not exist */

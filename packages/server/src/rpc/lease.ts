@@ -138,7 +138,7 @@ export class LeaseService {
   ): void {
     const { authority, opened, refusals } = this.#options;
     const { revision } = opened.auth;
-    authority.timeToLive(request.ID, request.keys).then(
+    authority.timeToLive(request.ID, request.keys, call).then(
       (found) => {
         const { auth } = opened;
         if (request.keys && auth.isEnabled && auth.revision !== revision) {

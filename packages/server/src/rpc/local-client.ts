@@ -37,8 +37,8 @@ export interface LocalClientOptions {
  * caller's permissions, the quota and the request. The guard runs only once, for the outer call.
  *
  * A proposed write completes even if its caller has gone, so that its effect is known and can be
- * undone. A write not yet proposed is dropped, since it could undo what the caller did next. Every
- * method rejects with an ApiError.
+ * undone. A write not yet proposed is dropped, since it could undo what the caller did next. A
+ * range is cancelled with its caller. Every method rejects with an ApiError.
  */
 export class LocalClient {
   readonly #options: LocalClientOptions;
@@ -52,7 +52,7 @@ export class LocalClient {
     request: Partial<etcdserverpb.RangeRequest>,
   ): Promise<etcdserverpb.RangeResponse> {
     const bytes = pb.RangeRequest.encode({ ...EMPTY_RANGE, ...request }).finish();
-    return this.ask(caller, "/etcdserverpb.KV/Range", bytes, pb.RangeResponse);
+    return this.ask(caller, RANGE, bytes, pb.RangeResponse);
   }
 
   txn(caller: Caller, request: etcdserverpb.TxnRequest): Promise<etcdserverpb.TxnResponse> {
@@ -83,14 +83,20 @@ export class LocalClient {
     const { methods, clock } = this.#options;
     const method = methods.get(path);
     assert(method?.kind === "unary", `the member serves ${path}`);
+    let giveUp = (): void => {};
     const message = await new Promise<Uint8Array>((resolve, reject) => {
       const call = new LocalCall({ path, caller, startMs: clock.nowMs(), resolve, reject });
+      if (path === RANGE) {
+        caller.signal?.throwIfAborted();
+        giveUp = () => call.cancel();
+        caller.signal?.addEventListener("abort", giveUp);
+      }
       try {
         method.handle(call, Buffer.from(request.buffer, request.byteOffset, request.byteLength));
       } catch (error) {
         failWith(call, error);
       }
-    });
+    }).finally(() => caller.signal?.removeEventListener("abort", giveUp));
     return decodeMessage(responseType, message);
   }
 }
@@ -105,6 +111,7 @@ export function hasCallerGone(call: UnaryCall): boolean {
   return call instanceof LocalCall && call.hasCallerGone;
 }
 
+const RANGE = "/etcdserverpb.KV/Range";
 const NO_BYTES = new Uint8Array(0);
 
 const EMPTY_RANGE = pb.RangeRequest.decode(NO_BYTES);
@@ -117,15 +124,15 @@ interface LocalCallOptions {
   readonly reject: (error: ApiError) => void;
 }
 
-/** A local request as its handler sees it: never cancelled, and its answer may be kept long. */
+/** A local request as its handler sees it. Its answer may be kept long. */
 class LocalCall implements UnaryCall {
   readonly path: string;
   readonly metadata: Metadata;
   readonly peer: Peer;
   readonly deadlineMs = Number.POSITIVE_INFINITY;
-  readonly cancelled = false;
   readonly #options: LocalCallOptions;
   startMs: number;
+  cancelled = false;
   onCancel: (() => void) | undefined = undefined;
   state: unknown = undefined;
 
@@ -139,6 +146,12 @@ class LocalCall implements UnaryCall {
 
   get hasCallerGone(): boolean {
     return this.#options.caller.signal?.aborted === true;
+  }
+
+  cancel(): void {
+    this.cancelled = true;
+    this.onCancel?.();
+    this.#options.reject(this.#options.caller.signal?.reason);
   }
 
   respond(message: Uint8Array): void {

@@ -1,16 +1,17 @@
-import { apiError, v3lockpb } from "@kvorum/api";
+import { apiError, type etcdserverpb, v3lockpb } from "@kvorum/api";
 import type { Method } from "@kvorum/grpc";
 import {
   foundBy,
   KeyQueue,
   leaseOf,
-  leaveQueue,
+  mayHaveRetried,
   putOf,
   type QueueServiceOptions,
   rangeOf,
   wasCreatedAt,
 } from "./key-queue.js";
 import { type LastingCaller, lastingUnary } from "./lasting-call.js";
+import { QueuePlaces } from "./queue-places.js";
 
 /**
  * v3lockpb.Lock: a lock is a queue of keys, one per contender. The first key is the holder's, and
@@ -18,9 +19,11 @@ import { type LastingCaller, lastingUnary } from "./lasting-call.js";
  */
 export class LockService {
   readonly #options: QueueServiceOptions;
+  readonly #places: QueuePlaces;
 
   constructor(options: QueueServiceOptions) {
     this.#options = options;
+    this.#places = new QueuePlaces(options.client);
   }
 
   methods(): [string, Method][] {
@@ -46,39 +49,42 @@ export class LockService {
     const lease = await leaseOf(client, caller, request.lease);
     const queue = new KeyQueue(request.name, this.#options);
     const key = queue.keyOf(lease);
-    const joined = await client.txn(caller, {
-      compare: [wasCreatedAt(key, 0)],
-      success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
-      failure: [rangeOf({ key }), rangeOf(queue.first)],
+    return this.#places.use(key, caller, async (place) => {
+      const joined = await client.txn(caller, {
+        compare: [wasCreatedAt(key, 0)],
+        success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
+        failure: [rangeOf({ key }), rangeOf(queue.first)],
+      });
+      const createRevision = joined.succeeded
+        ? joined.header!.revision
+        : foundBy(joined, 0)!.createRevision;
+      if (mayHaveRetried(caller, request.lease)) place.keep(createRevision);
+      const holder = foundBy(joined, 1);
+      const isFirst = holder === undefined || holder.createRevision === createRevision;
+      try {
+        const { header } = isFirst
+          ? joined
+          : await this.#wait(queue, caller, { key, createRevision });
+        place.keep(createRevision);
+        return encodeLock({ header, key });
+      } catch (error) {
+        place.leave(createRevision);
+        throw error;
+      }
     });
-    const createRevision = joined.succeeded
-      ? joined.header!.revision
-      : foundBy(joined, 0)!.createRevision;
-    const holder = foundBy(joined, 1);
-    if (holder === undefined || holder.createRevision === createRevision) {
-      return encodeLock({ header: joined.header, key });
-    }
-    return this.#wait(queue, caller, { key, createRevision });
   }
 
   async #wait(
     queue: KeyQueue,
     caller: LastingCaller,
-    own: { readonly key: Buffer; readonly createRevision: number },
-  ): Promise<Uint8Array> {
-    const { client } = this.#options;
-    const { key } = own;
-    try {
-      await queue.waitUntilFirst(caller, own.createRevision);
-      const { header, kvs } = await client.range(caller, { key });
-      caller.signal.throwIfAborted();
-      // The lease has ended meanwhile, or somebody has deleted the key.
-      if (kvs.length === 0) throw apiError("sessionExpired");
-      return encodeLock({ header, key });
-    } catch (error) {
-      await leaveQueue(client, caller, own);
-      throw error;
-    }
+    { key, createRevision }: { readonly key: Buffer; readonly createRevision: number },
+  ): Promise<etcdserverpb.RangeResponse> {
+    await queue.waitUntilFirst(caller, createRevision);
+    const found = await this.#options.client.range(caller, { key });
+    caller.signal.throwIfAborted();
+    // The lease has ended meanwhile, or somebody has deleted the key.
+    if (found.kvs.length === 0) throw apiError("sessionExpired");
+    return found;
   }
 
   async #unlock({ key }: v3lockpb.UnlockRequest, caller: LastingCaller): Promise<Uint8Array> {

@@ -1,0 +1,102 @@
+import { Store } from "@kvorum/mvcc";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { type EmbeddedServer, startEmbedded } from "../embed.js";
+import { LocalClient } from "./local-client.js";
+import { RecipeClient } from "./testing/recipe-client.js";
+
+let server: EmbeddedServer;
+let client: RecipeClient;
+
+beforeAll(async () => {
+  server = await startEmbedded({ backend: "memory" });
+  client = new RecipeClient(server.endpoints[0]!);
+});
+afterEach(() => vi.restoreAllMocks());
+afterAll(async () => {
+  client.close();
+  await server.stop();
+});
+
+/** Resolves when the member has seen all that this client sent, and applied what came of it. */
+async function settled(): Promise<void> {
+  for (let i = 0; i < 3; i++) await client.put("settled", "");
+}
+
+describe.each([
+  ["Lock", (lease: bigint, signal?: AbortSignal) => client.lock("e", lease, signal && { signal })],
+  [
+    "Campaign",
+    (lease: bigint, signal?: AbortSignal) => client.campaign(lease, "v", signal && { signal }),
+  ],
+])("%s, asked twice with one lease", (_, ask) => {
+  /** Two calls that wait behind a holder, with one key. */
+  async function twoWaiting() {
+    const [holder, lease] = [await client.grant(), await client.grant()];
+    await ask(holder);
+    const aborts = [new AbortController(), new AbortController()];
+    const calls = aborts.map(({ signal }) =>
+      ask(lease, signal).then(
+        () => "won",
+        () => "failed",
+      ),
+    );
+    await settled();
+    return { holder, lease, aborts, calls, key: `e/${lease.toString(16)}` };
+  }
+
+  test("keeps its key when the first call gives up", async () => {
+    const { holder, lease, aborts, calls, key } = await twoWaiting();
+    aborts[0]!.abort();
+    await settled();
+    await client.revoke(holder);
+    expect(await Promise.all(calls)).toEqual(["failed", "won"]);
+    await settled();
+    const found = await client.get(key);
+    await client.revoke(lease);
+    expect(found).toBeDefined();
+  });
+
+  test("loses it when both do", async () => {
+    const { holder, aborts, key } = await twoWaiting();
+    for (const abort of aborts) abort.abort();
+    await expect.poll(() => client.get(key)).toBe(undefined);
+    await client.revoke(holder);
+  });
+
+  test("keeps a key that was written as its caller gave up", async () => {
+    const [holder, lease] = [await client.grant(), await client.grant()];
+    await ask(holder);
+    const abort = new AbortController();
+    const { txn } = LocalClient.prototype;
+    vi.spyOn(LocalClient.prototype, "txn").mockImplementationOnce(async function (
+      this: LocalClient,
+      ...request
+    ) {
+      const joined = await txn.apply(this, request);
+      abort.abort();
+      await expect.poll(() => request[0].signal?.aborted).toBe(true);
+      return joined;
+    });
+    await expect(ask(lease, abort.signal)).rejects.toThrow("CANCELLED");
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    await settled();
+    const found = await client.get(`e/${lease.toString(16)}`);
+    for (const id of [holder, lease]) await client.revoke(id);
+    expect(found).toBeDefined();
+  });
+});
+
+test("a read for a caller that has gone is cancelled", async () => {
+  const abort = new AbortController();
+  const { range } = Store.prototype;
+  let wasCancelled: boolean | undefined;
+  vi.spyOn(Store.prototype, "range").mockImplementationOnce(async function (this: Store, ...asked) {
+    abort.abort();
+    await settled();
+    wasCancelled = asked[1]?.cancelled;
+    return range.apply(this, asked);
+  });
+  const campaign = client.campaign(await client.grant(), "v", { signal: abort.signal });
+  await expect(campaign).rejects.toThrow("CANCELLED");
+  await expect.poll(() => wasCancelled).toBe(true);
+});
