@@ -29,7 +29,8 @@ const ARROWS: Record<string, readonly string[]> = {
  * stands before it. ARCHITECTURE.md says what the floors do.
  */
 const SERVER_LAYERS = [
-  ...["limits", "start-error", "fair-queue", "work-turns", "timing", "config", "observe"],
+  ...["limits", "start-error", "fair-queue", "work-turns", "waiting-room"],
+  ...["timing", "config", "observe"],
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
   ...["corruption", "membership", "boot", "gateway", "rpc", "member", "ui", "serve"],

@@ -6,6 +6,8 @@ import type { Numbered, PasswordAnswer, PasswordJob } from "./password-thread.js
 /** The thread that works on passwords, one after the other. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
+// If it can't be loaded, the thread ends and is replaced. A login must not be told "wrong password".
+const library = bcrypt();
 port.on("message", (job: Numbered<PasswordJob>) =>
   port.postMessage({ ...answer(job), id: job.id }),
 );
@@ -13,7 +15,7 @@ port.on("message", (job: Numbered<PasswordJob>) =>
 function answer({ password, ...job }: PasswordJob): PasswordAnswer {
   if (job.kind === "matches") return { result: matches(password, job.hashed) };
   try {
-    return { result: bcrypt().hashSync(password, job.cost) };
+    return { result: library.hashSync(password, job.cost) };
   } catch (error) {
     return { error: messageOf(error) };
   }
@@ -22,7 +24,7 @@ function answer({ password, ...job }: PasswordJob): PasswordAnswer {
 /** False for what is no hash, too. */
 function matches(password: string, hashed: string): boolean {
   try {
-    return bcrypt().verifySync(password, hashed);
+    return library.verifySync(password, hashed);
   } catch {
     return false;
   }

@@ -1,6 +1,10 @@
+import { execFile } from "node:child_process";
 import { pbkdf2 } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { hashNow, Passwords } from "./passwords.js";
 
 const passwords = new Passwords(4);
@@ -65,4 +69,18 @@ test("they don't wait for Node's thread pool, nor does the pool for them", async
   expect(await passwords.matches("p", hash)).toBe(true);
   expect(ended).toBeLessThan(4);
   await Promise.all(pool);
+});
+
+test("a library that can't be loaded is not taken for a wrong password", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-passwords-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const preload = join(directory, "short.cjs");
+  const refuse = 'require("module").prototype.require = () => { throw new Error("EMFILE"); };';
+  writeFileSync(preload, `if (!require("worker_threads").isMainThread) ${refuse}`);
+  const built = new URL("../../dist/auth/passwords.js", import.meta.url);
+  const program = `import(${JSON.stringify(built.href)}).then(({ Passwords }) =>
+    new Passwords(4).matches("a", Buffer.from(${JSON.stringify(hashNow("a"))})).then(String, String),
+  ).then(console.log)`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["-r", preload, "-e", program]);
+  expect(stdout).toContain("the thread for passwords failed: EMFILE");
 });

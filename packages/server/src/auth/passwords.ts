@@ -1,10 +1,10 @@
 import { ApiError, apiError } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
+import { type Waiter, WaitingRoom } from "../waiting-room.js";
 import { bcrypt } from "./bcrypt.js";
 import { authLimits } from "./limits.js";
 import { type PasswordJob, PasswordThread } from "./password-thread.js";
-import type { Waiter } from "./tokens/tokens.js";
 
 /**
  * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords wait their turn.
@@ -17,11 +17,10 @@ import type { Waiter } from "./tokens/tokens.js";
  */
 export class Passwords {
   readonly #cost: number;
-  readonly #waiting: (() => void)[] = [];
+  readonly #room = new WaitingRoom(authLimits.passwordsAtOnceMax);
   /** Begun when they are first needed, kept until `close`. */
   readonly #idle: PasswordThread[] = [];
   readonly #busy = new Set<PasswordThread>();
-  #running = 0;
   #isClosed = false;
 
   /** @param cost 4 to 31: each more doubles the time */
@@ -58,22 +57,10 @@ export class Passwords {
 
   /** @throws ApiError tooManyRequests | stopped; status UNKNOWN when no thread is available */
   async #inTurn(job: PasswordJob, waiter: Waiter | undefined): Promise<string | boolean> {
-    if (this.#waiting.length >= authLimits.passwordsWaitingMax) throw apiError("tooManyRequests");
-    if (this.#running >= authLimits.passwordsAtOnceMax) {
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    } else {
-      this.#running++;
-    }
-    try {
-      // Otherwise clients that time out and retry would keep the wait longer than their time-out.
-      if (waiter?.cancelled) throw apiError("canceled");
-      return await this.#work(job);
-    } finally {
-      // The place goes to the next in line, or is free.
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running--;
-      else next();
-    }
+    if (this.#room.size >= authLimits.passwordsWaitingMax) throw apiError("tooManyRequests");
+    const result = await this.#room.run(() => this.#work(job), waiter);
+    if (result === undefined) throw apiError("canceled");
+    return result;
   }
 
   async #work(job: PasswordJob): Promise<string | boolean> {

@@ -5,6 +5,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
+import type { Waiter } from "../waiting-room.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
 
@@ -51,17 +52,22 @@ export class LeaseAuthority {
     this.#renewUntil(id, this.#clock.nowMs() + this.#timeoutMs, done);
   }
 
-  /** Undefined: there is no such lease. @throws ApiError noLeader | timeout | stopped */
-  async timeToLive(id: LeaseId, withKeys: boolean): Promise<FoundLease | undefined> {
+  /** Undefined: there is no such lease. @throws ApiError noLeader | timeout | stopped | canceled */
+  async timeToLive(
+    id: LeaseId,
+    withKeys: boolean,
+    caller?: Waiter,
+  ): Promise<FoundLease | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
       const own = await this.#primary.timeToLive(id, withKeys);
       const answer =
         own.kind === "not-primary"
-          ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs)
+          ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)
           : own;
       if (answer?.kind === "found") return answer;
       if (answer?.kind === "not-found") return undefined;
+      if (caller?.cancelled) throw apiError("canceled");
       const failure = this.#failureAt(deadlineMs);
       if (failure !== undefined) throw failure;
       await new Promise<void>((resolve) => {

@@ -108,3 +108,15 @@ test.each([0, 7, 16])("an answer of %d bytes to one renewal is none", async (len
   const { url } = await startLeader(() => (_, response) => response.end(Buffer.alloc(length, 1)));
   expect(await forwarderTo(url).renew(1)).toBeUndefined();
 });
+
+test("a question whose caller has gone while it waited is not sent", async () => {
+  const { url, seen } = await startLeader();
+  const { forwarder } = forwarderTo(url);
+  const caller = { cancelled: false };
+  const ask = (id: number) =>
+    forwarder.timeToLive({ id: BigInt(id), withKeys: false }, later(), caller);
+  const asked = upTo(3 * serverLimits.leaseQuestionsMax).map(ask);
+  caller.cancelled = true;
+  await Promise.all(asked);
+  expect(seen.paths).toHaveLength(serverLimits.leaseQuestionsMax);
+});

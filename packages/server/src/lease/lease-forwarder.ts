@@ -1,10 +1,11 @@
-import { type Clock, Fifo, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
+import { type Clock, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
 import { KeptConnections } from "../peer/dialer.js";
 import type { PeerClient, Target } from "../peer/peer-client.js";
 import type { LeaseKeepAliveAnswer, LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import { UrlPicker } from "../peer/url-picker.js";
+import { type Waiter, WaitingRoom } from "../waiting-room.js";
 import { RenewalBatches } from "./renewal-batches.js";
 
 export interface LeaseForwarderOptions {
@@ -33,10 +34,8 @@ export class LeaseForwarder {
   readonly #options: LeaseForwarderOptions;
   readonly #kept = new KeptConnections();
   readonly #picker = new UrlPicker([]);
-  /** Questions about single leases that are under way. */
-  #turns = 0;
-  /** Starts queued requests, oldest first. Bounded by clients' calls and `keepAlivesOpenMax`. */
-  readonly #waiting = new Fifo<() => void>();
+  /** For questions about single leases. Bounded by clients' calls and `keepAlivesOpenMax`. */
+  readonly #room = new WaitingRoom(serverLimits.leaseQuestionsMax);
   readonly #batches: RenewalBatches;
   /** Until this leader says otherwise. */
   #takesBatches = true;
@@ -59,8 +58,10 @@ export class LeaseForwarder {
   timeToLive(
     asked: { readonly id: LeaseId; readonly withKeys: boolean },
     deadlineMs: number,
+    caller?: Waiter,
   ): Promise<LeaseTimeToLiveAnswer | undefined> {
-    return this.#inTurn(deadlineMs, (at) => this.#options.peerClient.leaseTimeToLive(at, asked));
+    const { peerClient } = this.#options;
+    return this.#inTurn(deadlineMs, (at) => peerClient.leaseTimeToLive(at, asked), caller);
   }
 
   /** Gives up the questions under way, and closes the connections. Later ones make new ones. */
@@ -75,14 +76,8 @@ export class LeaseForwarder {
     return ttls ?? ids.map(() => 0);
   }
 
-  async #inTurn<Answer>(deadlineMs: number, question: Question<Answer>) {
-    if (this.#turns < serverLimits.leaseQuestionsMax) this.#turns++;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    const answer = await this.#ask(deadlineMs, question);
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#turns--;
-    else next();
-    return answer;
+  #inTurn<Answer>(deadlineMs: number, question: Question<Answer>, caller?: Waiter) {
+    return this.#room.run(() => this.#ask(deadlineMs, question), caller);
   }
 
   async #ask<Answer>(deadlineMs: number, question: Question<Answer>): Promise<Answer | undefined> {

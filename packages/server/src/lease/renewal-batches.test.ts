@@ -22,7 +22,7 @@ test("renewals gather behind a request, and leave with its answer or a moment la
   await clock.run(1);
   void batches.renew(3n, 900);
   await clock.run(1);
-  expect(sent).toMatchObject([{ ids: [1n, 2n], deadlineMs: 800 }]);
+  expect(sent).toMatchObject([{ ids: [1n, 2n], deadlineMs: 900 }]);
   sent[0]!.answer();
   expect(await Promise.all(first)).toEqual([1, 2]);
   await clock.run(1);

@@ -60,7 +60,8 @@ export class RenewalBatches {
     this.#gathering = undefined;
     const batch = this.#waiting.splice(0, serverLimits.leaseBatchRenewalsMax);
     const ids = batch.map(({ id }) => id);
-    const deadlineMs = Math.min(...batch.map((renewal) => renewal.deadlineMs));
+    // Not the earliest: one that has run out would fail them all.
+    const deadlineMs = Math.max(...batch.map((renewal) => renewal.deadlineMs));
     this.#underWay++;
     const outcomes = await this.#options.send(ids, deadlineMs);
     this.#underWay--;

@@ -1,0 +1,56 @@
+/** Whoever waits; `cancelled` once nobody wants the answer any more. */
+export interface Waiter {
+  readonly cancelled: boolean;
+}
+
+interface Waiting {
+  readonly waiter: Waiter | undefined;
+  readonly resolve: (hasPlace: boolean) => void;
+}
+
+/**
+ * Lets a few jobs run at a time. The others wait, oldest first, until some of them give up while
+ * they wait. From then until the room is empty, every second place goes to the newest: the oldest
+ * is then about to time out, so clients that retry would otherwise never get an answer in time.
+ */
+export class WaitingRoom {
+  readonly #waiting: Waiting[] = [];
+  #free: number;
+  #isOverloaded = false;
+  #wasNewest = false;
+
+  constructor(places: number) {
+    this.#free = places;
+  }
+
+  get size(): number {
+    return this.#waiting.length;
+  }
+
+  /** Runs `job` in its turn. @returns undefined without running it if `waiter` has gone by then */
+  async run<Result>(job: () => Promise<Result>, waiter?: Waiter): Promise<Result | undefined> {
+    if (waiter?.cancelled) return undefined;
+    if (this.#free > 0) this.#free--;
+    else if (!(await new Promise((resolve) => this.#waiting.push({ waiter, resolve })))) return;
+    try {
+      return await job();
+    } finally {
+      this.#passOn();
+    }
+  }
+
+  #passOn(): void {
+    const waiting = this.#waiting;
+    this.#wasNewest = this.#isOverloaded && !this.#wasNewest;
+    for (;;) {
+      const next = this.#wasNewest ? waiting.pop() : waiting.shift();
+      if (next === undefined) break;
+      const isWanted = next.waiter?.cancelled !== true;
+      next.resolve(isWanted);
+      if (isWanted) return;
+      this.#isOverloaded = true;
+    }
+    this.#isOverloaded = false;
+    this.#free++;
+  }
+}
