@@ -58,6 +58,11 @@ export class CommitThread<Work, Result> {
     return this.#waiters.size === 0;
   }
 
+  /** The thread has ended, or did not start. */
+  get isGone(): boolean {
+    return this.#gone !== undefined;
+  }
+
   /** Resolves when the commit is synced. The operations are copied at once. */
   commit(ops: AnyOps): Promise<Result> {
     const { memory, length } = packOps(ops, this.#spare);

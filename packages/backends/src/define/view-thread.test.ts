@@ -16,7 +16,7 @@ const built = (file: string) => JSON.stringify(new URL(`../../dist/${file}`, imp
 const engine = join(place, "moments.mjs");
 writeFileSync(
   engine,
-  `import { appendFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+  `import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
   import { join } from "node:path";
   import { defineEngine } from ${built("define/index.js")};
   const tell = (what) => appendFileSync(${JSON.stringify(join(place, "told"))}, what + "\\n");
@@ -24,6 +24,7 @@ writeFileSync(
     name: "moments",
     module: ${JSON.stringify(pathToFileURL(engine).href)},
     open({ directory }) {
+      if (existsSync(directory + ".short")) throw new Error("Too many open files");
       const records = (names) => names.sort().map((name) => [
         Buffer.from(name, "hex"),
         readFileSync(join(directory, name)),
@@ -79,4 +80,14 @@ test("moments of an engine with a module are kept and read in a thread", async (
   const told = readFileSync(join(place, "told"), "utf8").trim().split("\n");
   const both = ["view", "view", "end of view", "end of view"];
   expect(told).toEqual([...both, "close", "close", "close"]);
+});
+
+test("a store that the thread could not open is opened for the next view", async () => {
+  const directory = join(place, "later");
+  const store = await (await loadEngine(engine)).open({ directory });
+  writeFileSync(`${directory}.short`, "");
+  await expect(store.view().then(keysOf)).rejects.toThrow("Too many open files");
+  rmSync(`${directory}.short`);
+  expect(await keysOf(await store.view())).toEqual([]);
+  await store.close();
 });

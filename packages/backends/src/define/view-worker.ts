@@ -18,7 +18,11 @@ const data: WorkerData = workerData;
 let store: Promise<Store> | undefined;
 
 serveScans(port, data.directory, async (parameters): Promise<ServedView> => {
-  store ??= openInThread(data);
+  store ??= openInThread(data).catch((error: unknown) => {
+    // The cause may pass, so the next view tries again.
+    store = undefined;
+    throw error;
+  });
   const opened = await store;
   if ((parameters as ViewParameters) === "close the store") {
     await opened.close?.();

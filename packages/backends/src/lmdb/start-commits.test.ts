@@ -11,7 +11,7 @@ vi.mock("node:worker_threads", async (original) => {
   const Worker = new Proxy(threads.Worker, {
     construct(target, args) {
       if (refusals.left-- > 0) throw new Error("EAGAIN");
-      const lateFailure = 'throw new Error("Worker initialization failure: EMFILE")';
+      const lateFailure = 'throw new Error("Cannot find native binding")';
       if (refusals.lateLeft-- > 0) return new target(lateFailure, { eval: true });
       return Reflect.construct(target, args);
     },
@@ -34,7 +34,7 @@ test("at the limit of processes a commit waits for its thread, and a scan names 
   await store.close();
 });
 
-test("so does a commit whose thread ends at its start for lack of descriptors", async () => {
+test("so does a commit whose thread ends at its start since it can't load its libraries", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const warn = vi.fn();
@@ -43,6 +43,6 @@ test("so does a commit whose thread ends at its start for lack of descriptors", 
   refusals.lateLeft = 2;
   await store.commit([{ bucket: "key", key, value: key }]);
   expect(store.get("key", key)).toEqual(key);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("EMFILE")]]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("Cannot find")]]);
   await store.close();
 });

@@ -40,8 +40,10 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
       await commits.ask({ kind: "open" });
       return commits;
     } catch (error) {
+      // Without a descriptor, the loaders of modules say only that they found nothing.
+      const isShortage =
+        isOutOfThreads(error) || commits?.isGone || NO_DESCRIPTOR.test(messageOf(error));
       await commits?.close();
-      const isShortage = isOutOfThreads(error) || NO_DESCRIPTOR.test(messageOf(error));
       if (!isShortage || tries === THREAD_START_TRIES) throw error;
       if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);
       await new Promise<void>((resolve) => nodeClock.after(THREAD_START_PAUSE_MS, resolve));
@@ -49,5 +51,5 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
   }
 }
 
-/** From a thread, a module's loader or LMDB, only the text of the system's error arrives. */
+/** From the thread, only the text of the system's error arrives. */
 const NO_DESCRIPTOR = /E[MN]FILE|too many open files/i;

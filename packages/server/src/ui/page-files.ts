@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { FileSystem } from "@kvorum/base";
+import { type FileSystem, systemCode } from "@kvorum/base";
 
 /** A file of the page, as it is sent. */
 export interface PageFile {
@@ -43,20 +43,25 @@ export class PageFiles {
 
   /** @param name "index.html", "assets/index-1a2b3c.js"; undefined: there is no such file */
   async find(name: string): Promise<PageFile | undefined> {
-    this.#names ??= this.#list();
+    // A failure is not kept: it may pass, as a lack of descriptors does.
+    this.#names ??= this.#list().catch((error: unknown) => {
+      this.#names = undefined;
+      throw error;
+    });
     // Only what is listed is read, so no name leads out of the directory.
     if (!(await this.#names).has(name)) return undefined;
     let file = this.#files.get(name);
     if (file === undefined) {
       file = this.#read(name);
       this.#files.set(name, file);
+      file.catch(() => this.#files.delete(name));
     }
     return file;
   }
 
   async #list(): Promise<ReadonlySet<string>> {
     const inside = async (folder: string) =>
-      (await this.#fs.list(join(this.#directory, folder)).catch(() => [])).map((name) =>
+      (await this.#fs.list(join(this.#directory, folder)).catch(noneIfMissing)).map((name) =>
         folder === "" ? name : `${folder}/${name}`,
       );
     const names = [...(await inside("")), ...(await inside("assets"))];
@@ -73,6 +78,11 @@ export class PageFiles {
       isImmutable: name.startsWith("assets/"),
     };
   }
+}
+
+function noneIfMissing(error: unknown): string[] {
+  if (systemCode(error) !== "ENOENT") throw error;
+  return [];
 }
 
 function typeOf(name: string): string | undefined {
