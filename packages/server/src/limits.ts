@@ -18,9 +18,11 @@ export const serverLimits = {
   confChangesWaitingMax: 1_000,
   /** Bytes of proposals that wait for others before them, at most; see `memorySharesOf`. */
   proposalsQueuedBytesMax: 256 * 1024 * 1024,
-  /** Of that bound, the bytes of this member's proposals that may be under way; further ones wait. */
+  /** Of that bound, the bytes of this member's large proposals that may be under way; more wait. */
   proposalsUnderWayShare: 1 / 4,
-  /** In multiples of that bound, the uncommitted bytes above which a leader drops what is forwarded. */
+  /** A longer request counts as large. Source: above most objects of Kubernetes. */
+  smallProposalBytesMax: 64 * 1024,
+  /** In multiples of that bound, the uncommitted bytes above which a leader takes no proposal. */
   uncommittedShare: 2,
   /** Of that bound, what is kept of proposals under way in case that a leader or its hand-over fails. */
   proposalsKeptShare: 1 / 8,

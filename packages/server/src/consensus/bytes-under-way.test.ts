@@ -11,7 +11,7 @@ import { Proposer } from "./proposer.js";
 import { FakeNode } from "./testing/fake-node.js";
 
 const TIMEOUT_MS = 7_000;
-const REQUEST_BYTES = 1_000;
+const REQUEST_BYTES = 100_000;
 /** The requests that fit. */
 const ROOM = 3;
 
@@ -27,7 +27,14 @@ beforeEach(() => {
   const nextLow = vi.spyOn(ids, "nextLow");
   lows = () => nextLow.mock.results.map(({ value }) => value);
   proposer = new Proposer({
-    ...{ node, ids, clock, wake() {}, requestBytesMax: 2_000, requestTimeoutMs: TIMEOUT_MS },
+    ...{
+      node,
+      ids,
+      clock,
+      wake() {},
+      requestBytesMax: 2 * REQUEST_BYTES,
+      requestTimeoutMs: TIMEOUT_MS,
+    },
     queuedBytesMax: (ROOM * REQUEST_BYTES) / serverLimits.proposalsUnderWayShare,
   });
 });
@@ -35,9 +42,9 @@ beforeEach(() => {
 const NOBODY: ProposalOwner = { applied() {}, failed() {} };
 
 /** Asks in a turn each. @returns how many requests the core has got since the start */
-function ask(count: number, owner = NOBODY, fill = "x"): number {
+function ask(count: number, owner = NOBODY, fill = "x", bytes = REQUEST_BYTES): number {
   for (let i = 0; i < count; i++) {
-    proposer.propose(ProposalField.put, Buffer.alloc(REQUEST_BYTES, fill), owner);
+    proposer.propose(ProposalField.put, Buffer.alloc(bytes, fill), owner);
     proposer.flush();
   }
   proposer.flush();
@@ -78,6 +85,25 @@ test("nor do those of an earlier term", () => {
   expect(ask(ROOM + 1)).toBe(ROOM);
   node.term++;
   expect(ask(0)).toBe(ROOM + 1);
+});
+
+test("small requests pass the large ones that wait, up to a bound of their own", () => {
+  expect(ask(ROOM + 4)).toBe(ROOM);
+  const small = (count: number) => ask(count, NOBODY, "s", REQUEST_BYTES / 2) - ROOM;
+  expect(small(1)).toBe(1);
+  expect(small(20)).toBe(2 * (ROOM + 2));
+  proposer.take(ids.high, lows()[ROOM - 1]!);
+  ask(0);
+  const large = node.proposed.flat().filter(({ length }) => length > REQUEST_BYTES);
+  expect(large.length, "nor do they hold up the large ones").toBeGreaterThan(ROOM);
+});
+
+test("a request waits while its leader has too much that is uncommitted", () => {
+  const failed = vi.fn();
+  node.answer = { ok: false, reason: "uncommitted-limit" };
+  expect(ask(1, { ...NOBODY, failed })).toBe(0);
+  node.answer = { ok: true };
+  expect([ask(0), failed.mock.calls]).toEqual([1, []]);
 });
 
 const callOf = (peer: object) => ({ peer, cancelled: false }) as UnaryCall;

@@ -1,8 +1,16 @@
 import { Fifo } from "@kvorum/base";
+import { serverLimits } from "../limits.js";
+import type { Proposals } from "./sent-proposals.js";
+
+/** Large requests wait in a lane of their own, so that small ones need not wait for them. */
+export function isLarge({ length }: Uint8Array): boolean {
+  return length > serverLimits.smallProposalBytesMax;
+}
 
 interface Batch {
   readonly lastId: number;
   readonly bytes: number;
+  readonly largeBytes: number;
   readonly takenMs: number;
 }
 
@@ -13,14 +21,23 @@ interface Batch {
 export class BytesUnderWay {
   readonly #batches = new Fifo<Batch>();
   #bytes = 0;
+  #largeBytes = 0;
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  add(batch: Batch): void {
-    this.#batches.push(batch);
-    this.#bytes += batch.bytes;
+  /** The part of `bytes` that is in large proposals. */
+  get largeBytes(): number {
+    return this.#largeBytes;
+  }
+
+  add({ ids, data, bytes }: Proposals, takenMs: number): void {
+    let largeBytes = 0;
+    for (const each of data) if (isLarge(each)) largeBytes += each.length;
+    this.#batches.push({ lastId: ids[ids.length - 1]!, bytes, largeBytes, takenMs });
+    this.#bytes += bytes;
+    this.#largeBytes += largeBytes;
   }
 
   /** Proposals are applied in the order of their ids, so the earlier ones are applied or lost. */
@@ -34,6 +51,8 @@ export class BytesUnderWay {
   }
 
   #shift(): void {
-    this.#bytes -= this.#batches.shift()!.bytes;
+    const { bytes, largeBytes } = this.#batches.shift()!;
+    this.#bytes -= bytes;
+    this.#largeBytes -= largeBytes;
   }
 }

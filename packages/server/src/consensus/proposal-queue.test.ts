@@ -17,7 +17,10 @@ test("a full queue refuses who has something in it, and takes the first request 
   expect(() => queue.add(waiting(busy))).toThrow("etcdserver: too many requests");
   queue.add(waiting(calm));
   expect(() => queue.add(waiting(calm))).toThrow("etcdserver: too many requests");
-  expect([queue.take(), queue.take()].map((next) => next?.owner.client)).toEqual([busy, calm]);
+  expect([queue.take(false), queue.take(false)].map((next) => next?.owner.client)).toEqual([
+    busy,
+    calm,
+  ]);
   queue.add(waiting(busy));
   expect(queue.size).toBe(REQUESTS);
 });

@@ -2,6 +2,7 @@ import { type ApiErrorName, apiError, type ProposalField, type ProposalUser } fr
 import { isUnwanted, type ProposalOwner } from "../apply/pending-proposals.js";
 import { FairQueue } from "../fair-queue.js";
 import { serverLimits } from "../limits.js";
+import { isLarge } from "./bytes-under-way.js";
 
 /** A request that is not an entry yet. */
 export interface WaitingRequest {
@@ -14,10 +15,12 @@ export interface WaitingRequest {
 
 /**
  * Requests that wait until some earlier ones are applied. Nothing has been done for a queued
- * request yet, so it is skipped if its client has given up. Clients take turns.
+ * request yet, so it is skipped if its client has given up. Large and small requests wait in
+ * separate lanes, and within each, clients take turns.
  */
 export class ProposalQueue {
-  readonly #waiting = new FairQueue<WaitingRequest>();
+  readonly #small = new FairQueue<WaitingRequest>();
+  readonly #large = new FairQueue<WaitingRequest>();
   readonly #bytesMax: number;
   #bytes = 0;
   /** How many requests failed without being proposed, including those whose clients gave up. */
@@ -29,7 +32,11 @@ export class ProposalQueue {
   }
 
   get size(): number {
-    return this.#waiting.size;
+    return this.#small.size + this.#large.size;
+  }
+
+  isEmpty(large: boolean): boolean {
+    return this.#lane(large).size === 0;
   }
 
   /** @throws ApiError tooManyRequests if the queue is full, unless the client has nothing queued */
@@ -37,15 +44,16 @@ export class ProposalQueue {
     const { owner, request } = waiting;
     const client = owner.client ?? this;
     const isFull = this.size >= serverLimits.proposalsWaitingMax || this.#bytes >= this.#bytesMax;
-    if (isFull && this.#waiting.has(client)) throw apiError("tooManyRequests");
-    this.#waiting.add(client, waiting);
+    const lane = this.#lane(isLarge(request));
+    if (isFull && lane.has(client)) throw apiError("tooManyRequests");
+    lane.add(client, waiting);
     this.#bytes += request.length;
   }
 
-  /** The next request that is still wanted. Abandoned requests ahead of it fail. */
-  take(): WaitingRequest | undefined {
+  /** The next request of a lane that is still wanted. Abandoned requests ahead of it fail. */
+  take(large: boolean): WaitingRequest | undefined {
     for (;;) {
-      const next = this.#waiting.take();
+      const next = this.#lane(large).take();
       if (next === undefined) return undefined;
       this.#bytes -= next.request.length;
       if (!isUnwanted(next.owner)) return next;
@@ -64,14 +72,20 @@ export class ProposalQueue {
     this.#fail("stopped", () => true);
   }
 
+  #lane(large: boolean): FairQueue<WaitingRequest> {
+    return large ? this.#large : this.#small;
+  }
+
   #fail(error: ApiErrorName, isChosen: (waiting: WaitingRequest) => boolean): void {
-    this.#waiting.dropStale(
-      (waiting) => isUnwanted(waiting.owner) || isChosen(waiting),
-      ({ owner, request }) => {
-        this.#bytes -= request.length;
-        this.failedCount++;
-        owner.failed(apiError(isUnwanted(owner) ? "canceled" : error));
-      },
-    );
+    for (const lane of [this.#small, this.#large]) {
+      lane.dropStale(
+        (waiting) => isUnwanted(waiting.owner) || isChosen(waiting),
+        ({ owner, request }) => {
+          this.#bytes -= request.length;
+          this.failedCount++;
+          owner.failed(apiError(isUnwanted(owner) ? "canceled" : error));
+        },
+      );
+    }
   }
 }

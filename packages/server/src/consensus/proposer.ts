@@ -12,7 +12,7 @@ import { Slab } from "@kvorum/mvcc";
 import type { RawNode } from "@kvorum/raft";
 import { isUnwanted, PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
 import { serverLimits } from "../limits.js";
-import { BytesUnderWay } from "./bytes-under-way.js";
+import { BytesUnderWay, isLarge } from "./bytes-under-way.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { ProposalQueue } from "./proposal-queue.js";
 import { type Proposals, SentProposals } from "./sent-proposals.js";
@@ -32,6 +32,9 @@ export interface ProposerOptions {
   /** Asks the Ready loop for a turn. */
   readonly wake: () => void;
 }
+
+/** The core's refusals that end by themselves. */
+const PASSING: ReadonlySet<string> = new Set(["no-leader", "transferring", "uncommitted-limit"]);
 
 /** What the metrics page shows. */
 export interface ProposerStat {
@@ -98,7 +101,8 @@ export class Proposer {
     owner: ProposalOwner,
     user?: ProposalUser,
   ): void {
-    if (this.#hasRoom() && this.#waiting.size === 0) {
+    const large = isLarge(request);
+    if (this.#hasRoom(large) && this.#waiting.isEmpty(large)) {
       this.#propose(field, request, owner, user);
       return;
     }
@@ -222,38 +226,43 @@ export class Proposer {
     this.proposeEncoded(low, data, owner);
   }
 
-  #hasRoom(): boolean {
-    return (
-      this.#pending.size < serverLimits.proposalsUnderWayMax &&
-      this.#queuedBytes + this.#underWay.bytes < this.#underWayBytesMax
-    );
+  #hasRoom(large: boolean): boolean {
+    if (this.#pending.size >= serverLimits.proposalsUnderWayMax) return false;
+    const bytesMax = this.#underWayBytesMax;
+    if (large) return this.#queuedBytes + this.#underWay.largeBytes < bytesMax;
+    // Small ones have as much again, beyond what large ones can take.
+    return this.#queuedBytes + this.#underWay.bytes < 2 * bytesMax + this.#options.requestBytesMax;
   }
 
-  /** Fills the room that applied proposals have left. */
+  /** Fills the room that applied proposals have left, from both lanes in turn. */
   #proposeWaiting(): void {
-    while (this.#hasRoom()) {
-      const next = this.#waiting.take();
-      if (next === undefined) return;
-      try {
-        this.#propose(next.field, next.request, next.owner, next.user);
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        next.owner.failed(error);
-      }
+    for (let goesOn = true; goesOn; ) {
+      const tookLarge = this.#proposeNext(true);
+      goesOn = this.#proposeNext(false) || tookLarge;
     }
+  }
+
+  /** @returns false if the lane has no room, or is empty */
+  #proposeNext(large: boolean): boolean {
+    const next = this.#hasRoom(large) ? this.#waiting.take(large) : undefined;
+    if (next === undefined) return false;
+    try {
+      this.#propose(next.field, next.request, next.owner, next.user);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      next.owner.failed(error);
+    }
+    return true;
   }
 
   #offer(proposals: Proposals): "taken" | "later" | "refused" {
     const { node, clock } = this.#options;
     const result = node.propose(proposals.data);
     if (!result.ok) {
-      return result.reason === "no-leader" || result.reason === "transferring"
-        ? "later"
-        : "refused";
+      return PASSING.has(result.reason) ? "later" : "refused";
     }
     this.#sent.add(proposals, node.term);
-    const { ids, bytes } = proposals;
-    this.#underWay.add({ lastId: ids[ids.length - 1]!, bytes, takenMs: clock.nowMs() });
+    this.#underWay.add(proposals, clock.nowMs());
     return "taken";
   }
 
