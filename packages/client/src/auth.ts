@@ -1,5 +1,5 @@
 import { authpb, etcdserverpb } from "@kvorum/api";
-import { checkOptions } from "@kvorum/base/node";
+import { checkOptions, warnOfMisuse } from "@kvorum/base/node";
 import { CALL_KINDS, type CallOptions } from "./client-options.js";
 import { method } from "./method.js";
 import {
@@ -49,6 +49,8 @@ const PERMISSION_TYPES = {
   readwrite: authpb.Permission_Type.READWRITE,
 } as const;
 
+const PERMISSION_KINDS = { access: "other", key: "other", ...RANGE_KINDS } as const;
+
 /**
  * Manages users and roles, and turns authentication on and off. Calls fail with ClientError. The
  * counterpart of clientv3's Auth.
@@ -86,7 +88,8 @@ export class Auth {
     checkOptions("userAdd", options, CALL_KINDS);
     requireText("a user's name", name);
     const noPassword = password === undefined;
-    if (!noPassword) requireText("a password", password);
+    if (password === null) warnOfMisuse("userAdd takes null for the empty password: give a text");
+    else if (!noPassword) requireText("a password", password);
     const request = { name, password: password ?? "", options: { noPassword }, hashedPassword: "" };
     return received(await this.#transport.unary(USER_ADD, request, "write", options));
   }
@@ -158,7 +161,7 @@ export class Auth {
     options: CallOptions = {},
   ): Promise<AuthResponse> {
     const permType = PERMISSION_TYPES[permission.access];
-    checkOptions("a permission", permission, { access: "other", key: "other", ...RANGE_KINDS });
+    checkOptions("a permission", permission, PERMISSION_KINDS);
     const perm = { permType, ...strictKeyRange("grant", permission.key, permission) };
     const request = { name, perm };
     return received(await this.#transport.unary(ROLE_GRANT_PERMISSION, request, "write", options));
@@ -170,6 +173,7 @@ export class Auth {
     permission: { readonly key: Bytes } & KeyRange,
     options: CallOptions = {},
   ): Promise<AuthResponse> {
+    checkOptions("a permission", permission, PERMISSION_KINDS);
     const request = { role, ...keyRange(permission.key, permission) };
     return received(await this.#transport.unary(ROLE_REVOKE_PERMISSION, request, "write", options));
   }

@@ -43,7 +43,7 @@ export class Cluster {
     options: { readonly isLearner?: boolean } & CallOptions = {},
   ): Promise<MemberAddResponse> {
     // kvorumctl's word for it. Ignored, it would add a voter, which may cost the cluster its quorum.
-    if ("learner" in Object(options) && options.isLearner === undefined) {
+    if (Object(options).learner && options.isLearner === undefined) {
       throw new ClientError("OPTIONS", "memberAdd has no option learner: write isLearner");
     }
     checkOptions("memberAdd", options, { isLearner: "switch", ...CALL_KINDS });

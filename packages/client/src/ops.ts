@@ -143,7 +143,8 @@ export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeE
  */
 export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyRange) {
   const found = keyRange(key, range);
-  if (Buffer.compare(toBytes(range.rangeEnd ?? found.rangeEnd), found.rangeEnd) === 0) return found;
+  const given = toBytes(range.rangeEnd ?? EMPTY);
+  if (given.length === 0 || Buffer.compare(given, found.rangeEnd) === 0) return found;
   const text = `prefix and fromKey would ${verb} beyond rangeEnd: give one of them`;
   throw new ClientError("OPTIONS", text);
 }

@@ -66,6 +66,8 @@ test.each<[string, () => unknown]>([
   ],
   ['campaign ignores the option "ttl"', () => client.lock("k", untyped({ ttl: 5, signal }))],
   ["campaign ignores an AbortSignal", () => client.lock("k", untyped(signal))],
+  ["null for the empty password", () => client.auth.userAdd("u", untyped(null))],
+  ["dialTimeoutMs: NaN", () => new Client({ endpoints, dialTimeoutMs: Number.NaN }).close()],
   ["defragment ignores a string", () => client.maintenance.defragment(untyped("a:1"))],
   ["of the type object is not renewed", () => client.lease.keepAlive(untyped({ ID: 1n })).stop()],
   ['Client ignores the option "ssl"', () => new Client(untyped({ endpoints, ssl: {} })).close()],
@@ -82,6 +84,7 @@ test("options that are known, or not set, are not warned of", async () => {
     untyped({ prefix: true, order: "descend", limit: null, ttl: undefined }),
   );
   op.put("k", untyped(undefined), { ignoreValue: true });
+  op.delete("k", { prefix: true, rangeEnd: "" });
   expect(warnings).toEqual([]);
 });
 
@@ -100,13 +103,11 @@ test.each<[string, () => unknown]>([
     "password is of the type Undefined",
     () => client.auth.userChangePassword("u", untyped(undefined)),
   ],
-  ["password is of the type Null", () => client.auth.userAdd("u", untyped(null))],
   ["password is of the type Object", () => client.auth.userAdd("u", untyped({ password: "p" }))],
   ["name is of the type Undefined", () => client.auth.roleAdd(untyped(undefined))],
   ["would grant beyond rangeEnd", () => client.auth.roleGrantPermission("r", wide)],
   ["write isLearner", () => client.cluster.memberAdd(["http://a:1"], untyped({ learner: true }))],
   ["a time-out is 5s", () => client.kv.get("k", untyped({ timeoutMs: "5s" }))],
-  ["a time-out is NaN", () => new Client({ endpoints, dialTimeoutMs: Number.NaN })],
 ])("is refused: %s", async (text, call) => {
   await expect(async () => call()).rejects.toThrow(text);
 });
