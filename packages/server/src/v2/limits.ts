@@ -2,7 +2,7 @@ export const v2Limits = {
   /** Changes that are kept for watches that begin in the past. Source: etcd's v2 store. */
   historyEvents: 1_000,
   /** The same in characters of their keys and values, which are on the heap. Source: a choice. */
-  historyCharactersMax: 32 * 1024 * 1024,
+  historyCharactersMax: 16_000_000,
   /** Changes of this member's clients that wait for those before them; more are refused. */
   changesWaitingMax: 10_000,
   /** Attempts of a change before its member asks the others to give way. */
