@@ -8,9 +8,9 @@
  * POST /ui/api/members/<id>/v3/maintenance/<verb>        -> as /v3/maintenance/<verb> of that member
  * ```
  *
- * Each takes the token of `/v3/auth/authenticate` in the header `Authorization`, as `/v3/` does. A
- * refusal has the status and the body of one of `/v3/`: `RefusalAnswer`. Ids are decimal digits, as
- * the API in JSON writes them. Null stands for what the host can't know.
+ * Each takes the token from `/v3/auth/authenticate` in the `Authorization` header, as `/v3/` does.
+ * Errors have the same status and body as those of `/v3/`: `RefusalAnswer`. Ids are decimal digits,
+ * as in the JSON API. Null stands for what the host can't know.
  */
 export interface HostAnswer {
   readonly kind: "member" | "kvorumctl";
@@ -23,8 +23,8 @@ export interface HostAnswer {
   /** Null while no member answers. */
   readonly isAuthEnabled: boolean | null;
   /**
-   * In whose name the host asks when a request has no token: the name of `--user`. Null: nobody's,
-   * and with authentication on the page must sign in first.
+   * The user that the host acts as when a request has no token: the name from `--user`. If null and
+   * authentication is on, the page must sign in first.
    */
   readonly user: string | null;
 }
@@ -46,7 +46,7 @@ export interface MemberAnswer {
   readonly isLeader: boolean;
   /** "lmdb", "leveldb", "sqlite", "memory" or the name of one's own; "bbolt" of an etcd. */
   readonly engine: string | null;
-  /** Whether it reads through the cluster just now. */
+  /** Whether it reports no error but alarms and, unless a learner, serves a linearizable read. */
   readonly isHealthy: boolean;
   /** Why it is not healthy, or what else is wrong, in a sentence; null: nothing. */
   readonly problem: string | null;
@@ -99,7 +99,7 @@ export interface MemberSamples {
   readonly engine: string | null;
   /** Why the newest sample is missing, or null. */
   readonly problem: string | null;
-  /** Oldest first; only those later than the query's `after`. A gap in time is one in knowledge. */
+  /** Oldest first; only those after the query's `after`. A gap means that nothing is known. */
   readonly samples: readonly Sample[];
 }
 
@@ -122,7 +122,7 @@ export interface Sample {
   readonly sizeBytes: number | null;
 }
 
-/** Of what ended between two samples; null in its place when nothing did. */
+/** Durations of the operations that ended between two samples; replaced by null if none did. */
 export interface Durations {
   readonly count: number;
   readonly meanMs: number;

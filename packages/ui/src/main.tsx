@@ -18,5 +18,5 @@ render(
   document.getElementById("page")!,
 );
 
-// Every other call shows why it fails; this one's answer is only missing then.
+// Ignore a failure: other calls show their errors, and only the host's details will be missing.
 shell.meetHost().catch(() => undefined);

@@ -32,7 +32,7 @@ export function followPlace(window: Window): Signal<Place> {
   return place;
 }
 
-/** An address that somebody cut stands for itself. */
+/** Text that can't be decoded, as in a truncated URL, is used as it is. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -51,10 +51,10 @@ export class AuthApplier {
   }
 
   /**
-   * Undefined: the entry is about something else.
-   * @param who the entry names as its proposer
+   * Returns undefined if the entry is not about users or roles.
+   * @param who the proposer named in the entry
    * @param index of the entry
-   * @throws ApiError the request was refused, on every member the same
+   * @throws ApiError if the request is refused; every member refuses it the same way
    */
   apply(request: Request, who: AuthInfo, index: LogIndex): AuthApplied | undefined {
     if (request.authenticate !== undefined) {

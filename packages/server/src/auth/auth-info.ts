@@ -2,8 +2,8 @@
 export interface AuthInfo {
   readonly username: string;
   /**
-   * Revision of the auth store that the identity stands for: the present one for a simple token or a
-   * certificate, that of the login for a JWT. 0: nobody was named.
+   * The auth store revision that this identity is valid for: the current one for a simple token or
+   * a certificate, the one at login for a JWT. 0 for an anonymous request.
    */
   readonly revision: number;
 }

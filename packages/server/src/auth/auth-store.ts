@@ -34,7 +34,7 @@ export class AuthStore {
     return new AuthStore(await AuthRecords.read(store), options);
   }
 
-  /** Reads another store; it takes the place of the present one when the result is called. */
+  /** Reads another store, and returns a function that switches to it. */
   async prepare(store: BufferedStore): Promise<() => void> {
     const records = await AuthRecords.read(store);
     return () => this.#take(records);
@@ -125,7 +125,7 @@ export class AuthStore {
     return permissions.allows(access, range.key, range.rangeEnd) ? undefined : "permissionDenied";
   }
 
-  /** Why the answer of a read for `who` may not be given: users or roles changed meanwhile. */
+  /** Refuses the result of a read for `who` if users or roles changed during the read. */
   staleRefusal(who: AuthInfo): ApiErrorName | undefined {
     const isStale = who.revision !== 0 && who.revision !== this.revision;
     return isStale ? "authOldRevision" : undefined;
@@ -135,7 +135,7 @@ export class AuthStore {
     return this.#records.user(username)?.roles.includes(role) ?? false;
   }
 
-  /** The user in whose name this member proposes what no client asked for. */
+  /** The user for proposals that this member makes on its own, without a client request. */
   rootInfo(): AuthInfo | undefined {
     return this.#isEnabled ? { username: ROOT, revision: this.revision } : undefined;
   }

@@ -2,7 +2,7 @@ import { createRequire } from "node:module";
 
 const require = createRequire(import.meta.url);
 
-/** Loaded with the first password: a start without any is 10 ms shorter. */
+/** Loaded on first use, which saves 10 ms at startup. */
 export function bcrypt(): typeof import("@node-rs/bcrypt") {
   return require("@node-rs/bcrypt");
 }

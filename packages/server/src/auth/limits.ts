@@ -12,10 +12,7 @@ export const authLimits = {
    * names an entry that may never come. Source: the time-out of a request with the default flags.
    */
   tokenWaitMs: 7_000,
-  /**
-   * Passwords that are hashed or compared at once, each in a thread of its own, which takes a whole
-   * processor meanwhile.
-   */
+  /** Passwords hashed or compared concurrently. Each has its own thread and keeps one core busy. */
   passwordsAtOnceMax: 2,
   /** Calls that wait for their turn at a password; one more is refused as "too many requests". */
   passwordsWaitingMax: 1_000,

@@ -24,7 +24,7 @@ export class PasswordThread {
   #gone: Error | undefined;
 
   constructor() {
-    // The built file from both the sources and the build: a worker can't run TypeScript.
+    // Use the built file even when running from source: a worker can't run TypeScript.
     const script = new URL("../../dist/auth/password-worker.js", import.meta.url);
     this.#worker = startThread(script);
     onThreadMessage(this.#worker, (answer: Numbered<PasswordAnswer>) => this.#settle(answer));

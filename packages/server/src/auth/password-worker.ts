@@ -21,7 +21,7 @@ function answer({ password, ...job }: PasswordJob): PasswordAnswer {
   }
 }
 
-/** False for what is no hash, too. */
+/** Also false if `hashed` is not a valid hash. */
 function matches(password: string, hashed: string): boolean {
   try {
     return library.verifySync(password, hashed);

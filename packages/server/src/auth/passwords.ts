@@ -40,7 +40,7 @@ export class Passwords {
   }
 
   /**
-   * Whether `password` is the one that `hashed` was made of; false for what is no hash.
+   * Whether `password` matches `hashed`; false if `hashed` is not a valid hash.
    * @throws ApiError canceled when `waiter` has gone before its turn
    */
   async matches(password: string, hashed: Uint8Array, waiter?: Waiter): Promise<boolean> {

@@ -24,8 +24,8 @@ export interface LeaseAuthorityParts {
 const RETRY_MS = 50;
 
 /**
- * Leases live on the leader. This asks it, wherever it is, until it answers or the request's time is
- * up; on the leader itself a renewal is done before `renew` returns.
+ * Leases live on the leader. This class asks the leader, local or remote, until it answers or the
+ * request times out. On the leader itself a renewal is done before `renew` returns.
  */
 export class LeaseAuthority {
   readonly #node: Consensus["node"];
@@ -104,7 +104,7 @@ export class LeaseAuthority {
     this.#clock.after(RETRY_MS, () => this.#renewUntil(id, deadlineMs, done));
   }
 
-  /** Why the leader is not asked again; undefined: it is. */
+  /** The error that ends the retries; undefined to try again. */
   #failureAt(deadlineMs: number): ApiError | undefined {
     if (this.#isStopped) return apiError("stopped");
     if (this.#clock.nowMs() < deadlineMs) return undefined;

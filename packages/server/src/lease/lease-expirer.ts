@@ -74,7 +74,7 @@ export class LeaseExpirer {
       this.#proposer.propose(ProposalField.leaseRevoke, request, owner, root);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      // The node is stopping or overloaded; the lease stays expired and the next look retries.
+      // The node is stopping or overloaded; the lease stays expired and a later look retries.
       done();
     }
   }

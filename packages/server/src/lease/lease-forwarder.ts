@@ -10,7 +10,7 @@ import { RenewalBatches } from "./renewal-batches.js";
 
 export interface LeaseForwarderOptions {
   readonly peerClient: Pick<PeerClient, "renewLeases" | "leaseKeepAlive" | "leaseTimeToLive">;
-  /** The member that leads; undefined while none does, or this one. */
+  /** The leader; undefined if there is none, or if this member is the leader. */
   readonly leader: () => Leader | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,7 +37,7 @@ export class LeaseForwarder {
   /** For questions about single leases. Bounded by clients' calls and `keepAlivesOpenMax`. */
   readonly #room = new WaitingRoom(serverLimits.leaseQuestionsMax);
   readonly #batches: RenewalBatches;
-  /** Until this leader says otherwise. */
+  /** Assumed of each new leader, until it answers that it doesn't accept batches. */
   #takesBatches = true;
 
   constructor(options: LeaseForwarderOptions) {
@@ -64,7 +64,7 @@ export class LeaseForwarder {
     return this.#inTurn(deadlineMs, (at) => peerClient.leaseTimeToLive(at, asked), caller);
   }
 
-  /** Gives up the questions under way, and closes the connections. Later ones make new ones. */
+  /** Aborts the requests in flight and closes the connections. Later requests reconnect. */
   hangUp(): void {
     this.#kept.close();
     this.#takesBatches = true;

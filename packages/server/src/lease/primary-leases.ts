@@ -40,7 +40,7 @@ export class PrimaryLeases {
     return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
   }
 
-  /** Renews where nothing has to be waited for. @returns the TTL in seconds, or else 0 */
+  /** Renews only if that needs no waiting. @returns the TTL in seconds; 0 if not renewed */
   renewAtOnce(id: LeaseId): number {
     const { lessor, leaseTime } = this.#options.opened;
     if (leaseTime.pauses !== this.#pausesOutlived || lessor.hasCheckpoint(id)) return 0;

@@ -60,7 +60,7 @@ export class RenewalBatches {
     this.#gathering = undefined;
     const batch = this.#waiting.splice(0, serverLimits.leaseBatchRenewalsMax);
     const ids = batch.map(({ id }) => id);
-    // Not the earliest: one that has run out would fail them all.
+    // Use the latest deadline: an earlier one that has passed would fail the whole batch.
     const deadlineMs = Math.max(...batch.map((renewal) => renewal.deadlineMs));
     this.#underWay++;
     const outcomes = await this.#options.send(ids, deadlineMs);

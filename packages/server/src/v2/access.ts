@@ -9,7 +9,7 @@ export interface V2Access {
   readonly requestTimeoutMs: number;
   /** All of these reject with an ApiError. */
   range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse>;
-  /** @param signal drops it, unless a leader has it already; its reason is an ApiError */
+  /** @param signal cancels the txn, unless a leader already has it; its reason is an ApiError */
   txn(request: etcdserverpb.TxnRequest, signal?: AbortSignal): Promise<etcdserverpb.TxnResponse>;
   /** As this member knows them; `linearizable`: with every change that was acknowledged. */
   members(options?: { readonly linearizable: boolean }): Promise<readonly etcdserverpb.Member[]>;
@@ -17,8 +17,8 @@ export interface V2Access {
   removeMember(id: MemberId): Promise<void>;
   updateMember(id: MemberId, peerUrls: readonly string[]): Promise<void>;
   /**
-   * Gives the values that are put under a prefix from a revision on, in order.
-   * @returns a promise that ends with an ApiError: by the signal, or when revisions are gone
+   * Delivers the values put under a prefix, in order, starting at a revision.
+   * @returns a promise that rejects with an ApiError on abort, or if the revisions are compacted
    */
   watchPuts(watch: PutWatch): Promise<void>;
   standing(): Standing;
@@ -37,6 +37,6 @@ export interface Standing {
   readonly leader: MemberId;
   readonly term: number;
   readonly committedIndex: number;
-  /** With users of the v3 API the v2 API is closed: it can't tell them apart. */
+  /** With v3 authentication on, the v2 API is disabled: it can't tell users apart. */
   readonly isAuthEnabled: boolean;
 }

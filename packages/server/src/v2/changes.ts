@@ -20,9 +20,9 @@ export interface ChangesOptions {
 }
 
 /**
- * Makes changes, one after the other: each is decided on what this member knows, and is one
- * transaction that holds only if no other change came first. If one did, it is decided anew. So all
- * changes of all members stand in one order, that of their indexes.
+ * Makes changes one at a time. Each is computed from this member's replica and written as one
+ * transaction, which succeeds only if no other change came first; otherwise it is computed again.
+ * So the changes of all members are totally ordered by their indexes.
  */
 export class Changes {
   readonly #options: ChangesOptions;
@@ -32,7 +32,7 @@ export class Changes {
   #waiting = 0;
   #expired = 0;
   #isExpiring = false;
-  /** Why the last removal has failed, as the log was told. */
+  /** Why the last removal failed, as it was logged. */
   #refusal: string | undefined;
   #isStopped = false;
 
@@ -55,9 +55,9 @@ export class Changes {
   }
 
   /**
-   * @param giveUp aborted by the caller when its client has gone, and here when the time is up: made
-   *   later, the change would undo what the client did next
-   * @returns what it did, once this member's reads show it. @throws V2Error | ApiError
+   * @param giveUp aborted by the caller if its client disconnects, and here on timeout: a late
+   *   change would undo whatever the client did next
+   * @returns the event, once this member's reads reflect it. @throws V2Error | ApiError
    */
   async make(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
     if (this.#waiting >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
@@ -76,7 +76,7 @@ export class Changes {
     const done = this.#last.then(work).finally(() => {
       this.#waiting--;
     });
-    // Whoever asked is told what went wrong; the next one begins all the same.
+    // The caller gets the error through `done`; the next change starts regardless.
     this.#last = done.catch(() => {});
     return done;
   }
@@ -97,7 +97,7 @@ export class Changes {
       try {
         event = decide(basis);
       } catch (error) {
-        // What is refused here may be right by a change that this member has not seen yet.
+        // The request may be valid after a change that this member has not seen yet.
         const isFinal = !(error instanceof V2Error) || attempt > 1;
         if (isFinal || (await replica.confirm(basis.index))) throw error;
         continue;
@@ -139,7 +139,7 @@ export class Changes {
     }
   }
 
-  /** The leader removes what has expired at once, others what it has left. */
+  /** The leader removes expired nodes at once; followers remove any that it leaves behind. */
   #nextExpiry(basis: Basis): V2Event | undefined {
     const { access, replica } = this.#options;
     const { leader, isAuthEnabled } = access.standing();

@@ -15,7 +15,7 @@ export interface Exchange {
   readonly query: string;
 }
 
-/** @throws V2Error when it is too long. Of a client that went away it never resolves. */
+/** @throws V2Error if the body is too long. Never resolves if the client disconnects. */
 export function readBody({ request }: Exchange): Promise<string> {
   return new Promise((resolve, reject) => {
     const body = new GatheredBytes();
@@ -29,7 +29,7 @@ export function readBody({ request }: Exchange): Promise<string> {
       if (bytes <= v2Limits.formBytesMax) resolve(body.take().toString());
       else reject(new V2Error(210, "http: POST too large"));
     });
-    // A connection that broke is told by the response.
+    // A broken connection is reported through the response.
     request.on("error", () => {});
   });
 }

@@ -5,13 +5,14 @@ import { deletionOf, putOf, rangeOf, WAITING } from "./records.js";
 import type { Replica } from "./replica.js";
 
 /**
- * Of members that make changes without a pause, the one nearest to the leader would always come first.
- * So one that comes too late again and again puts the key `WAITING`, and deletes it with its change.
- * The others see it with theirs, and wait a moment for one that is not their own.
+ * When several members write continuously, the one nearest the leader would always win. So a member
+ * that keeps losing puts the key `WAITING`, and deletes it when its change succeeds. The others
+ * read that key with each of their changes. If it is set, they wait briefly for another member's
+ * change.
  */
 export class Fairness {
   readonly #replica: Pick<Replica, "reachedWithin">;
-  /** Of that key when it was last seen: one that was left behind makes nobody wait twice. */
+  /** Last seen revision of `WAITING`, so that an abandoned key makes nobody wait twice. */
   #seenRevision = 0;
   /** The index that is left to another member. */
   #leftIndex = 0;
@@ -40,7 +41,7 @@ export class Fairness {
     };
   }
 
-  /** Such a transaction has made the change with this index. */
+  /** Called when a transaction from `added` has committed the change with this index. */
   made(index: number, responses: readonly etcdserverpb.ResponseOp[]): void {
     const last = responses.at(-1)?.response;
     const revision = last?.$case === "responseRange" ? last.value.kvs[0]?.modRevision : undefined;

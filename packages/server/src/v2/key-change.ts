@@ -14,7 +14,7 @@ export interface Basis {
 
 type Change = Omit<KeyRequest, "method"> & { readonly method: string };
 
-/** Before it, an expiration means none: some clients send zeros. Source: etcd minExpireTime. */
+/** Any earlier expiration means none: some clients send zeros. Source: etcd minExpireTime. */
 const EXPIRATION_MIN_MS = Date.parse("2000-01-01T00:00:00Z");
 
 /**
@@ -164,7 +164,7 @@ function factsOf(node: V2Node) {
   return { ...node, isDirectory: node.children !== undefined };
 }
 
-/** The place of a node that may be made, with its parents: only a key on the way is refused. */
+/** Looks up a path to create. Parents may be missing, but none of them may be a key. */
 function findPlace({ tree, index }: Basis, path: string): Found {
   const found = tree.find(path);
   if (found.kind === "notDirectory") throw refusalOf(found, index);

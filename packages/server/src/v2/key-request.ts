@@ -34,7 +34,7 @@ const BOOLEANS: Readonly<Record<string, boolean>> = {
 };
 
 /**
- * Reads the fields in etcd's order, so that of several wrong ones the same is named.
+ * Reads the fields in etcd's order, so that both report the same field when several are invalid.
  * @throws V2Error
  */
 export function readKeyRequest(

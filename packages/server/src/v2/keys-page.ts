@@ -87,7 +87,7 @@ export class KeysPage {
     respondJson(exchange, isNew ? 201 : 200, lineOf(isBare ? { action } : event));
   }
 
-  /** The head is sent at once, so that the client knows from where on it watches. */
+  /** The headers are sent at once, so that the client knows where its watch starts. */
   #watch(exchange: Exchange, request: KeyRequest): void {
     const { response } = exchange;
     const { path, recursive, stream, waitIndex: since } = request;
@@ -116,7 +116,7 @@ export class KeysPage {
     for (const event of early) take(event);
   }
 
-  /** The watches of an event are told one after the other; one that has stalled keeps the line. */
+  /** An event's watches are notified in a row and share its line; a stalled watch retains it. */
   #sharedLineOf(event: V2Event): Buffer {
     if (this.#told?.event !== event) this.#told = { event, line: lastingCopy(utf8(lineOf(event))) };
     return this.#told.line;

@@ -3,13 +3,13 @@ export const v2Limits = {
   historyEvents: 1_000,
   /** The same in characters of their keys and values, which are on the heap. Source: a choice. */
   historyCharactersMax: 16_000_000,
-  /** Changes of this member's clients that wait for those before them; more are refused. */
+  /** Changes from this member's clients that may be queued; more are refused. */
   changesWaitingMax: 10_000,
   /** Attempts of a change before its member asks the others to give way. */
   quietAttempts: 2,
   /** How long they wait for its change at most. Source: some round trips between data centres. */
   giveWayMs: 200,
-  /** Names of a path that is written. Source: two operations each, of 128 in a transaction. */
+  /** Segments in a written path. Source: each takes two of a transaction's 128 operations. */
   pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */
   formBytesMax: 10 * 1024 * 1024,
@@ -17,7 +17,7 @@ export const v2Limits = {
   formFieldsMax: 10_000,
   /** How often keys that have expired are looked for. Source: etcd's SYNC entries. */
   expiryCheckMs: 500,
-  /** How long a member that does not lead leaves expired keys to the one that does. */
+  /** How long a follower leaves the removal of expired keys to the leader. */
   expiryGraceMs: 2_000,
   /** Bytes of events that a slow client of a stream may have waiting; more end it. */
   unsentBytesMax: 16 * 1024 * 1024,
@@ -25,7 +25,7 @@ export const v2Limits = {
   loadKeys: 1_000,
   /** How long requests wait for that at the start. */
   loadWaitMs: 5_000,
-  /** How long a change that the store has may take to come here, before all is read anew. */
+  /** How long a stored change may take to reach the replica before it reloads everything. */
   changeWaitMs: 2_000,
   /** Pause before the content is loaded again, when it could not be. */
   reloadDelayMs: 500,

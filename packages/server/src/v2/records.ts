@@ -30,7 +30,7 @@ interface NodeRecord {
   readonly expiration?: string;
 }
 
-/** One transaction that makes a change, unless another one came before it; then it reads the index. */
+/** A transaction that makes a change or, if another change came first, reads the current index. */
 export function txnOf(index: number, event: V2Event, effects: Effects): etcdserverpb.TxnRequest {
   const next = event.node.modifiedIndex!;
   const { removed, put } = effects;
@@ -57,7 +57,7 @@ export function indexOf(kvs: readonly mvccpb.KeyValue[]): number {
   return Number.isSafeInteger(index) ? index : 0;
 }
 
-/** Gathers records, in the order of their keys, to the keys and the index of the v2 API. */
+/** Builds the v2 tree and index from records, which must be added in key order. */
 export class Content {
   readonly tree = new Tree();
   index = 0;
@@ -88,7 +88,7 @@ export class Content {
   }
 }
 
-/** Undefined: it is none. */
+/** Undefined if the JSON is not an event. */
 export function eventOf(json: Uint8Array): V2Event | undefined {
   const event = parsed<V2Event>(json);
   return Number.isSafeInteger(event?.node?.modifiedIndex) ? event : undefined;

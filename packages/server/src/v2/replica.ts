@@ -19,8 +19,8 @@ export interface ReplicaOptions {
 }
 
 /**
- * The content of the v2 API in this member's memory, as etcd has it: loaded once, then each event
- * that the store takes is applied, whichever member made it.
+ * The v2 API's content, kept in this member's memory as in etcd. It is loaded once; after that,
+ * every event written to the store is applied to it, whichever member wrote the event.
  *
  * ```
  *  range over /v2/ -> Content -> tree, index, history
@@ -58,8 +58,8 @@ export class Replica {
   }
 
   /**
-   * Resolves when the change with this index was applied, or the content was read anew: that is done
-   * if the change does not come, as when somebody has restored the index by the v3 API.
+   * Resolves when the change with this index has been applied, or the content has been reloaded. A
+   * reload is forced if the change never arrives, say after the index was restored via the v3 API.
    */
   async reached(index: number): Promise<void> {
     const { tree } = this.#content;
@@ -98,11 +98,11 @@ export class Replica {
     return current === index;
   }
 
-  /** @param current what the store says, some time after this replica was at `index` */
+  /** @param current the store's index, read some time after this replica was at `index` */
   async catchUp(index: number, current: number): Promise<void> {
     if (current >= index) {
       await this.reached(current);
-      // That may have been the end of a reading that began before `current`.
+      // The first wait may have ended with a reload that started before the change `current`.
       return this.reached(current);
     }
     // Somebody has deleted or restored the records by the v3 API.
@@ -113,7 +113,7 @@ export class Replica {
   async #follow(): Promise<void> {
     const { logger, access } = this.#options;
     while (!this.#isStopped) {
-      // With users the API is closed, and nobody is let in to read.
+      // With authentication on, the API is disabled and may not read the store.
       if (access.standing().isAuthEnabled) {
         await this.#pause();
         continue;

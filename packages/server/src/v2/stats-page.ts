@@ -12,10 +12,10 @@ export interface StatsPageOptions {
 
 export const STATS_PATH = "/v2/stats/";
 
-/** How often it is looked who leads, for the time since when. */
+/** How often to check for a new leader, so as to report since when it has led. */
 const LEADER_CHECK_MS = 1_000;
 
-/** Serves /v2/stats. What went between members is counted by /metrics, and is 0 here. */
+/** Serves /v2/stats. Peer traffic is counted in /metrics and reported as 0 here. */
 export class StatsPage {
   readonly #options: StatsPageOptions;
   readonly #startMs: number;

@@ -34,7 +34,7 @@ export class Tree {
     ...{ createdIndex: 0, modifiedIndex: 0, expirationMs: undefined },
   };
   readonly #expiring = new Map<string, V2Node>();
-  /** Also nodes that were replaced or removed since, until they come to the top or are half of all. */
+  /** Keeps replaced and removed nodes too, until they reach the top or fill half the heap. */
   readonly #byExpiry = new TimeHeap<V2Node>();
 
   find(path: string): Found {
@@ -55,7 +55,7 @@ export class Tree {
     return heap.firstMs <= ms ? heap.first : undefined;
   }
 
-  /** @returns the paths that are gone, each behind those below it */
+  /** @returns the removed paths, children before their parents */
   apply({ removed, put }: Effects): string[] {
     const gone: string[] = [];
     if (removed !== undefined) this.#remove(removed, gone);
@@ -93,7 +93,7 @@ export class Tree {
   }
 }
 
-/** What an event that was decided on this very tree changes in it. */
+/** The changes that an event makes to the tree. The event must have been computed from it. */
 export function effectsOf(tree: Tree, { action, node, prevNode }: V2Event): Effects {
   const { key: path = "", value, dir, expiration } = node;
   const found = tree.find(path);

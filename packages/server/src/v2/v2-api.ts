@@ -69,7 +69,7 @@ export class V2Api {
     });
   };
 
-  /** Ends the watches, and refuses what comes or waits; the change under way has its answer. */
+  /** Ends the watches and refuses new and queued requests; a change in flight is still answered. */
   stop(): void {
     this.#isStopped = true;
     this.#changes.stop();
@@ -108,10 +108,10 @@ export class V2Api {
   }
 }
 
-/** Pages beside /v2/members that need the members, whom only users may ask for. */
+/** Pages besides /v2/members that need the member list, which authentication restricts to users. */
 const NAMING_MEMBERS = /^\/v2\/(machines|stats\/(self|leader))$/;
 
-/** Status 403, because etcd's client shows the text of a refusal and none of a server's fault. */
+/** Sent with status 403: etcd's client shows the message of a refusal, not of a server error. */
 const NO_USERS = "the v2 API has no users here; with those of the v3 API it is closed";
 
 function splitTarget(url: string): [string, string?] {

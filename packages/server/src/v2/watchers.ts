@@ -27,7 +27,7 @@ export class Watchers {
     return this.#count;
   }
 
-  /** When the content was read anew. Watches go on, with those that they have missed. */
+  /** Called after a reload. Watches stay open and receive the events that they missed. */
   replaceHistory(events: readonly V2Event[]): void {
     const last = this.#history.at(-1)?.node.modifiedIndex ?? Number.POSITIVE_INFINITY;
     this.#history = [];

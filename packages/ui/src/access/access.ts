@@ -29,7 +29,7 @@ export class Access {
     this.#gateway = gateway;
   }
 
-  /** @param me who asks, if it is known: others than root see only themselves */
+  /** @param me the current user, if known; users other than root see only themselves */
   async read(me: string | undefined, signal?: AbortSignal): Promise<Directory> {
     const options = signal === undefined ? {} : { signal };
     try {

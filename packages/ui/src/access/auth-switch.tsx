@@ -2,7 +2,7 @@ import { ConfirmButton } from "../parts/confirm-button.js";
 import { useShell } from "../shell.js";
 import type { Change } from "./change.js";
 
-/** Says whether the cluster asks who one is, and changes it. */
+/** Shows whether authentication is enabled, and toggles it. */
 export function AuthSwitch({ change }: { readonly change: Change }) {
   const shell = useShell();
   const isEnabled = shell.host.value?.isAuthEnabled;

@@ -28,7 +28,7 @@ export function UserList({ directory, change }: DirectoryProps) {
 /** The roles of a user, each to be taken away, and a list of those to give. */
 function RoleChips({ user, directory, change }: DirectoryProps & { readonly user: User }) {
   const others = directory.roles.filter(({ name }) => !user.roles.includes(name));
-  // Choosing gives nothing: in some browsers an arrow key or a letter chooses.
+  // Selecting a role doesn't grant it: in some browsers an arrow key or a letter selects.
   const chosen = useSignal("");
   const role = others.find(({ name }) => name === chosen.value)?.name;
   return (

@@ -108,7 +108,7 @@ const BY_CODE: Readonly<Record<number, Advice>> = {
   },
 };
 
-/** A refusal that is not known speaks for itself, without the name of the program in front. */
+/** An unknown error is shown with its own message, minus the "etcdserver: " prefix. */
 export function adviceFor({ code, message }: CallError): Advice {
   for (const [pattern, advice] of BY_TEXT) if (pattern.test(message)) return advice;
   const plain = message.replace(/^etcdserver: /, "");

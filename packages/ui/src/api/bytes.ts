@@ -1,6 +1,7 @@
 /**
- * Keys and values as text with one character a byte, U+0000 to U+00FF: it compares, cuts and
- * serves as the key of a map as the bytes would. Only `textOf` makes something to read of it.
+ * A key or value as a string with one character per byte, U+0000 to U+00FF. It can be compared,
+ * sliced and used as a map key like the bytes themselves. Only `textOf` turns it into readable
+ * text.
  */
 export type Bytes = string;
 

@@ -1,4 +1,7 @@
-/** gRPC's codes that the page tells apart. Its own: nothing answered, or what answered is no gateway. */
+/**
+ * The gRPC codes that the page tells apart, plus its own `unreachable`: nothing answered, or the
+ * answer was not from a gateway.
+ */
 export const Code = {
   cancelled: 1,
   invalidArgument: 3,

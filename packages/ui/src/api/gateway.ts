@@ -5,7 +5,7 @@ import type { Session } from "./session.js";
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  /** The id of the member that is to answer; without one: that which the page is connected to. */
+  /** The id of the member to ask; by default, the member that the page is connected to. */
   readonly member?: string;
 }
 
@@ -49,7 +49,7 @@ export class Gateway {
     }
   }
 
-  /** The changes of a range. The cluster checks a watch's user after it has answered. */
+  /** Watches a range. The cluster checks the user only after the response has begun. */
   async *watch(
     request: WatchCreateRequest,
     options: CallOptions = {},
@@ -142,7 +142,7 @@ async function refusalOf(response: Response): Promise<Refusal> {
   const text = await response.text().catch(() => "");
   try {
     const refusal = JSON.parse(text) as Refusal & { readonly error?: Refusal | string };
-    // A stream's stands as each of its messages does. Etcd 3.4 has a text there, beside the code.
+    // A stream wraps its error in `error`. In etcd 3.4 that field is a string, next to the code.
     return typeof refusal.error === "object" ? refusal.error : refusal;
   } catch {
     return { code: Code.unreachable, message: `${response.status} ${text.slice(0, 200)}`.trim() };
@@ -162,8 +162,8 @@ function refusalOfWatch({ canceled, cancel_reason = "" }: WatchResponse): CallEr
 }
 
 /**
- * A token is missing, too old, or from before a change of the users. Signing in does not help who
- * lacks the cookie of `kvorumctl ui`.
+ * Whether the token is missing, has expired, or predates a change to the users. Signing in does not
+ * help if the cookie of `kvorumctl ui` is missing.
  */
 function needsUser({ code, message }: CallError): boolean {
   if (/cookie/.test(message)) return false;

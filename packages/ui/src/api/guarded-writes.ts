@@ -3,7 +3,7 @@ import type { Gateway } from "./gateway.js";
 import type { Compare, RequestOp, TxnResponse } from "./messages.js";
 import { type KeyValue, keyValueOf } from "./store.js";
 
-/** What became of a write: done, or not, because the key is no more what was seen. */
+/** The result of a write: done, or rejected because the key has changed since it was read. */
 export type WriteResult =
   | { readonly isDone: true; readonly revision: number }
   | { readonly isDone: false; readonly current: KeyValue | undefined };
@@ -13,11 +13,11 @@ export interface PutRequest {
   readonly value: Bytes;
   /** What the writer saw; undefined: no such key. */
   readonly seen: KeyValue | undefined;
-  /** Seconds after which it ends by itself; 0: a new key never does, an old one keeps its lease. */
+  /** The key's TTL in seconds. With 0, a new key never expires and an old one keeps its lease. */
   readonly ttlSeconds?: number;
 }
 
-/** Writes that nobody's change is lost to: each compares the key with what its writer saw. */
+/** Writes that never overwrite an unseen change: each compares the key with what its writer saw. */
 export class GuardedWrites {
   readonly #gateway: Pick<Gateway, "call">;
 

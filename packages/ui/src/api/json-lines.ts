@@ -1,4 +1,4 @@
-/** The values of a body that has one of JSON on each line, as they arrive. */
+/** Parses a body with one JSON value per line, and yields the values as they arrive. */
 export async function* readJsonLines(
   body: ReadableStream<Uint8Array<ArrayBuffer>>,
 ): AsyncGenerator<unknown, void, undefined> {
@@ -20,7 +20,7 @@ export async function* readJsonLines(
     const rest = pieces.join("");
     if (rest.trim() !== "") yield JSON.parse(rest);
   } finally {
-    // Also when the reader of these values has seen enough: the connection is free again.
+    // Frees the connection, even if the consumer stops early.
     await reader.cancel().catch(() => undefined);
   }
 }

@@ -1,6 +1,6 @@
 import { type Bytes, bytesOfText, textOf } from "./bytes.js";
 
-/** What would be invisible, break the line or turn the direction of what stands behind it. */
+/** Characters that are invisible, break the line or change the direction of the following text. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
 const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 

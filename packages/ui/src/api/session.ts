@@ -32,8 +32,8 @@ export class Session {
   }
 
   /**
-   * Resolves when there is another token than `used`, which was refused. Fails with the refusal when
-   * whoever is asked gives up.
+   * Resolves once the refused token `used` has been replaced. Rejects if the user cancels the
+   * sign-in.
    */
   renew(used: string | undefined, refusal: CallError): Promise<void> {
     if (this.token.value !== used) return Promise.resolve();

@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 
-/** The download has begun with the click; the address may go once it has read the bytes. */
+/** How long the object URL is kept: the download that the click starts must read it first. */
 const KEPT_MS = 60_000;
 
 /** Offers the bytes as a file, as a link with `download` does. */

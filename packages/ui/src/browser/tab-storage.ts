@@ -1,6 +1,6 @@
 import type { TabStorage } from "../api/session.js";
 
-/** That of the tab; where cookies are blocked, one that lasts until the page is loaded again. */
+/** The tab's session storage; if cookies are blocked, a substitute that lasts until a reload. */
 export function tabStorage(): TabStorage {
   try {
     return window.sessionStorage;

@@ -11,7 +11,7 @@ export interface PlotProps {
 
 const HEIGHT = 130;
 
-/** Curves over time. It says nothing to who can't see: the newest values stand beside it as text. */
+/** Curves over time. Hidden from screen readers: the latest values are shown beside it as text. */
 export function Plot({ rows, colours, textOf }: PlotProps) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
@@ -50,7 +50,7 @@ function optionsOf(
   colours: readonly string[],
   textOf: (value: number) => string,
 ): uPlot.Options {
-  // A canvas knows no properties of a style sheet, and not both of its colour schemes.
+  // A canvas understands neither CSS variables nor `light-dark()`, so resolve the colours here.
   const probe = document.createElement("span");
   element.append(probe);
   const colourOf = (name: string) => {

@@ -26,16 +26,17 @@ interface SearchedRange {
   readonly signal: AbortSignal;
 }
 
-/** How far before a creation it looks first; each further look goes so many times as far. */
+/** How far before a creation to look first, and the factor by which each further look grows. */
 const FIRST_REVISIONS = 1_000;
 const GROWTH = 32;
-/** Changes that are read in a row. Beyond them it is quicker to jump to the end of that life. */
+/** Changes to read in a row. Beyond that, it is quicker to bisect for the key's deletion. */
 const CHANGES_MAX = 1_000;
 
 /**
- * Finds when a key was deleted that was created again later. No read tells that, as a key leaves
- * nothing at the revisions without it. But a watch from a revision on names the next change, and the
- * last one before a creation is a deletion. The creation itself says that nothing more will come.
+ * Finds when a key was deleted before it was created again. No single read can tell, because a
+ * deleted key leaves no trace in reads. But a watch from an earlier revision reports the key's
+ * changes, and the last change before a creation is a deletion. The creation itself marks the end
+ * of the search.
  */
 export class DeletionSearch {
   readonly #options: DeletionSearchOptions;
@@ -66,8 +67,8 @@ export class DeletionSearch {
   }
 
   /**
-   * Some deletion between a change at `start` and the creation, by a few reads: halfway the key is
-   * either there, and is deleted later, or it is gone already.
+   * Bisects for a deletion between a change at `start` and the creation. At the midpoint the key
+   * either exists, and so is deleted later, or is already gone.
    */
   async #deletionFrom({ start, created, signal }: SearchedRange): Promise<number> {
     const { store, key } = this.#options;

@@ -3,7 +3,7 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyValue, Store } from "../api/store.js";
 import type { DeletionSearch } from "./deletion-search.js";
 
-/** Lines that are read at once; each is a request, because the next one says where to look. */
+/** Lines read per step. Each takes its own request, as a line tells where to find the next. */
 export const STEP_LINES = 10;
 
 /** What happened to a key at a revision. */
@@ -24,9 +24,10 @@ export interface VersionWalkOptions {
 }
 
 /**
- * The history of a key, newest first: the version before one is what stood there a revision earlier.
- * Where the key was created it goes on only when asked, as the search for an earlier deletion may
- * read all changes since the last compaction; an etcd takes no writes while it does that.
+ * The history of a key, newest first. Each previous version is found by reading the key one
+ * revision earlier. The walk continues past the key's creation only on request: the search for an
+ * earlier deletion may read all changes since the last compaction, and etcd accepts no writes
+ * meanwhile.
  */
 export class VersionWalk {
   readonly lines = signal<readonly HistoryLine[]>([]);

@@ -11,7 +11,7 @@ export interface DeleteKeyProps {
   readonly onCancel: () => void;
 }
 
-/** Asks before the key goes, and again when it is no more what was seen. */
+/** Asks for confirmation before deleting, and again if the key has changed meanwhile. */
 export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
   const { writes } = useShell();
   const seen = useSignal(kv);

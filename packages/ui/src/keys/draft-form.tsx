@@ -19,7 +19,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   const seen = draft.seen.value;
   const problem = useComputed(() => problemOf(draft));
   const language = isHex || seen === undefined ? "text" : languageOf(seen.value);
-  /** An editor is made anew for a text that it has not written itself. */
+  /** Incremented to recreate the editor when the text is changed from outside it. */
   const round = useSignal(0);
   const format = () => {
     const pieces = jsonPieces(text.peek());

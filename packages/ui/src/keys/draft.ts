@@ -8,11 +8,11 @@ import { bytesOfHex, textOfValue } from "../values/hex-text.js";
 import { plainTextOf } from "../values/plain-text.js";
 
 /**
- * What somebody writes, until the cluster has it. It outlives a failed call, a conflict, another
- * page and the way back.
+ * An edit that has not been saved yet. It survives a failed call, a conflict, and navigating to
+ * another page and back.
  */
 export class Draft {
-  /** Of a new key; that of an old one does not change. */
+  /** The key's name; editable only for a new key. */
   readonly name = signal("");
   readonly text = signal("");
   readonly ttlSeconds = signal("");
@@ -32,8 +32,8 @@ export class Draft {
   );
 
   /**
-   * @param from what is changed, or how the name of a new key begins
-   * @param value what the text begins as
+   * @param from the key to edit, or the prefix of a new key's name
+   * @param value the initial content
    */
   constructor(writes: GuardedWrites, from: KeyValue | Bytes, value: Bytes) {
     this.#writes = writes;

@@ -28,7 +28,7 @@ export class Drafts {
     this.#byKey.value = new Map(this.#byKey.value).set(kv.key, draft);
   }
 
-  /** Begins to create a key again that is no more. */
+  /** Starts a draft that recreates a deleted key. */
   revive(old: KeyValue): void {
     const draft = new Draft(this.#writes, old.key, old.value);
     this.#byKey.value = new Map(this.#byKey.value).set(old.key, draft);

@@ -51,7 +51,7 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
           </button>
         </Failure>
       )}
-      {/* What was typed shows whatever became of the key. */}
+      {/* A draft stays visible, whatever has happened to the key. */}
       {draft !== undefined ? (
         <DraftForm
           key={draft}

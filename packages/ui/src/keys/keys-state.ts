@@ -107,7 +107,7 @@ export class KeysState {
     this.tree.value = tree;
   }
 
-  /** Who may not read everything sees what he may. */
+  /** If the user may not read everything, limits the tree to the ranges that they may read. */
   async #limitIfDenied(tree: KeyTree): Promise<void> {
     if (this.#allowed !== undefined || !tree.isDenied) return;
     const allowed = await this.#readable().catch(() => undefined);

@@ -40,8 +40,8 @@ const KEYS_MAX = 512;
  *  ^ key: folder /a/         ^ next request: from behind all that begins with /a/
  * ```
  *
- * A range is counted to its end for every answer, whatever its limit. So each jump looks first only
- * among the names that begin as the last one does, and further when there is none.
+ * The server counts all keys in a requested range, whatever the limit. So each jump first searches
+ * only names that begin like the last one, and widens the range if it finds none.
  */
 export class LevelScan {
   readonly #level: Level;
@@ -114,8 +114,9 @@ export class LevelScan {
   }
 
   /**
-   * How the folder behind this one may begin. Names that count go on counting: after node-08/ comes
-   * node-09/. Others have in common what this one has with the one before.
+   * Guesses a prefix of the next folder. Numbered names are assumed to continue: after node-08/
+   * comes node-09/. Otherwise the guess is the prefix that this folder shares with the previous
+   * one.
    */
   #guess(folder: Bytes): Bytes {
     const { prefix, separator } = this.#level;
@@ -128,7 +129,7 @@ export class LevelScan {
     return counts ? nextOf(name) : folder.slice(0, common);
   }
 
-  /** Where the next request ends, and by what. */
+  /** Where the next request ends, and the prefix that this end was derived from. */
   #reach(): { readonly near: Bytes; readonly end: Bytes } {
     const isWide = this.#near.length <= this.#level.prefix.length;
     const end = isWide ? this.#level.end : earlierEnd(prefixEnd(this.#near), this.#level.end);
@@ -136,8 +137,8 @@ export class LevelScan {
   }
 
   /**
-   * There is nothing up to the end of what was asked: looks at what is next one place further up, as
-   * node-010/ comes after node-009/, and soon much further.
+   * Called when the requested range has no more keys. Drops the prefix's last character and
+   * increments the one before, as node-010/ follows node-009/. Repeated misses drop more and more.
    */
   #goBehind({ near, end }: { readonly near: Bytes; readonly end: Bytes }): void {
     const places = Math.max(1, 2 ** (this.#misses++ - 2));

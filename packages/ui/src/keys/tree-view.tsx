@@ -18,7 +18,7 @@ export interface TreeViewProps {
 export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
   const rows = tree.rows.value;
   const list = useRef<HTMLDivElement>(null);
-  /** The line that the tabulator key leads to. Where it went, what took its place counts. */
+  /** The row that Tab focuses. If it is removed, the row that takes its place becomes active. */
   const active = useSignal<ActiveLine>({ id: "", at: 0 });
   const hasFocus = useRef(false);
   const activeAt = placeOf(active.value, rows);
@@ -67,7 +67,7 @@ export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
         hasFocus.current = true;
       }}
       onFocusOut={(event) => {
-        // Without another element it is the line that goes, or the window that is left.
+        // With no `relatedTarget`, the row was removed or the window lost the focus.
         if (event.relatedTarget !== null) hasFocus.current = false;
       }}
     >

@@ -98,7 +98,7 @@ export class LiveState {
       this.#all.push({ ...line, id: ++this.#count });
       this.#bytes += bytesOf(line);
     }
-    // In larger steps, as each moves all lines.
+    // Drop lines in batches, because each drop copies all the rest.
     if (this.#all.length > 1.2 * LINES_MAX || this.#bytes > 1.2 * BYTES_MAX) this.#dropOldest();
     if (this.#isDue) return;
     this.#isDue = true;

@@ -10,7 +10,7 @@ export interface ChangeLine {
   readonly revision: number;
   readonly key: Bytes;
   readonly value: Bytes;
-  /** Undefined for a created key, where a compaction has taken it, and once the feed goes without. */
+  /** Undefined for a new key, if it was compacted, or once the feed stops asking for old values. */
   readonly before: KeyValue | undefined;
 }
 
@@ -38,12 +38,12 @@ export interface WatchFeedOptions extends KeyRange {
 }
 
 const RETRY_MS = [250, 1_000, 2_000, 5_000] as const;
-/** Refusals by learners in a row that are passed over: each try goes to the host's next endpoint. */
+/** Consecutive refusals by learners to ignore: each retry goes to the host's next endpoint. */
 const LEARNERS_MAX = 8;
 
 /**
- * Follows the changes of a range without a gap: after a break it goes on behind the last revision
- * that it has seen. Where the cluster has forgotten what comes next, it says which revisions lack.
+ * Follows the changes of a range without gaps: after a disconnect it resumes after the last
+ * revision seen. If the next revisions have been compacted, it reports which ones are missing.
  */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
@@ -145,8 +145,8 @@ export class WatchFeed {
       return { kind, atMs, revision: modRevision, key, value, before };
     });
     const last = lines.at(-1)?.revision;
-    // All changes of a revision come in one answer. One without any tells how far they are seen;
-    // that which opens the watch tells where the cluster is, which may be further.
+    // All changes of a revision arrive in one response. An empty response reports the watch's
+    // progress, except the first: that has the cluster's revision, which may be further ahead.
     if (last !== undefined) this.#next = last + 1;
     else if (created !== true) this.#next = Math.max(this.#next, Number(header?.revision ?? 0) + 1);
     if (lines.length > 0) this.#options.onLines(lines);
@@ -166,7 +166,7 @@ export class WatchFeed {
   }
 }
 
-/** Refusals of the request itself. Whatever else ends a watch may pass. */
+/** Errors in the request itself. Any other error that ends a watch may be temporary. */
 const LASTING: readonly number[] = [
   ...[Code.invalidArgument, Code.notFound, Code.permissionDenied, Code.failedPrecondition],
   ...[Code.outOfRange, Code.unimplemented, Code.unauthenticated],

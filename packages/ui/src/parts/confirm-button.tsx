@@ -9,7 +9,7 @@ export interface ConfirmButtonProps {
   readonly onConfirm: () => void;
 }
 
-/** A button that has to be pressed twice; whoever goes elsewhere in between has done nothing. */
+/** A button that must be pressed twice. Moving the focus away in between cancels it. */
 export function ConfirmButton(props: ConfirmButtonProps) {
   const isAsking = useSignal(false);
   return (

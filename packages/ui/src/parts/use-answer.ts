@@ -12,8 +12,8 @@ export interface Answer<T> {
 const NOTHING = { value: undefined, error: undefined, isLoading: true };
 
 /**
- * What `ask` answers, asked anew whenever the function is another one; `ask` comes from
- * `useCallback`. The second of the pair asks again.
+ * Calls `ask`, and again whenever its identity changes, so it must come from `useCallback`. Returns
+ * the answer and a function that asks again.
  */
 export function useAnswer<T>(
   ask: (signal: AbortSignal) => Promise<T>,

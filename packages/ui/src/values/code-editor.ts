@@ -39,8 +39,8 @@ const theme = EditorView.theme({
 });
 
 /**
- * Puts an editor into an element. In a shadow root of its own, where its styles need no `<style>`,
- * which the page's policy refuses.
+ * Mounts an editor in its own shadow root. There its styles need no `<style>` element, which the
+ * page's content security policy forbids.
  * @returns a function that removes it
  */
 export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions): () => void {
@@ -70,7 +70,10 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
   return () => view.destroy();
 }
 
-/** Left to itself the editor would save every line end as "\n". A "\r" that is no part of one shows. */
+/**
+ * Keeps the text's line endings, which the editor would otherwise all save as "\n". A "\r" that is
+ * not part of a line ending is made visible.
+ */
 function lineEndsOf(text: string): Extension {
   const isCrLf = text.includes("\r\n") && !/(^|[^\r])\n/.test(text);
   if (!isCrLf) return [EditorState.lineSeparator.of("\n"), highlightSpecialChars()];

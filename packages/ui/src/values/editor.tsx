@@ -4,7 +4,7 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
 import type { CodeEditorOptions } from "./code-editor.js";
 
-/** An editor, whose code is loaded with the first. `text` is what it begins with. */
+/** An editor; its code is loaded on first use. `text` is the initial content. */
 export function Editor(props: CodeEditorOptions) {
   const place = useRef<HTMLDivElement>(null);
   const state = useSignal<"loading" | "ready" | CallError>("loading");

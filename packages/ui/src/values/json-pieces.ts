@@ -6,8 +6,9 @@ export interface JsonPiece {
 const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*|true|false|null|[{}[\],:]/g;
 
 /**
- * JSON with one value a line, in pieces to be coloured. Every token stays as it is written: numbers
- * that a script could not hold, escapes, names that come twice. Undefined: it is none.
+ * Formats JSON with one value per line, as pieces to colour; undefined if the text is not JSON.
+ * Every token is kept as written: numbers that JavaScript can't represent, escapes, duplicate
+ * names.
  */
 export function jsonPieces(text: string): JsonPiece[] | undefined {
   try {

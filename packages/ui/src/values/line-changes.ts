@@ -30,7 +30,7 @@ export function lineChanges(before: ComparableText, after: ComparableText): Chan
     const head = i === 0 ? 0 : CONTEXT_LINES;
     const tail = i === changes.length - 1 ? 0 : CONTEXT_LINES;
     const skipped = shown.length - head - tail;
-    // One line takes no more room than the word that it was left out.
+    // Don't skip a single line: the note that says so would take as much room.
     if (skipped < 2) return shown;
     const text = `${skipped} equal lines`;
     return [...shown.slice(0, head), { kind: "skipped", text }, ...shown.slice(head + skipped)];

@@ -32,7 +32,7 @@ export type JwtMethod = keyof typeof METHODS;
 const MISSING_KEY = "auth: missing key data";
 const KEY_MISMATCH = "auth: public and private keys don't match";
 
-/** With less no token is signed or accepted. Source: RFC 7518, 3.3. */
+/** No token is signed or accepted with a shorter key. Source: RFC 7518, 3.3. */
 const RSA_BITS_MIN = 2048;
 
 export function isJwtMethod(method: string): method is JwtMethod {

@@ -93,5 +93,5 @@ export class JwtTokens implements Tokens {
   }
 }
 
-/** Loaded with the first token: a start without any is 40 ms shorter. */
+/** Loaded on first use, which saves 40 ms at startup. */
 const loadJose = () => import("jose");

@@ -67,7 +67,7 @@ export class SimpleTokens implements Tokens {
     revision: () => number,
     waiter: Waiter,
   ): AuthInfo | undefined | Promise<AuthInfo | undefined> {
-    // A token that is held is of an entry that was applied here.
+    // If the token is held, its login entry has already been applied here.
     if (this.#held.has(token)) return this.#use(token, revision());
     if (!this.isAhead(token)) return undefined;
     return this.#applied(indexOf(token)! + 1, waiter).then(() => this.#use(token, revision()));

@@ -43,7 +43,7 @@ export interface Tokens {
   /** Whether `token` names a login that this member has yet to apply. Absent: none ever does. */
   isAhead?(token: string): boolean;
 
-  /** The user's tokens are no longer valid: deleted, or with another password. */
+  /** Invalidates the tokens of a user who was deleted or whose password was changed. */
   forget(username: string): void;
 
   /** Authentication was turned off. */
