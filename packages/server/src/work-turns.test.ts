@@ -74,3 +74,25 @@ test("a client without room for replies sits out, and then goes on in its order"
   clock.advance(0);
   expect(begun).toEqual(["other", "first", "second"]);
 });
+
+test("short work passes the long work that waits for a place", async () => {
+  const { clock, reads } = serve(0);
+  const ends: (() => void)[] = [];
+  const calls: string[] = [];
+  const ask = (name: string) =>
+    reads.runShortFirst(caller(), (isTrial) => {
+      calls.push(isTrial ? `${name} tried` : name);
+      if (name === "short") return;
+      return isTrial ? Promise.resolve() : new Promise<void>((resolve) => ends.push(resolve));
+    });
+  for (let i = 0; i < 16; i++) void ask("first");
+  const [long, short] = [ask("long"), ask("short")];
+  await clock.run(10);
+  await short;
+  expect(calls.slice(16)).toEqual(["long tried", "short tried"]);
+  ends[5]!();
+  await clock.run(10);
+  expect(calls.slice(18)).toEqual(["long"]);
+  ends[16]!();
+  await long;
+});

@@ -11,14 +11,20 @@ export interface Waiter {
 
 interface Waiting {
   readonly call: Waiter;
-  begin(): void;
+  /** @param isTrial see `runShortFirst` */
+  begin(isTrial: boolean): void;
 }
+
+type Lines = FairQueue<Waiting, Partial<ConnectionRoom>>;
 
 /** Work under way that takes several turns of the event loop, some milliseconds in each. */
 const UNDER_WAY_MAX = 16;
 
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
+
+/** Trials get as much of a turn again as the work under way takes, or they would pile up, too. */
+const TRIAL_MS_PER_PLACE = 3;
 
 /**
  * Bounds long work for clients: how much of it begins in one turn of the event loop, and how many
@@ -27,7 +33,9 @@ const TURN_MS = 10;
  */
 export class WorkTurns {
   readonly #clock: Clock;
-  readonly #waiting = new FairQueue<Waiting, Partial<ConnectionRoom>>(({ call }) => call.cancelled);
+  readonly #waiting: Lines = new FairQueue(({ call }) => call.cancelled);
+  /** Work that may be short, and waits only for time in a turn. */
+  readonly #untried: Lines = new FairQueue(({ call }) => call.cancelled);
   #underWay = 0;
   #spentMs = 0;
   #isScheduled = false;
@@ -57,6 +65,46 @@ export class WorkTurns {
     });
   }
 
+  /**
+   * Like `run`, but work that turns out to be short does not wait for the long work under way.
+   * @param work with `isTrial` it must finish at once, or else drop what it began and return a
+   *   promise; it is then called again when there is a place
+   */
+  runShortFirst(
+    call: Waiter,
+    work: (isTrial: boolean) => void | Promise<void>,
+    room?: ConnectionRoom,
+  ): void | Promise<void> {
+    const inFull = () => work(false);
+    const isFree = this.#mayBegin && this.#waiting.size === 0 && this.#untried.size === 0;
+    if (isFree && !room?.isShort) return this.#begin(inFull);
+    this.#schedule();
+    return new Promise((resolve, reject) => {
+      const begin = (isTrial: boolean): void => {
+        if (call.cancelled) return;
+        try {
+          const isDone = isTrial && this.#try(work);
+          resolve(isDone ? undefined : this.run(call, inFull, room));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      this.#untried.add(room ?? call.peer, { call, begin });
+    });
+  }
+
+  /** @returns whether the work is done */
+  #try(work: (isTrial: boolean) => void | Promise<void>): boolean {
+    const startMs = this.#clock.nowMs();
+    this.#schedule();
+    const dropped = work(true);
+    this.#spentMs += this.#clock.nowMs() - startMs;
+    if (!(dropped instanceof Promise)) return true;
+    // The next try meets the same error, and tells the client.
+    dropped.catch(() => {});
+    return false;
+  }
+
   get #mayBegin(): boolean {
     return this.#underWay < UNDER_WAY_MAX && this.#spentMs < TURN_MS;
   }
@@ -80,20 +128,27 @@ export class WorkTurns {
     this.#clock.soon(this.#turn);
   }
 
-  readonly #lacksRoom = (client: Partial<ConnectionRoom>): boolean => {
-    if (!client.isShort) return false;
-    client.whenFree!(() => {
-      this.#waiting.rejoin(client);
-      this.#schedule();
+  #take(lines: Lines): Waiting | undefined {
+    return lines.take((client) => {
+      if (!client.isShort) return false;
+      client.whenFree!(() => {
+        lines.rejoin(client);
+        this.#schedule();
+      });
+      return true;
     });
-    return true;
-  };
+  }
 
   readonly #turn = (): void => {
     this.#isScheduled = false;
     this.#spentMs = 0;
-    while (this.#waiting.size > 0 && this.#mayBegin) this.#waiting.take(this.#lacksRoom)?.begin();
+    while (this.#waiting.size > 0 && this.#mayBegin) this.#take(this.#waiting)?.begin(false);
+    const trialsEndMs = this.#spentMs + TURN_MS + this.#underWay * TRIAL_MS_PER_PLACE;
+    while (this.#untried.size > 0 && this.#spentMs < trialsEndMs) {
+      this.#take(this.#untried)?.begin(!this.#mayBegin || this.#waiting.size > 0);
+    }
     // With too many under way, the end of one of them goes on here.
-    if (this.#waiting.size > 0 && this.#underWay < UNDER_WAY_MAX) this.#schedule();
+    const hasPlace = this.#underWay < UNDER_WAY_MAX;
+    if (this.#untried.size > 0 || (this.#waiting.size > 0 && hasPlace)) this.#schedule();
   };
 }

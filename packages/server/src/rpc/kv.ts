@@ -269,7 +269,7 @@ interface Query<Request> {
   read(
     store: OpenedStore["store"],
     request: Request,
-    call: UnaryCall,
+    call: Pick<UnaryCall, "cancelled">,
   ): RawResponse | Promise<RawResponse>;
   /** Why this caller may not ask for it. */
   refusal(
@@ -288,6 +288,9 @@ const TXN: Query<etcdserverpb.TxnRequest> = {
   read: (store, request, call) => store.readTxn(request, call),
   refusal: (refusals, who, request) => refusals.txn(who, request),
 };
+
+/** A read for it stops where it would first give other requests a turn. */
+const FIRST_STRETCH_ONLY = { cancelled: true };
 
 /** Reads the store for a call, once it may. */
 class StoreRead<Request> implements ReadOwner {
@@ -310,7 +313,7 @@ class StoreRead<Request> implements ReadOwner {
   ready(): void {
     if (this.#call.cancelled) return;
     try {
-      readInTurn(this.#call, this.#options.readTurns, () => this.#begin());
+      readInTurn(this.#call, this.#options.readTurns, (isTrial) => this.#begin(isTrial));
     } catch (error) {
       failRead(this.#call, error);
     }
@@ -321,30 +324,32 @@ class StoreRead<Request> implements ReadOwner {
   }
 
   /** Rights are checked in the turn that reads: users and roles may change while a read waits. */
-  #begin(): void | Promise<void> {
+  #begin(isTrial: boolean): void | Promise<void> {
     const call = this.#call;
     const { identities, replier, readTurns } = this.#options;
-    if (!identities.areNeeded) return this.#read((response) => replier.respond(call, response));
+    if (!identities.areNeeded) return this.#read(isTrial, (found) => replier.respond(call, found));
     const found = identities.of(call);
-    if (!(found instanceof Promise)) return this.#readPermitted(found);
+    if (!(found instanceof Promise)) return this.#readPermitted(isTrial, found);
     // Waiting for a login must not hold one of the few turns.
     found
-      .then((who) => readInTurn(call, readTurns, () => this.#readPermitted(who)))
+      .then((who) => readInTurn(call, readTurns, (again) => this.#readPermitted(again, who)))
       .catch((error: unknown) => failRead(call, error));
   }
 
   /** Short reads answer at once; long ones give other requests a turn and answer later. */
-  #read(answer: (response: RawResponse) => void): void | Promise<void> {
-    const response = this.#query.read(this.#options.opened.store, this.#request, this.#call);
+  #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
+    const reader = isTrial ? FIRST_STRETCH_ONLY : this.#call;
+    const response = this.#query.read(this.#options.opened.store, this.#request, reader);
     if (!(response instanceof Promise)) return answer(response);
+    if (isTrial) return response.then(() => {});
     return response.then((late) => answerWithRoom(this.#call, late, answer));
   }
 
   /** Answers only if users and roles are still the same afterwards. Source: etcd's doSerialize. */
-  #readPermitted(who: AuthInfo = NOBODY): void | Promise<void> {
+  #readPermitted(isTrial: boolean, who: AuthInfo = NOBODY): void | Promise<void> {
     const { opened, refusals, replier } = this.#options;
     refuse(this.#query.refusal(refusals, who, this.#request));
-    return this.#read((response) => {
+    return this.#read(isTrial, (response) => {
       refuse(opened.auth.staleRefusal(who));
       replier.respond(this.#call, response);
     });

@@ -1,21 +1,39 @@
-import type { RawResponse } from "@kvorum/api";
-import type { UnaryCall } from "@kvorum/grpc";
-import { expect, test } from "vitest";
-import { answerWithRoom } from "./read-turns.js";
+import { Client, op } from "@kvorum/client";
+import { Store } from "@kvorum/mvcc";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { startEmbedded } from "../embed.js";
 
-test("a reply that waits for room keeps its revision until it is sent", async () => {
-  const steps: string[] = [];
-  const frees: (() => void)[] = [];
-  const room = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
-  const keep = () => {
-    steps.push("keep");
-    return () => steps.push("release");
-  };
-  const response = { kind: "txn", responses: [{ kind: "range", unread: { keep } }] };
-  const call = { cancelled: false, peer: { room } } as unknown as UnaryCall;
-  answerWithRoom(call, response as unknown as RawResponse, () => steps.push("answer"));
-  expect(steps).toEqual(["keep"]);
-  room.isShort = false;
-  frees[0]!();
-  await expect.poll(() => steps).toEqual(["keep", "answer", "release"]);
+const KEYS = 20_000;
+const READS = 40;
+
+test("long reads beyond the places are answered whole, and a short one passes them", async () => {
+  const server = await startEmbedded({ backend: "memory", flags: { "max-txn-ops": KEYS } });
+  const client = new Client({ endpoints: server.endpoints });
+  onTestFinished(() => {
+    client.close();
+    return server.stop();
+  });
+  await client.kv.txn({ success: Array.from({ length: KEYS }, (_, i) => op.put(`k${i}`, "v")) });
+  // Holds up the long reads that have got a place.
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const { range } = Store.prototype;
+  const spy = vi.spyOn(Store.prototype, "range").mockImplementation(function (
+    this: Store,
+    request,
+    reader,
+  ) {
+    const found = range.call(this, request, reader);
+    const isHeld = request.limit > 0 && !reader?.cancelled;
+    return isHeld ? released.then(() => found) : found;
+  });
+  onTestFinished(() => spy.mockRestore());
+  const byValue = { prefix: true, sortBy: "value", limit: 1 } as const;
+  const long = Array.from({ length: READS }, () => client.kv.get("k", byValue));
+  const short = await client.kv.get("k19999", { prefix: true, timeoutMs: 30_000 }).finally(release);
+  expect(short.count).toBe(1);
+  const answers = (await Promise.all(long)).map(({ count, kvs }) => [count, kvs.length]);
+  expect(answers).toEqual(Array(READS).fill([KEYS, 1]));
 });

@@ -5,13 +5,16 @@ import type { WorkTurns } from "../work-turns.js";
 import { isLocal } from "./local-client.js";
 import { failRead } from "./reply.js";
 
-/** @throws what `work` throws at once; what it throws later fails the call */
+/**
+ * @param work as for `WorkTurns.runShortFirst`
+ * @throws what `work` throws at once; what it throws later fails the call
+ */
 export function readInTurn(
   call: UnaryCall,
   turns: WorkTurns,
-  work: () => void | Promise<void>,
+  work: (isTrial: boolean) => void | Promise<void>,
 ): void {
-  const done = turns.run(call, work, roomOf(call));
+  const done = turns.runShortFirst(call, work, roomOf(call));
   if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }
 

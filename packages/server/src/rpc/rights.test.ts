@@ -64,7 +64,7 @@ describe("a range", () => {
   function queue(token: string, whileReading = () => {}): () => void {
     let begin = () => {};
     const readTurns = {
-      run(_call: unknown, work: () => void) {
+      runShortFirst(_call: unknown, work: () => void) {
         begin = work;
       },
     };
