@@ -278,3 +278,30 @@ test("a hash that is no base64 is refused, an empty one is kept", () => {
   apply({ authUserAdd: { ...user, hashedPassword: "" } });
   expect(auth.records.user("u")?.password).toHaveLength(0);
 });
+
+test("a leader's snapshot ends the tokens of users who were deleted or got another password", async () => {
+  const names = ["root", "gone", "changed"];
+  const fill = (users: readonly string[]) => {
+    for (const name of users) apply(addUser(name));
+    apply({ authRoleAdd: { name: "root" } });
+    apply(grantRole("root", "root"));
+  };
+  fill(names);
+  apply({ authEnable: {} });
+  const follower = auth;
+  const tokens = names.map((username) => {
+    const token = follower.tokens.issue({ username, revision: 1, prefix: username, index: 50 });
+    return token as string;
+  });
+  disk = new MemoryDisk();
+  await open();
+  fill(["root", "changed"]);
+  const hashedPassword = Buffer.from(`${HASH}other`).toString("base64");
+  apply({ authUserChangePassword: { name: "changed", password: "", hashedPassword } });
+  apply({ authEnable: {} });
+  (await follower.prepare(buffered))();
+  const holders = tokens.map((token) =>
+    follower.tokens.holder(token, () => 1, { cancelled: false }),
+  );
+  expect(holders).toMatchObject([{ username: "root" }, undefined, undefined]);
+});

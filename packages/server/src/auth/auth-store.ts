@@ -1,4 +1,5 @@
 import type { ApiErrorName, authpb } from "@kvorum/api";
+import { utf8Text } from "@kvorum/base";
 import type { BufferedStore } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import { type AuthInfo, NOBODY, ROOT } from "./auth-info.js";
@@ -37,7 +38,10 @@ export class AuthStore {
   /** Reads another store, and returns a function that switches to it. */
   async prepare(store: BufferedStore): Promise<() => void> {
     const records = await AuthRecords.read(store);
-    return () => this.#take(records);
+    return () => {
+      this.#forgetOutdated(records);
+      this.#take(records);
+    };
   }
 
   /** Whether requests need a user. */
@@ -148,6 +152,18 @@ export class AuthStore {
       this.#permissions.set(username, permissions);
     }
     return permissions;
+  }
+
+  /** Ends the tokens that the entries up to `records` would have ended, had they been applied. */
+  #forgetOutdated(records: AuthRecords): void {
+    if (!records.isEnabled) this.tokens.forgetAll();
+    for (const before of this.#records.users()) {
+      const name = utf8Text(before.name);
+      const after = records.user(name);
+      // Hashes are salted, so a user who was deleted and added again has another one.
+      const isSame = after !== undefined && Buffer.compare(after.password, before.password) === 0;
+      if (!isSame) this.tokens.forget(name);
+    }
   }
 
   #take(records: AuthRecords): void {
