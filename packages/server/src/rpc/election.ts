@@ -84,11 +84,13 @@ export class ElectionService {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
         success: [putOf({ key, value, lease })],
-        failure: [rangeOf({ key })],
+        failure: [rangeOf({ key }), rangeOf(queue.first)],
       });
       const before = foundBy(joined, 0);
       const createRevision = before?.createRevision ?? joined.header!.revision;
-      if (mayHaveRetried(caller, asked)) place.keep(createRevision);
+      // A leader that campaigns again must not be deposed by that call's time-out.
+      if (foundBy(joined, 1)?.createRevision === createRevision) place.keep(createRevision);
+      const mayLeave = !mayHaveRetried(caller, asked);
       let isWaiting = false;
       try {
         const isNews = before !== undefined && Buffer.compare(before.value, value) !== 0;
@@ -97,7 +99,7 @@ export class ElectionService {
         await queue.waitUntilFirst(caller, createRevision);
       } catch (error) {
         // If only the wait failed, the key stays: its owner may campaign again.
-        if (!isWaiting || caller.signal.aborted) place.leave(createRevision);
+        if (mayLeave && (!isWaiting || caller.signal.aborted)) place.leave(createRevision);
         throw error;
       }
       place.keep(createRevision);

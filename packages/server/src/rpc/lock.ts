@@ -58,7 +58,7 @@ export class LockService {
       const createRevision = joined.succeeded
         ? joined.header!.revision
         : foundBy(joined, 0)!.createRevision;
-      if (mayHaveRetried(caller, request.lease)) place.keep(createRevision);
+      const mayLeave = !mayHaveRetried(caller, request.lease);
       const holder = foundBy(joined, 1);
       const isFirst = holder === undefined || holder.createRevision === createRevision;
       try {
@@ -68,7 +68,7 @@ export class LockService {
         place.keep(createRevision);
         return encodeLock({ header, key });
       } catch (error) {
-        place.leave(createRevision);
+        if (mayLeave) place.leave(createRevision);
         throw error;
       }
     });
@@ -82,8 +82,8 @@ export class LockService {
     await queue.waitUntilFirst(caller, createRevision);
     const found = await this.#options.client.range(caller, { key });
     caller.signal.throwIfAborted();
-    // The lease has ended meanwhile, or somebody has deleted the key.
-    if (found.kvs.length === 0) throw apiError("sessionExpired");
+    // The lease has ended meanwhile, or somebody has deleted the key. A new key has another place.
+    if (found.kvs[0]?.createRevision !== createRevision) throw apiError("sessionExpired");
     return found;
   }
 

@@ -1,6 +1,8 @@
+import { once } from "node:events";
 import { Store } from "@kvorum/mvcc";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../embed.js";
+import { KeyQueue } from "./key-queue.js";
 import { LocalClient } from "./local-client.js";
 import { RecipeClient } from "./testing/recipe-client.js";
 
@@ -63,10 +65,15 @@ describe.each([
     await client.revoke(holder);
   });
 
-  test("keeps a key that was written as its caller gave up", async () => {
+  test.each([
+    ["keeps a key that was written as its caller gave up", false],
+    ["loses that key when a retry gives up, too", true],
+  ])("%s", async (_name, retries) => {
     const [holder, lease] = [await client.grant(), await client.grant()];
     await ask(holder);
     const abort = new AbortController();
+    const retry = new AbortController();
+    let isJoined = false;
     const { txn } = LocalClient.prototype;
     vi.spyOn(LocalClient.prototype, "txn").mockImplementationOnce(async function (
       this: LocalClient,
@@ -75,15 +82,39 @@ describe.each([
       const joined = await txn.apply(this, request);
       abort.abort();
       await expect.poll(() => request[0].signal?.aborted).toBe(true);
+      if (retries) ask(lease, retry.signal).catch(() => {});
+      await settled();
+      isJoined = true;
       return joined;
     });
     await expect(ask(lease, abort.signal)).rejects.toThrow("CANCELLED");
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    await expect.poll(() => isJoined).toBe(true);
+    await settled();
+    retry.abort();
     await settled();
     const found = await client.get(`e/${lease.toString(16)}`);
     for (const id of [holder, lease]) await client.revoke(id);
-    expect(found).toBeDefined();
+    expect(found === undefined).toBe(retries);
   });
+});
+
+test("a leader stays when it gives up a second campaign", async () => {
+  const lease = await client.grant();
+  const { key } = await client.campaign(lease, "v");
+  const abort = new AbortController();
+  let hasFailed = false;
+  vi.spyOn(KeyQueue.prototype, "waitUntilFirst").mockImplementationOnce(async ({ signal }) => {
+    abort.abort();
+    await once(signal, "abort");
+    hasFailed = true;
+    throw signal.reason;
+  });
+  await expect(client.campaign(lease, "v", { signal: abort.signal })).rejects.toThrow("CANCELLED");
+  await expect.poll(() => hasFailed).toBe(true);
+  await settled();
+  const found = await client.get(Buffer.from(key).toString());
+  await client.revoke(lease);
+  expect(found).toBeDefined();
 });
 
 test("a read for a caller that has gone is cancelled", async () => {
@@ -99,4 +130,21 @@ test("a read for a caller that has gone is cancelled", async () => {
   const campaign = client.campaign(await client.grant(), "v", { signal: abort.signal });
   await expect(campaign).rejects.toThrow("CANCELLED");
   await expect.poll(() => wasCancelled).toBe(true);
+});
+
+test("a waiting call does not win by a key that was made anew behind others", async () => {
+  const [holder, lease, other] = [await client.grant(), await client.grant(), await client.grant()];
+  const key = `anew/${lease.toString(16)}`;
+  await client.lock("anew", holder);
+  const first = expect(client.lock("anew", lease)).rejects.toThrow("session is expired");
+  await client.until(key, true);
+  const next = client.lock("anew", other);
+  await client.until(`anew/${other.toString(16)}`, true);
+  await client.unlock(key);
+  const again = client.lock("anew", lease);
+  await client.until(key, true);
+  await client.revoke(holder);
+  await first;
+  await client.unlock(await next);
+  expect(await again).toBe(key);
 });
