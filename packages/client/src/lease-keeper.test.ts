@@ -191,3 +191,12 @@ test("one renewal ends by its time-out or its signal", async () => {
   const givenUp = lease.keepAliveOnce(5n, { signal: AbortSignal.timeout(20) });
   await expect(givenUp).rejects.toMatchObject({ code: "CANCELLED" });
 });
+
+test("a late answer that a lease is gone does not end the keep-alive of its successor", async () => {
+  const { lease } = client(await leaseServer([9, 0, 9]));
+  const other = lease.keepAlive(4n);
+  await other[Symbol.asyncIterator]().next();
+  lease.keepAlive(5n).stop();
+  const renewals = lease.keepAlive(5n)[Symbol.asyncIterator]();
+  expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
+});

@@ -55,6 +55,8 @@ export class LeaseKeeper {
   >;
   /** The leases whose renewals this stream has yet to answer, which it does in their order. */
   readonly #asked = new Fifo<bigint>();
+  /** How often each of them stands there. */
+  readonly #openCounts = new Map<bigint, number>();
   /** One of them may not be renewed by this user. They are asked for one at a time, to see which. */
   readonly #suspects = new Set<bigint>();
   /** Answers and openings of streams so far. */
@@ -115,6 +117,7 @@ export class LeaseKeeper {
 
   #opened(): void {
     this.#asked.takeAll();
+    this.#openCounts.clear();
     this.#signs++;
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) this.#renew(kept);
@@ -124,6 +127,7 @@ export class LeaseKeeper {
     if (!this.#awaitAnswer(kept) || !this.#stream.isOpen) return;
     if (this.#suspects.has(kept.id) && this.#asked.length > 0) return;
     this.#asked.push(kept.id);
+    this.#openCounts.set(kept.id, (this.#openCounts.get(kept.id) ?? 0) + 1);
     this.#stream.write({ ID: kept.id });
   }
 
@@ -152,13 +156,17 @@ export class LeaseKeeper {
   #receive(response: LeaseKeepAliveResponse): void {
     this.#signs++;
     this.#asked.shift();
+    const open = (this.#openCounts.get(response.ID) ?? 1) - 1;
+    if (open > 0) this.#openCounts.set(response.ID, open);
+    else this.#openCounts.delete(response.ID);
     this.#suspects.delete(response.ID);
     const [suspect] = this.#suspects;
     if (suspect !== undefined && this.#asked.length === 0) this.#renew(this.#kept.get(suspect)!);
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
     if (response.TTL <= 0) {
-      this.#end(kept, undefined);
+      // The id may have been granted again since this renewal; the last answer decides.
+      if (open === 0) this.#end(kept, undefined);
       return;
     }
     const ttlMs = response.TTL * 1_000;

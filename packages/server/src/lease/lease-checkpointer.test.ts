@@ -141,7 +141,7 @@ test("a broken invariant is caught by nothing that proposes for leases", () => {
   checkpointer.stop();
   const auth = { rootInfo: () => undefined };
   const store = { ...opened, auth } as unknown as OpenedStore;
-  const expirer = new LeaseExpirer({ opened: store, proposer, clock, isLeader: () => true });
+  const expirer = new LeaseExpirer({ opened: store, proposer, clock, node });
   expect(() => clock.advance(2 * 3_600_000)).toThrow(broken);
   expirer.stop();
 });

@@ -22,7 +22,7 @@ test.each([
     lessor: { expired: () => [5n] },
     auth: { rootInfo: () => undefined },
   } as unknown as OpenedStore;
-  new LeaseExpirer({ opened, proposer, clock, isLeader: () => node.isLeader });
+  new LeaseExpirer({ opened, proposer, clock, node });
   const look = () => {
     clock.advance(serverLimits.leaseExpiryCheckMs);
     proposer.expire();
@@ -56,7 +56,33 @@ test("a revocation is made in the name of root, and is not carried into the next
   const propose: Proposer["propose"] = (_field, _request, { endsWithTerm }, user) => {
     proposed.push({ endsWithTerm, user });
   };
-  new LeaseExpirer({ opened, proposer: { propose } as Proposer, clock, isLeader: () => true });
+  new LeaseExpirer({ opened, proposer: { propose } as Proposer, clock, node: new FakeNode() });
   clock.advance(serverLimits.leaseExpiryCheckMs);
   expect(proposed).toEqual([{ endsWithTerm: true, user: root }]);
 });
+
+test.each(["appliedIndex", "term"] as const)(
+  "a revocation that timed out in the log is not repeated until %s moves on",
+  (moving) => {
+    const [node, clock] = [new FakeNode(), new SimulatedClock()];
+    const proposer = new Proposer({
+      ...{ node, clock, ids: new ProposalIds({ memberId: 1n, wallMs: 0 }) },
+      ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000, wake: () => {} },
+    });
+    const lessor = { expired: () => [5n] };
+    const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;
+    new LeaseExpirer({ opened, proposer, clock, node });
+    const proposedAfter = (looks: number) => {
+      for (let i = 0; i < looks; i++) {
+        clock.advance(serverLimits.leaseExpiryCheckMs);
+        proposer.expire();
+        proposer.flush();
+      }
+      return node.proposed.length;
+    };
+    node.lastIndex = 1;
+    expect(proposedAfter(40)).toBe(1);
+    node[moving]++;
+    expect(proposedAfter(1)).toBe(2);
+  },
+);

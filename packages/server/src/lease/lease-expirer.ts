@@ -1,20 +1,27 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
-import type { Clock, LeaseId, Timer } from "@kvorum/base";
+import type { Clock, LeaseId, LogIndex, Term, Timer } from "@kvorum/base";
+import type { RawNode } from "@kvorum/raft";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
 import type { Proposer } from "../consensus/proposer.js";
 import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 
+type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
+
 /**
  * Revokes expired leases: the leader looks every 500 ms and proposes a revocation for each, a few at
- * a time. One that fails (no quorum, say) is found expired again and retried.
+ * a time. One that fails (no quorum, say) is found expired again and retried, but only
+ * once the log is applied that far: it may be in the log, and its repetition would then revoke a
+ * lease that was granted again with the same id.
  */
 export class LeaseExpirer {
   readonly #opened: OpenedStore;
   readonly #proposer: Proposer;
-  readonly #isLeader: () => boolean;
+  readonly #node: Node;
   readonly #timer: Timer;
   readonly #revoking = new Set<LeaseId>();
+  /** The end of the log when a revocation last failed. */
+  #failedAt: { readonly term: Term; readonly index: LogIndex } | undefined;
   /** Revocations that were applied, for the metrics. */
   expired = 0;
 
@@ -22,11 +29,11 @@ export class LeaseExpirer {
     readonly opened: OpenedStore;
     readonly proposer: Proposer;
     readonly clock: Clock;
-    readonly isLeader: () => boolean;
+    readonly node: Node;
   }) {
     this.#opened = options.opened;
     this.#proposer = options.proposer;
-    this.#isLeader = options.isLeader;
+    this.#node = options.node;
     this.#timer = options.clock.every(serverLimits.leaseExpiryCheckMs, () => {
       // Read the clock even when there is nothing to expire, or the gap would count as a pause.
       this.#opened.leaseTime.nowMs();
@@ -39,7 +46,8 @@ export class LeaseExpirer {
   }
 
   #look(): void {
-    if (!this.#isLeader()) return;
+    const { isLeader, term, appliedIndex } = this.#node;
+    if (!isLeader || (this.#failedAt?.term === term && appliedIndex < this.#failedAt.index)) return;
     // The lessor won't return these again for some seconds, so take only as many as can start now.
     const free = serverLimits.leaseRevokesPendingMax - this.#revoking.size;
     if (free <= 0) return;
@@ -54,12 +62,12 @@ export class LeaseExpirer {
     const done = () => {
       this.#revoking.delete(id);
     };
-    const isLeader = this.#isLeader;
+    const node = this.#node;
     try {
       const owner: ProposalOwner = {
         // The next leader gives every lease its full time again.
         get isWithdrawn() {
-          return !isLeader();
+          return !node.isLeader;
         },
         applied: () => {
           this.expired++;
@@ -67,7 +75,10 @@ export class LeaseExpirer {
           // A slot is free: a burst of expiries is worked off without waiting for the next look.
           this.#look();
         },
-        failed: done,
+        failed: () => {
+          done();
+          this.#failedAt = { term: node.term, index: node.lastIndex };
+        },
         endsWithTerm: true,
       };
       const root = this.#opened.auth.rootInfo();

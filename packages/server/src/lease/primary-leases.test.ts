@@ -33,7 +33,7 @@ beforeEach(async () => {
   reads = new ReadIndexQueue({ node, clock, ids, timeoutMs: 7_000, wake });
   opened = await openContent(clock);
   leases = new PrimaryLeases({ opened, consensus: { node, proposer, reads } });
-  expirer = new LeaseExpirer({ opened, proposer, clock, isLeader: () => node.isLeader });
+  expirer = new LeaseExpirer({ opened, proposer, clock, node });
   opened.lessor.promote(0);
   outcomes = [];
 });

@@ -33,8 +33,7 @@ export function wireLeaderDuties(options: LeaderDutiesOptions): LeaderDuties {
   const { id, member, opened, cluster, consensus } = options;
   const { clock, logger, peerClient } = member;
   const { proposer, node } = consensus;
-  const isLeader = () => node.isLeader;
-  const expirer = new LeaseExpirer({ proposer, clock, opened, isLeader });
+  const expirer = new LeaseExpirer({ proposer, clock, opened, node });
   const checkpointer =
     member.leaseCheckpoints === undefined
       ? undefined
