@@ -73,7 +73,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
             One value a line
           </button>
         ) : null}
-        <button type="button" onClick={onDiscard}>
+        <button type="button" disabled={isSaving.value} onClick={onDiscard}>
           Discard
         </button>
       </p>

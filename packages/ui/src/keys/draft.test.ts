@@ -77,3 +77,14 @@ test("a new key that was there already keeps its time to live, and may get anoth
   expect(await draft.save()).toBe(true);
   expect(requests.at(-1)).toMatchObject({ success: [{ request_put: { lease: "2" } }] });
 });
+
+test("what is typed during a save stays, as a change of what was saved", async () => {
+  const saved = { succeeded: true, header: { revision: "9" } };
+  const { writes, requests } = writesOf(saved, saved);
+  const draft = new Draft(writes, seen, "mine");
+  const saving = draft.save();
+  draft.text.value = "mine, and more";
+  expect([await saving, draft.isChanged.value]).toEqual([false, true]);
+  expect(await draft.save()).toBe(true);
+  expect(requests).toEqual([compared("5"), compared("9")]);
+});

@@ -53,7 +53,7 @@ export class Draft {
     return this.isHex ? bytesOfHex(this.text.value) : bytesOfText(this.text.value);
   }
 
-  /** @returns whether the cluster has it now */
+  /** @returns whether the cluster now has the text as it stands */
   async save(): Promise<boolean> {
     const { key, value } = this;
     if (value === undefined || this.isSaving.peek()) return false;
@@ -63,8 +63,17 @@ export class Draft {
       const seen = this.#seen.peek();
       const ttlSeconds = Number(this.ttlSeconds.peek());
       const result = await this.#writes.put({ key, value, seen, ttlSeconds });
-      if (!result.isDone) this.conflict.value = result.current ?? "deleted";
-      return result.isDone;
+      if (!result.isDone) {
+        this.conflict.value = result.current ?? "deleted";
+        return false;
+      }
+      if (this.value === value) return true;
+      // More was typed meanwhile. It is now a change of what has just been saved.
+      const modRevision = result.revision;
+      const { createRevision = modRevision, version = 0, lease = "0" } = seen ?? {};
+      this.#seen.value = { key, value, createRevision, modRevision, version: version + 1, lease };
+      this.ttlSeconds.value = "";
+      return false;
     } catch (error) {
       this.error.value = callErrorOf(error);
       return false;
