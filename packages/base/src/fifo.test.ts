@@ -16,3 +16,13 @@ test("behaves as an array does", () => {
   }
   expect(fifo.takeAll()).toEqual(model);
 });
+
+test("it is taken from at both ends as an array is", () => {
+  const [fifo, array] = [new Fifo<number>(), [] as number[]];
+  for (const [i, step] of [..."+++++<>>+<><<>>++<>+++<<>><"].entries()) {
+    if (step === "+") for (const each of [fifo, array]) each.push(i);
+    else if (step === "<") expect(fifo.shift()).toBe(array.shift());
+    else expect(fifo.pop()).toBe(array.pop());
+    expect([fifo.first, fifo.length]).toEqual([array[0], array.length]);
+  }
+});

@@ -22,6 +22,15 @@ export class Fifo<Item> {
     return this.#outgoing.pop();
   }
 
+  /** Takes the newest. */
+  pop(): Item | undefined {
+    if (this.#incoming.length === 0) {
+      // Only half, so that `shift` and `pop` in turn don't move everything each time.
+      this.#incoming = this.#outgoing.splice(0, Math.ceil(this.#outgoing.length / 2)).reverse();
+    }
+    return this.#incoming.pop();
+  }
+
   /** Empties it; the oldest first. */
   takeAll(): Item[] {
     return this.#outgoing.splice(0).reverse().concat(this.#incoming.splice(0));

@@ -1,3 +1,5 @@
+import { Fifo } from "@kvorum/base";
+
 /** Whoever waits; `cancelled` once nobody wants the answer any more. */
 export interface Waiter {
   readonly cancelled: boolean;
@@ -14,7 +16,7 @@ interface Waiting {
  * is then about to time out, so clients that retry would otherwise never get an answer in time.
  */
 export class WaitingRoom {
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting = new Fifo<Waiting>();
   #free: number;
   #isOverloaded = false;
   #wasNewest = false;
