@@ -256,9 +256,11 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
  */
 export const IDLE_CHECK_MS = 12_000;
 
-/** How often, and how far apart, a commit tries to start its thread during a shortage: a minute. */
-export const THREAD_START_TRIES = 600;
+/** How long a commit tries to start its thread during a shortage. */
+export const THREAD_START_WAIT_MS = 60_000;
+/** The first and the longest pause between those tries; each may start a thread in vain. */
 export const THREAD_START_PAUSE_MS = 100;
+export const THREAD_START_PAUSE_MS_MAX = 2_000;
 
 /**
  * The young generation of an engine's thread, where next to nothing outlives a commit or a batch.

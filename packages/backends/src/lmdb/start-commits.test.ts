@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "./engine.js";
 
@@ -44,5 +45,18 @@ test("so does a commit whose thread ends at its start since it can't load its li
   await store.commit([{ bucket: "key", key, value: key }]);
   expect(store.get("key", key)).toEqual(key);
   expect(warn.mock.calls).toEqual([[expect.stringContaining("Cannot find")]]);
+  await store.close();
+});
+
+test("it gives up after a minute, however few tries that took", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const now = vi.spyOn(nodeClock, "nowMs");
+  onTestFinished(() => now.mockRestore());
+  const warn = () => void now.mockReturnValue(Number.MAX_SAFE_INTEGER);
+  const store = await engine.open({ directory, warn });
+  refusals.lateLeft = 2;
+  const key = Buffer.from("k");
+  await expect(store.commit([{ bucket: "key", key, value: key }])).rejects.toThrow("Cannot find");
   await store.close();
 });

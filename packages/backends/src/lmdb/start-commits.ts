@@ -1,7 +1,11 @@
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
 import { CommitThread } from "../common/commit-thread.js";
-import { THREAD_START_PAUSE_MS, THREAD_START_TRIES } from "../limits.js";
+import {
+  THREAD_START_PAUSE_MS,
+  THREAD_START_PAUSE_MS_MAX,
+  THREAD_START_WAIT_MS,
+} from "../limits.js";
 import type { OpenOptions } from "../port.js";
 import { ExitGate } from "./exit-gate.js";
 import type { Commits, CommitThreadData } from "./messages.js";
@@ -33,6 +37,7 @@ export function startCommits(
  */
 export async function awaitCommits(...start: Parameters<typeof startCommits>): Promise<Commits> {
   const [, warn] = start;
+  const deadlineMs = nodeClock.nowMs() + THREAD_START_WAIT_MS;
   for (let tries = 1; ; tries++) {
     let commits: Commits | undefined;
     try {
@@ -44,9 +49,10 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
       const isShortage =
         isOutOfThreads(error) || commits?.isGone || NO_DESCRIPTOR.test(messageOf(error));
       await commits?.close();
-      if (!isShortage || tries === THREAD_START_TRIES) throw error;
+      if (!isShortage || nodeClock.nowMs() >= deadlineMs) throw error;
       if (tries === 1) warn?.(`commits wait: ${messageOf(error)}`);
-      await new Promise<void>((resolve) => nodeClock.after(THREAD_START_PAUSE_MS, resolve));
+      const pauseMs = Math.min(tries * THREAD_START_PAUSE_MS, THREAD_START_PAUSE_MS_MAX);
+      await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
     }
   }
 }
