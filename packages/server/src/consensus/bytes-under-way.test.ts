@@ -98,6 +98,11 @@ test("small requests pass the large ones that wait, up to a bound of their own",
   expect(large.length, "nor do they hold up the large ones").toBeGreaterThan(ROOM);
 });
 
+test("the longest small requests take no room of the large ones", () => {
+  const small = ask(2 * ROOM, NOBODY, "s", serverLimits.smallProposalBytesMax);
+  expect([small, ask(1)]).toEqual([2 * ROOM, 2 * ROOM + 1]);
+});
+
 test("a request waits while its leader has too much that is uncommitted", () => {
   const failed = vi.fn();
   node.answer = { ok: false, reason: "uncommitted-limit" };

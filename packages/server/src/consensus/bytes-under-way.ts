@@ -20,6 +20,8 @@ interface Batch {
  */
 export class BytesUnderWay {
   readonly #batches = new Fifo<Batch>();
+  /** An entry is longer than its request, which alone decides on the lane. */
+  readonly #large = new WeakSet<Uint8Array>();
   #bytes = 0;
   #largeBytes = 0;
 
@@ -32,9 +34,14 @@ export class BytesUnderWay {
     return this.#largeBytes;
   }
 
+  /** `data` is the entry for `request`. */
+  encoded(request: Uint8Array, data: Uint8Array): void {
+    if (isLarge(request)) this.#large.add(data);
+  }
+
   add({ ids, data, bytes }: Proposals, takenMs: number): void {
     let largeBytes = 0;
-    for (const each of data) if (isLarge(each)) largeBytes += each.length;
+    for (const each of data) if (isLarge(each) && this.#large.has(each)) largeBytes += each.length;
     this.#batches.push({ lastId: ids[ids.length - 1]!, bytes, largeBytes, takenMs });
     this.#bytes += bytes;
     this.#largeBytes += largeBytes;

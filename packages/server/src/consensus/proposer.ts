@@ -223,6 +223,7 @@ export class Proposer {
     const { ids } = this.#options;
     const low = ids.nextLow();
     const data = encodeProposal(this.#memory, { high: ids.high, low }, field, request, user);
+    this.#underWay.encoded(request, data);
     this.proposeEncoded(low, data, owner);
   }
 
