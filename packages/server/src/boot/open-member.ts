@@ -6,7 +6,6 @@ import { type OpenedStore, type OpenStoreOptions, openStore } from "../state/ope
 import { type Position, writePosition } from "../storage/position.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
 import { tooManyLearners } from "./too-many-learners.js";
-import { warnOfStored } from "./warn-of-stored.js";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */
 export interface MemberParts {
@@ -54,11 +53,6 @@ export async function openMember(options: MemberOptions): Promise<MemberParts> {
     await cluster.load();
     const fault = tooManyLearners(cluster.members(), options.learnersMax);
     if (fault !== undefined) options.logger.warn(fault);
-    warnOfStored(options, {
-      id: log.memberId,
-      members: cluster.members(),
-      alarms: opened.alarms.list(),
-    });
     await checkBeforeServing(options, { disk, opened, cluster });
     return { options, disk, opened, opening, cluster, header, position };
   } catch (error) {

@@ -26,6 +26,7 @@ import { StartLog } from "./start-log.js";
 import { startMember } from "./start-member.js";
 import { type MemberUi, uiOfMember } from "./ui-of-member.js";
 import { openV2 } from "./v2-of-member.js";
+import { warnOfStored } from "./warn-of-stored.js";
 
 /** A node as the `kvorum` executable runs it: a member, its listeners and its pages. */
 export interface RunningNode {
@@ -263,6 +264,7 @@ function serveClients(options: NodeOptions, served: Served, listening: readonly 
     refusesCommonNames: () =>
       config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
   });
+  warnOfStored(member, config, logger);
   if (config.clientTls.certFile !== undefined || config.clientTls.keyFile !== undefined) {
     logger.info("starting with client TLS", tlsFields(config.clientTls));
   }
