@@ -96,3 +96,15 @@ test("short work passes the long work that waits for a place", async () => {
   ends[16]!();
   await long;
 });
+
+test("nothing is tried while there are places, even if a turn's time is spent", async () => {
+  const { clock, reads } = serve(0);
+  const trials: boolean[] = [];
+  const work = async (isTrial: boolean) => {
+    trials.push(isTrial);
+    clock.stall(4);
+  };
+  for (let i = 0; i < 12; i++) void reads.runShortFirst(caller(), work);
+  await clock.run(1_000);
+  expect(trials).toEqual(Array(12).fill(false));
+});

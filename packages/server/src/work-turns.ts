@@ -23,8 +23,8 @@ const UNDER_WAY_MAX = 16;
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
 
-/** Trials get as much of a turn again as the work under way takes, or they would pile up, too. */
-const TRIAL_MS_PER_PLACE = 3;
+/** Trials get about as much of a turn as the work under way takes, or they would pile up, too. */
+const TRIALS_MS = 50;
 
 /**
  * Bounds long work for clients: how much of it begins in one turn of the event loop, and how many
@@ -143,9 +143,13 @@ export class WorkTurns {
     this.#isScheduled = false;
     this.#spentMs = 0;
     while (this.#waiting.size > 0 && this.#mayBegin) this.#take(this.#waiting)?.begin(false);
-    const trialsEndMs = this.#spentMs + TURN_MS + this.#underWay * TRIAL_MS_PER_PLACE;
-    while (this.#untried.size > 0 && this.#spentMs < trialsEndMs) {
-      this.#take(this.#untried)?.begin(!this.#mayBegin || this.#waiting.size > 0);
+    while (this.#untried.size > 0 && this.#mayBegin) this.#take(this.#untried)?.begin(false);
+    // A trial of long work is wasted, so there are few unless all places are taken.
+    const isFull = this.#underWay >= UNDER_WAY_MAX;
+    if (!isFull && this.#waiting.size > 0) this.#take(this.#untried)?.begin(true);
+    const trialsEndMs = this.#spentMs + TRIALS_MS;
+    while (isFull && this.#untried.size > 0 && this.#spentMs < trialsEndMs) {
+      this.#take(this.#untried)?.begin(true);
     }
     // With too many under way, the end of one of them goes on here.
     const hasPlace = this.#underWay < UNDER_WAY_MAX;

@@ -154,7 +154,7 @@ export class AuthStore {
     return permissions;
   }
 
-  /** Ends the tokens that the entries up to `records` would have ended, had they been applied. */
+  /** Ends the tokens of users whom `records` lacks or gives another password; with it off, all. */
   #forgetOutdated(records: AuthRecords): void {
     if (!records.isEnabled) this.tokens.forgetAll();
     for (const before of this.#records.users()) {

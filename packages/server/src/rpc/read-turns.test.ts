@@ -19,6 +19,7 @@ test("long reads beyond the places are answered whole, and a short one passes th
   const released = new Promise<void>((resolve) => {
     release = resolve;
   });
+  let dropped = 0;
   const { range } = Store.prototype;
   const spy = vi.spyOn(Store.prototype, "range").mockImplementation(function (
     this: Store,
@@ -26,14 +27,16 @@ test("long reads beyond the places are answered whole, and a short one passes th
     reader,
   ) {
     const found = range.call(this, request, reader);
+    if (reader?.cancelled && found instanceof Promise) dropped++;
     const isHeld = request.limit > 0 && !reader?.cancelled;
     return isHeld ? released.then(() => found) : found;
   });
   onTestFinished(() => spy.mockRestore());
-  const byValue = { prefix: true, sortBy: "value", limit: 1 } as const;
+  const byValue = { prefix: true, sortBy: "value", order: "descend", limit: 1 } as const;
   const long = Array.from({ length: READS }, () => client.kv.get("k", byValue));
   const short = await client.kv.get("k19999", { prefix: true, timeoutMs: 30_000 }).finally(release);
   expect(short.count).toBe(1);
   const answers = (await Promise.all(long)).map(({ count, kvs }) => [count, kvs.length]);
   expect(answers).toEqual(Array(READS).fill([KEYS, 1]));
+  expect(dropped).toBeGreaterThan(0);
 });
