@@ -200,3 +200,11 @@ test("a late answer that a lease is gone does not end the keep-alive of its succ
   const renewals = lease.keepAlive(5n)[Symbol.asyncIterator]();
   expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
 });
+
+test("that answer ends those who had asked for it, while later renewals are under way", async () => {
+  const { lease } = client(await leaseServer([9, 0, "silence"]));
+  await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
+  const first = lease.keepAliveOnce(5n, { timeoutMs: 10_000 });
+  lease.keepAlive(5n);
+  await expect(first).rejects.toMatchObject({ code: "NOT_FOUND" });
+});

@@ -29,8 +29,8 @@ export interface KeepListener {
 /** A lease that is being kept alive. */
 interface Kept {
   readonly id: bigint;
-  /** All who want that. */
-  readonly listeners: Set<KeepListener>;
+  /** All who want that, each with how many renewals from before it came are still unanswered. */
+  readonly listeners: Map<KeepListener, number>;
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
   expiresMs: number;
@@ -85,15 +85,16 @@ export class LeaseKeeper {
       return;
     }
     const known = this.#kept.get(id);
+    const earlier = this.#openCounts.get(id) ?? 0;
     if (known !== undefined) {
-      known.listeners.add(listener);
+      known.listeners.set(listener, earlier);
       if (this.#stream.isOpen) this.#renew(known);
       return;
     }
     const nowMs = this.#transport.clock.nowMs();
     const kept: Kept = {
       id,
-      listeners: new Set([listener]),
+      listeners: new Map([[listener, earlier]]),
       timer: undefined,
       expiresMs: nowMs + leftMs,
       patienceMs: limits.firstRenewalMs,
@@ -120,7 +121,10 @@ export class LeaseKeeper {
     this.#openCounts.clear();
     this.#signs++;
     if (this.#kept.size === 0) this.#stream.end();
-    for (const kept of this.#kept.values()) this.#renew(kept);
+    for (const kept of this.#kept.values()) {
+      for (const listener of kept.listeners.keys()) kept.listeners.set(listener, 0);
+      this.#renew(kept);
+    }
   }
 
   #renew(kept: Kept): void {
@@ -164,9 +168,11 @@ export class LeaseKeeper {
     if (suspect !== undefined && this.#asked.length === 0) this.#renew(this.#kept.get(suspect)!);
     const kept = this.#kept.get(response.ID);
     if (kept === undefined) return;
+    const concerned = countAnswer(kept);
     if (response.TTL <= 0) {
-      // The id may have been granted again since this renewal; the last answer decides.
-      if (open === 0) this.#end(kept, undefined);
+      // For those who came after this renewal, the id may have been granted again.
+      for (const listener of concerned) this.release(kept.id, listener);
+      for (const listener of concerned) listener.onEnd(undefined);
       return;
     }
     const ttlMs = response.TTL * 1_000;
@@ -176,7 +182,7 @@ export class LeaseKeeper {
     kept.timer?.clear();
     kept.patienceMs = ttlMs / limits.keepalivesPerTtl;
     kept.timer = this.#transport.clock.after(kept.patienceMs, () => this.#renew(kept));
-    for (const listener of [...kept.listeners]) listener.onResponse(response);
+    for (const listener of [...kept.listeners.keys()]) listener.onResponse(response);
   }
 
   /** Leases that may still live are kept on the next stream. */
@@ -200,7 +206,7 @@ export class LeaseKeeper {
   #end(kept: Kept, error: ClientError | undefined): void {
     if (this.#kept.get(kept.id) !== kept) return;
     this.#forget(kept);
-    for (const listener of kept.listeners) listener.onEnd(error);
+    for (const listener of kept.listeners.keys()) listener.onEnd(error);
   }
 
   #forget(kept: Kept): void {
@@ -209,4 +215,14 @@ export class LeaseKeeper {
     this.#suspects.delete(kept.id);
     if (this.#kept.size === 0) this.#stream.end();
   }
+}
+
+/** @returns the listeners that were there when the renewal that is now answered was sent */
+function countAnswer({ listeners }: Kept): KeepListener[] {
+  const concerned: KeepListener[] = [];
+  for (const [listener, earlier] of listeners) {
+    if (earlier === 0) concerned.push(listener);
+    else listeners.set(listener, earlier - 1);
+  }
+  return concerned;
 }
