@@ -36,6 +36,8 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   return (
     <form
       class="draft"
+      // Once saved, a new key leaves this form, and what was typed meanwhile would be lost.
+      inert={isSaving.value && seen === undefined}
       onSubmit={(event) => {
         event.preventDefault();
         void save();

@@ -67,12 +67,10 @@ export class Draft {
         this.conflict.value = result.current ?? "deleted";
         return false;
       }
-      if (this.value === value) return true;
+      if (seen === undefined || this.value === value) return true;
       // More was typed meanwhile. It is now a change of what has just been saved.
-      const modRevision = result.revision;
-      const { createRevision = modRevision, version = 0, lease = "0" } = seen ?? {};
-      this.#seen.value = { key, value, createRevision, modRevision, version: version + 1, lease };
-      this.ttlSeconds.value = "";
+      const version = seen.version + 1;
+      this.#seen.value = { ...seen, value, modRevision: result.revision, version };
       return false;
     } catch (error) {
       this.error.value = callErrorOf(error);
