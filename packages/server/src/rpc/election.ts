@@ -90,6 +90,7 @@ export class ElectionService {
       const createRevision = before?.createRevision ?? joined.header!.revision;
       // A leader that campaigns again must not be deposed by that call's time-out.
       if (foundBy(joined, 1)?.createRevision === createRevision) place.keep(createRevision);
+      // Then the key stays, as in etcd: a candidate would not notice that it is gone.
       const mayLeave = !mayHaveRetried(caller, asked);
       let isWaiting = false;
       try {

@@ -97,8 +97,8 @@ export async function leaseOf(
 }
 
 /**
- * Whether a caller gave up while its key was being written. As in etcd the key then stays: a retry
- * at another member may have taken it over by now.
+ * Whether a caller gave up while its key was being written. A retry at another member may have
+ * taken the key over by now.
  * @param asked the lease in the request; with 0 nobody knows the key
  */
 export function mayHaveRetried(caller: LastingCaller, asked: LeaseId): boolean {

@@ -58,7 +58,7 @@ export class LockService {
       const createRevision = joined.succeeded
         ? joined.header!.revision
         : foundBy(joined, 0)!.createRevision;
-      const mayLeave = !mayHaveRetried(caller, request.lease);
+      const mayBeTaken = mayHaveRetried(caller, request.lease);
       const holder = foundBy(joined, 1);
       const isFirst = holder === undefined || holder.createRevision === createRevision;
       try {
@@ -68,7 +68,9 @@ export class LockService {
         place.keep(createRevision);
         return encodeLock({ header, key });
       } catch (error) {
-        if (mayLeave) place.leave(createRevision);
+        // While the holder is the same, no retry can have won.
+        const conditions = mayBeTaken ? [wasCreatedAt(holder!.key, holder!.createRevision)] : [];
+        place.leave(createRevision, conditions);
         throw error;
       }
     });

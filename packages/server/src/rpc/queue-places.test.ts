@@ -66,7 +66,7 @@ describe.each([
   });
 
   test.each([
-    ["keeps a key that was written as its caller gave up", false],
+    ["keeps a key that was written as its caller gave up, and has become the first", false],
     ["loses that key when a retry gives up, too", true],
   ])("%s", async (_name, retries) => {
     const [holder, lease] = [await client.grant(), await client.grant()];
@@ -83,6 +83,7 @@ describe.each([
       abort.abort();
       await expect.poll(() => request[0].signal?.aborted).toBe(true);
       if (retries) ask(lease, retry.signal).catch(() => {});
+      else await client.revoke(holder);
       await settled();
       isJoined = true;
       return joined;
@@ -93,7 +94,7 @@ describe.each([
     retry.abort();
     await settled();
     const found = await client.get(`e/${lease.toString(16)}`);
-    for (const id of [holder, lease]) await client.revoke(id);
+    for (const id of retries ? [holder, lease] : [lease]) await client.revoke(id);
     expect(found === undefined).toBe(retries);
   });
 });

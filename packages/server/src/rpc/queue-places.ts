@@ -1,4 +1,4 @@
-import { ApiError, apiError } from "@kvorum/api";
+import { ApiError, apiError, type etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1, type MainRevision } from "@kvorum/base";
 import { deletion, wasCreatedAt } from "./key-queue.js";
 import type { Caller, LocalClient } from "./local-client.js";
@@ -7,8 +7,17 @@ import type { Caller, LocalClient } from "./local-client.js";
 export interface Place {
   /** The key must stay, whatever other calls decide. */
   keep(createRevision: MainRevision): void;
-  /** The key is to be deleted, unless another call keeps it or it has been recreated. */
-  leave(createRevision: MainRevision): void;
+  /**
+   * The key is to be deleted, unless another call keeps it or it has been recreated.
+   * @param conditions must hold for that, too
+   */
+  leave(createRevision: MainRevision, conditions?: readonly etcdserverpb.Compare[]): void;
+}
+
+interface Leaving {
+  readonly caller: Caller;
+  readonly createRevision: MainRevision;
+  readonly conditions: readonly etcdserverpb.Compare[];
 }
 
 /** The calls on this member that use one key. */
@@ -16,7 +25,7 @@ interface Sharers {
   count: number;
   /** The newest create revision that is kept; 0: none. */
   kept: MainRevision;
-  leaving: { readonly caller: Caller; readonly createRevision: MainRevision } | undefined;
+  leaving: Leaving | undefined;
   /** Withdraws the deletion, if it has not been proposed yet. */
   deleting: AbortController | undefined;
 }
@@ -50,9 +59,9 @@ export class QueuePlaces {
         keep(createRevision) {
           sharers.kept = Math.max(createRevision, sharers.kept);
         },
-        leave(createRevision) {
+        leave(createRevision, conditions = []) {
           if (createRevision < (sharers.leaving?.createRevision ?? 0)) return;
-          sharers.leaving = { caller, createRevision };
+          sharers.leaving = { caller, createRevision, conditions };
         },
       });
     } finally {
@@ -72,7 +81,7 @@ export class QueuePlaces {
     const caller = { ...leaving.caller, signal: deleting.signal };
     try {
       await this.#client.txn(caller, {
-        compare: [wasCreatedAt(key, leaving.createRevision)],
+        compare: [wasCreatedAt(key, leaving.createRevision), ...leaving.conditions],
         success: [deletion(key)],
         failure: [],
       });
