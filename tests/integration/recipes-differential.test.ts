@@ -147,6 +147,7 @@ async function observations(side: RecipeTranscript): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 500));
   await side.campaign("e", 0x10n, "first"); // created at 2
   const begun = side.observe("e");
+  await begun.waitFor(1);
   const second = side.campaignLater("e", 0x20n, "second"); // created at 3
   await side.until("e/20", true);
   await new Promise((resolve) => setTimeout(resolve, 500));

@@ -15,6 +15,8 @@ export interface Pending {
 
 /** An Observe under way. */
 export interface Observation {
+  /** Resolves when `count` messages have arrived. */
+  waitFor(count: number): Promise<void>;
   /** Puts the next `count` messages into the transcript, then ends the stream. */
   take(count: number): Promise<void>;
 }
@@ -101,13 +103,17 @@ export class RecipeTranscript {
     stream.on("end", () => arrive("end"));
     stream.write({ name: Buffer.from(name) });
     stream.end();
+    const waitFor = async (count: number) => {
+      while (arrived.length < count) {
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      }
+    };
     return {
+      waitFor,
       take: async (count) => {
-        while (arrived.length < count) {
-          await new Promise<void>((resolve) => {
-            wake = resolve;
-          });
-        }
+        await waitFor(count);
         this.lines.push([`observe ${name}`, ...arrived.slice(0, count)]);
         stream.cancel();
       },
