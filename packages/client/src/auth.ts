@@ -79,6 +79,7 @@ export class Auth {
   /**
    * @param password undefined for a user who signs in only with a certificate that has `name` as
    *   its common name
+   * @throws ClientError "INVALID_ARGUMENT" if the name or the password is an object
    */
   async userAdd(
     name: string,
@@ -107,7 +108,10 @@ export class Auth {
     return received(await this.#transport.unary(USER_DELETE, { name }, "write", options));
   }
 
-  /** Changes the password and invalidates the user's tokens. */
+  /**
+   * Changes the password and invalidates the user's tokens.
+   * @throws ClientError "INVALID_ARGUMENT" if the password is undefined, null or an object
+   */
   async userChangePassword(
     name: string,
     password: string,
@@ -154,7 +158,10 @@ export class Auth {
     return received(await this.#transport.unary(ROLE_DELETE, { role }, "write", options));
   }
 
-  /** Lets the role's users access a key or a range of keys. */
+  /**
+   * Lets the role's users access a key or a range of keys.
+   * @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd`
+   */
   async roleGrantPermission(
     name: string,
     permission: { readonly access: Access; readonly key: Bytes } & KeyRange,

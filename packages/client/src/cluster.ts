@@ -38,6 +38,10 @@ export class Cluster {
     return received(await this.#transport.unary(MEMBER_LIST, request, "read", options));
   }
 
+  /**
+   * Adds a voter, which counts towards the quorum at once, or with `isLearner` a learner.
+   * @throws ClientError "OPTIONS" for `learner` in place of `isLearner`
+   */
   async memberAdd(
     peerUrls: readonly string[],
     options: { readonly isLearner?: boolean } & CallOptions = {},

@@ -119,7 +119,7 @@ export class Kv {
     return this.put(key, text, options);
   }
 
-  /** @throws ClientError "OPTIONS" for `rangeEnd` together with `prefix` or `fromKey` */
+  /** @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd` */
   async delete(key: Bytes, options: DeleteOptions & CallOptions = {}): Promise<DeleteResponse> {
     const request = this.#keys.range(deleteRequest(key, options));
     const response = received(await this.#transport.unary(DELETE_RANGE, request, "write", options));

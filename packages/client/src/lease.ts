@@ -6,7 +6,7 @@ import type { KeyPrefix } from "./key-prefix.js";
 import { LeaseKeepAlive } from "./lease-keep-alive.js";
 import type { KeepListener, LeaseKeeper } from "./lease-keeper.js";
 import { method } from "./method.js";
-import { milliseconds } from "./milliseconds.js";
+import { millisecondsOrNone } from "./milliseconds.js";
 import {
   type LeaseGrantResponse,
   type LeaseKeepAliveResponse,
@@ -90,7 +90,7 @@ export class Lease {
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
     const { clock } = this.#transport;
     const { signal } = options;
-    const timeoutMs = milliseconds(options.timeoutMs);
+    const timeoutMs = millisecondsOrNone("timeoutMs", options.timeoutMs);
     if (signal?.aborted) throw canceledError(signal.reason);
     const deadlineMs = timeoutMs === undefined ? undefined : clock.nowMs() + timeoutMs;
     let listener!: KeepListener;

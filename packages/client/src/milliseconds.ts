@@ -1,7 +1,5 @@
 import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
-import type { ClientOptions } from "./client-options.js";
-import { limits } from "./limits.js";
 
 /**
  * A time-out as a number. From an environment variable it comes as a text, which `+` would append.
@@ -15,10 +13,9 @@ export function milliseconds(given: number | undefined): number | undefined {
   return ms;
 }
 
-/** One that is no number is not refused: a client whose endpoints answer works without it. */
-export function dialTimeoutMsOf({ dialTimeoutMs }: ClientOptions): number {
-  const ms = Number(dialTimeoutMs ?? limits.dialTimeoutMs);
-  if (!Number.isNaN(ms)) return ms;
-  warnOfMisuse(`new Client ignores dialTimeoutMs: ${dialTimeoutMs}: give milliseconds`);
-  return limits.dialTimeoutMs;
+/** The same where a call works without its time-out: what is no number only gets a warning. */
+export function millisecondsOrNone(option: string, given: number | undefined): number | undefined {
+  if (!Number.isNaN(Number(given ?? 0))) return milliseconds(given);
+  warnOfMisuse(`${option}: ${given} is ignored: give milliseconds`);
+  return undefined;
 }

@@ -25,7 +25,7 @@ import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
-import { dialTimeoutMsOf, milliseconds } from "./milliseconds.js";
+import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
 import { mayRetry, type Safety, whyLate } from "./retries.js";
 import { unlessGivenUp } from "./unless-given-up.js";
@@ -62,7 +62,8 @@ export class Transport {
     this.clock = options.clock ?? nodeClock;
     this.#connections = new Connections(options);
     this.#authenticator = new Authenticator(options.auth);
-    this.dialTimeoutMs = dialTimeoutMsOf(options);
+    this.dialTimeoutMs =
+      millisecondsOrNone("dialTimeoutMs", options.dialTimeoutMs) ?? limits.dialTimeoutMs;
     this.#requestTimeoutMs = options.requestTimeoutMs;
   }
 

@@ -68,6 +68,7 @@ test.each<[string, () => unknown]>([
   ["campaign ignores an AbortSignal", () => client.lock("k", untyped(signal))],
   ["null for the empty password", () => client.auth.userAdd("u", untyped(null))],
   ["dialTimeoutMs: NaN", () => new Client({ endpoints, dialTimeoutMs: Number.NaN }).close()],
+  ["timeoutMs: NaN", () => client.lease.keepAliveOnce(7n, { timeoutMs: Number.NaN })],
   ["defragment ignores a string", () => client.maintenance.defragment(untyped("a:1"))],
   ["of the type object is not renewed", () => client.lease.keepAlive(untyped({ ID: 1n })).stop()],
   ['Client ignores the option "ssl"', () => new Client(untyped({ endpoints, ssl: {} })).close()],
