@@ -20,43 +20,38 @@ vi.mock("node:worker_threads", async (original) => {
   return { ...threads, Worker };
 });
 
-test("at the limit of processes a commit waits for its thread, and a scan names the limit", async () => {
+const key = Buffer.from("k");
+const ops = [{ bucket: "key", key, value: key }] as const;
+
+async function openStore(warn: (message: string) => void) {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const warn = vi.fn();
   const store = await engine.open({ directory, warn });
-  const key = Buffer.from("k");
-  refusals.left = 3;
-  await store.commit([{ bucket: "key", key, value: key }]);
+  onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
+  return store;
+}
+
+test.each([
+  ["at the limit of processes", { left: 3 }, "ulimit -u"],
+  ["while it can't load its libraries", { lateLeft: 2 }, "Cannot find"],
+])("a commit waits for its thread %s", async (_when, shortage, text) => {
+  const warn = vi.fn();
+  const store = await openStore(warn);
+  Object.assign(refusals, shortage);
+  await store.commit(ops);
   expect(store.get("key", key)).toEqual(key);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("ulimit -u")]]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(text)]]);
+});
+
+test("a scan names the limit of processes", async () => {
+  const store = await openStore(() => {});
   refusals.left = 1;
   await expect(store.view()).rejects.toThrow("raise the limit of processes");
-  await store.close();
 });
 
-test("so does a commit whose thread ends at its start since it can't load its libraries", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const warn = vi.fn();
-  const store = await engine.open({ directory, warn });
-  const key = Buffer.from("k");
-  refusals.lateLeft = 2;
-  await store.commit([{ bucket: "key", key, value: key }]);
-  expect(store.get("key", key)).toEqual(key);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("Cannot find")]]);
-  await store.close();
-});
-
-test("it gives up after a minute, however few tries that took", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+test("a commit gives up after a minute, however few tries that took", async () => {
   const now = vi.spyOn(nodeClock, "nowMs");
   onTestFinished(() => now.mockRestore());
-  const warn = () => void now.mockReturnValue(Number.MAX_SAFE_INTEGER);
-  const store = await engine.open({ directory, warn });
+  const store = await openStore(() => void now.mockReturnValue(Number.MAX_SAFE_INTEGER));
   refusals.lateLeft = 2;
-  const key = Buffer.from("k");
-  await expect(store.commit([{ bucket: "key", key, value: key }])).rejects.toThrow("Cannot find");
-  await store.close();
+  await expect(store.commit(ops)).rejects.toThrow("Cannot find");
 });
