@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import {
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
@@ -10,6 +11,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
+import { onTestFinished } from "vitest";
 
 /** A server for tests that answers as a test says. */
 export interface FakeServer {
@@ -93,14 +95,19 @@ interface AnyMethod {
   readonly responseType: AnyCodec;
 }
 
-/** A port on which nothing listens. */
+/**
+ * A port on which nothing listens until the test ends. An idle connection occupies it, so the
+ * system does not give it to the server of another test.
+ */
 export async function deadEndpoint(): Promise<string> {
-  const { createServer } = await import("node:net");
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
-  const address = server.address();
+  const { port } = server.address() as AddressInfo;
+  const socket = connect(port, "127.0.0.1");
+  await Promise.all([once(server, "connection"), once(socket, "connect")]);
   server.close();
-  return `127.0.0.1:${typeof address === "object" ? address?.port : address}`;
+  onTestFinished(() => void socket.end());
+  return `127.0.0.1:${port}`;
 }
 
 /** A header as a server sends it. */
