@@ -161,7 +161,7 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
     });
     await refuseForeignLog(dataDir, backend, found);
     // The log doesn't know of the others: their leader sends them again, if they are still needed.
-    await removeReceived(place, { upTo: Number.MAX_SAFE_INTEGER, except: engineDirectory });
+    await removeReceived(place, engineDirectory);
     await removeDatabases(place, { upTo: Number.MAX_SAFE_INTEGER, inUse: position.index });
     const log = options.forceNewCluster ? await forceOn(backend, found, logger) : found;
     await removeLeftovers(options, dataDir, [path, engineDirectory]);

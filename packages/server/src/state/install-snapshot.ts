@@ -188,8 +188,8 @@ export function missingDatabase(path: string, cause?: unknown): StorageError {
 }
 
 /**
- * The built engine is the member's from now on, and what was received up to its index is not needed
- * any more.
+ * Makes the built engine the member's, and removes the databases received up to its index. Other
+ * received stores are left to `ReceivedStores`, which may still have them open.
  */
 export async function adopt(
   place: InstallPlace,
@@ -199,7 +199,7 @@ export async function adopt(
   const { engine, dataDir } = place;
   if (engine.capabilities.persistent) await dataDir.useEngineDirectory(basename(directory));
   await removeDatabases(place, { upTo: index, inUse: index });
-  await removeReceived(place, { upTo: index, except: directory });
+  await removeMark(place, basename(directory));
 }
 
 /**
@@ -224,16 +224,12 @@ export async function removeDatabases(
   await fs.syncDirectory(dataDir.snapDirectory);
 }
 
-/** Removes stores that have arrived and were not taken into use; they must be closed. */
-export async function removeReceived(
-  place: InstallPlace,
-  { upTo, except }: { readonly upTo: LogIndex; readonly except: string },
-): Promise<void> {
-  for (const { index, name } of await readReceivedMarks(place)) {
-    if (index > upTo) continue;
+/** At a start: removes the stores that have arrived and were not taken into use. */
+export async function removeReceived(place: InstallPlace, inUse: string): Promise<void> {
+  for (const { name } of await readReceivedMarks(place)) {
     await removeMark(place, name);
     const directory = join(place.dataDir.memberDirectory, name);
-    if (directory !== except) await removeStore({ fs: place.fs, directory });
+    if (directory !== inUse) await removeStore({ fs: place.fs, directory });
   }
 }
 

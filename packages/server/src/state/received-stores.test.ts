@@ -19,6 +19,7 @@ import { writePosition } from "../storage/position.js";
 import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
 import {
+  adopt,
   buildFromReceived,
   hasReceived,
   type InstallPlace,
@@ -147,6 +148,18 @@ describe("a leader's records", () => {
     const name = taken!.directory.slice(dataDir.memberDirectory.length + 1);
     expect(await leftovers()).toEqual([name, `${name}.received`]);
     await taken!.backend.close();
+  });
+
+  test("stay whole while another one is adopted, since their receiver has them open", async () => {
+    const stores = receiver();
+    await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "first")));
+    const first = stores.take(INDEX)!;
+    await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "twin")));
+    await adopt(place, INDEX, first.directory);
+    expect(await hasReceived(place, INDEX), "the twin").toBe(true);
+    await stores.used(INDEX);
+    expect(await hasReceived(place, INDEX)).toBe(false);
+    await first.backend.close();
   });
 
   test("are given up when the member stops", async () => {
