@@ -42,6 +42,7 @@ test("a file that has taken its place does not become the backup", async () => {
   });
   await expect(saving).rejects.toThrow("another process has replaced");
   expect(readFileSync(path, "utf8")).toBe("older");
+  expect(readdirSync(directory), "the other save goes on").toContain("backup.db.part");
 });
 
 test("a save that loses its new file to another one closes it", async () => {

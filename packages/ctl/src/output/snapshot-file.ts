@@ -17,14 +17,22 @@ export async function writeSnapshotFile(
 ): Promise<void> {
   const partial = `${path}.part`;
   const { file, release } = await createPartial(partial);
+  let isOurs = true;
   try {
-    await writePartial(file, pieces);
+    try {
+      await writePartial(file, pieces);
+    } finally {
+      isOurs = await isStillInPlace(file).finally(() => file.close());
+    }
+    if (!isOurs) {
+      throw new CtlError("interrupted", `another process has replaced ${partial}: save again`);
+    }
     await nodeFileSystem.rename(partial, path).catch((cause: unknown) => {
       const why = `rename ${partial} ${path}: ${systemText(cause)}`;
       throw new CtlError("interrupted", `could not rename ${partial} to ${path} (${why})`);
     });
   } catch (error) {
-    await nodeFileSystem.remove(partial).catch(() => undefined);
+    if (isOurs) await nodeFileSystem.remove(partial).catch(() => undefined);
     throw error;
   } finally {
     release();
@@ -73,18 +81,15 @@ async function writePartial(
   pieces: (partial: string) => AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const partial = file.path;
-  try {
-    const write: File["write"] = (bytes, position) =>
-      file.write(bytes, position).catch(refuse("write", `write ${partial}`));
-    await writeGathered({ write }, pieces(partial));
-    await file.sync().catch(refuse("fsync", `sync ${partial}`));
-    // A lock keeps out neither etcdctl, nor a save that began in the same instant.
-    if ((await nodeFileSystem.stat(partial))?.sizeBytes !== (await file.sizeBytes())) {
-      throw new CtlError("interrupted", `another process has replaced ${partial}: save again`);
-    }
-  } finally {
-    await file.close();
-  }
+  const write: File["write"] = (bytes, position) =>
+    file.write(bytes, position).catch(refuse("write", `write ${partial}`));
+  await writeGathered({ write }, pieces(partial));
+  await file.sync().catch(refuse("fsync", `sync ${partial}`));
+}
+
+/** The lock keeps out neither etcdctl nor a save that began in the same instant. */
+async function isStillInPlace(file: File): Promise<boolean> {
+  return (await nodeFileSystem.stat(file.path))?.sizeBytes === (await file.sizeBytes());
 }
 
 /** Makes a failure of the file's system call etcdctl's error. */
