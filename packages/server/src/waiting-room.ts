@@ -5,6 +5,14 @@ export interface Waiter {
   readonly cancelled: boolean;
 }
 
+export function waiterOf(signal: AbortSignal): Waiter {
+  return {
+    get cancelled() {
+      return signal.aborted;
+    },
+  };
+}
+
 interface Waiting {
   readonly waiter: Waiter | undefined;
   readonly resolve: (hasPlace: boolean) => void;

@@ -60,6 +60,18 @@ test("changes that wait are not made once their client has gone, or their time",
   expect(sent).toBe(1);
 });
 
+test("once clients give up in the queue, a retry need not wait behind all older changes", async () => {
+  const put = await writerWith({});
+  const gone = new AbortController();
+  const first = Promise.allSettled([put("/first"), put("/gone", "", gone)]);
+  const older = Array.from({ length: 10 }, (_, i) => put(`/older${i}`));
+  gone.abort(apiError("contextCanceled"));
+  const retry = await put("/retry");
+  const indexes = (await Promise.all(older)).map(({ node }) => node.modifiedIndex!);
+  expect(indexes.filter((index) => index < retry.node.modifiedIndex!)).toHaveLength(1);
+  await first;
+});
+
 test("a far member has its changes and refusals while a near one writes all the time", async () => {
   const near = await writerWith({});
   const far = await writerWith({

@@ -1,6 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
+import { WaitingRoom, waiterOf } from "../waiting-room.js";
 import type { V2Access } from "./access.js";
 import type { V2Event } from "./event.js";
 import { Fairness } from "./fairness.js";
@@ -28,8 +29,7 @@ export class Changes {
   readonly #options: ChangesOptions;
   readonly #expiry: Timer;
   readonly #fairness: Fairness;
-  #last: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  readonly #turns = new WaitingRoom(1);
   #expired = 0;
   #isExpiring = false;
   /** Why the last removal failed, as it was logged. */
@@ -60,25 +60,18 @@ export class Changes {
    * @returns the event, once this member's reads reflect it. @throws V2Error | ApiError
    */
   async make(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
-    if (this.#waiting >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
+    if (this.#turns.size >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
     const { access, clock } = this.#options;
     const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
     try {
       const decide = (basis: Basis) => decideChange(basis, request);
-      return (await this.#inTurn(() => this.#commit(decide, giveUp.signal)))!;
+      const { signal } = giveUp;
+      const event = await this.#turns.run(() => this.#commit(decide, signal), waiterOf(signal));
+      if (event === undefined) throw signal.reason;
+      return event;
     } finally {
       timer.clear();
     }
-  }
-
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    this.#waiting++;
-    const done = this.#last.then(work).finally(() => {
-      this.#waiting--;
-    });
-    // The caller gets the error through `done`; the next change starts regardless.
-    this.#last = done.catch(() => {});
-    return done;
   }
 
   /** @param decide undefined: there is nothing to do */
@@ -123,7 +116,7 @@ export class Changes {
   async #expire(): Promise<void> {
     this.#isExpiring = true;
     try {
-      while (await this.#inTurn(() => this.#commit((basis) => this.#nextExpiry(basis)))) {
+      while (await this.#turns.run(() => this.#commit((basis) => this.#nextExpiry(basis)))) {
         this.#expired++;
         this.#refusal = undefined;
       }
