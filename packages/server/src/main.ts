@@ -128,7 +128,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   });
   await notify("READY=1");
   if (process.stdout.isTTY || process.env.KVORUM_BANNER === "1") {
-    process.stdout.write(banner(config, node));
+    process.stdout.write(banner(config, node, notices));
   }
 }
 
@@ -147,7 +147,7 @@ function writeNotices(logger: NodeLogger, notices: readonly Notice[]): void {
   for (const notice of notices) logger[notice.level](notice.message, notice.fields);
 }
 
-function banner(config: Config, node: RunningNode): string {
+function banner(config: Config, node: RunningNode, notices: readonly Notice[]): string {
   const address = node.addresses[0] ?? "";
   return [
     "",
@@ -155,6 +155,9 @@ function banner(config: Config, node: RunningNode): string {
     `  engine     ${config.backend.engine}`,
     `  data       ${config.member.dataDir}`,
     `  try        npx kvorumctl --endpoints ${address} put hello world`,
+    ...notices
+      .filter(({ isAboutInput }) => isAboutInput)
+      .map(({ message, fields }) => `  warning    ${message} ${JSON.stringify(fields)}`),
     "",
     "",
   ].join("\n");

@@ -116,6 +116,7 @@ function discoveryPart(values: FlagValues): DiscoveryConfig {
 
 function storeParts(values: FlagValues) {
   const quotaBytes = values.number("quota-backend-bytes") || configLimits.quotaBytesDefault;
+  const progressMs = values.durationMs("watch-progress-notify-interval");
   const batchMs = values.durationMs("backend-batch-interval");
   return {
     backend: {
@@ -131,8 +132,9 @@ function storeParts(values: FlagValues) {
       requestBytesMax: values.number("max-request-bytes"),
       txnOpsMax: values.number("max-txn-ops"),
       watchProgressIntervalMs:
-        values.durationMs("watch-progress-notify-interval") ||
-        configLimits.watchProgressNotifyMsDefault,
+        progressMs > 0
+          ? Math.max(progressMs, configLimits.watchProgressNotifyMsMin)
+          : configLimits.watchProgressNotifyMsDefault,
     },
     checks: {
       corruptCheckIntervalMs: values.durationMs("corrupt-check-time"),
@@ -148,7 +150,7 @@ function storeParts(values: FlagValues) {
 
 function serviceParts(values: FlagValues) {
   const cost = values.number("bcrypt-cost");
-  const listIfGiven = (name: FlagName) => (values.isGiven(name) ? values.list(name) : undefined);
+  const listIfGiven = (name: FlagName) => (values.differs(name) ? values.list(name) : undefined);
   const costFits = cost >= configLimits.bcryptCostMin && cost <= configLimits.bcryptCostMax;
   return {
     clientTls: {

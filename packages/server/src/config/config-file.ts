@@ -15,6 +15,8 @@ export type ConfigFileResult =
       readonly values: FlagValues;
       /** Dotted paths of what stands in the file and means nothing. */
       readonly unknownKeys: readonly string[];
+      /** Keys that stand twice in one mapping; as in etcd, the last one counts. */
+      readonly repeatedKeys: readonly string[];
     }
   /** `plain` is set where etcd writes the message to stderr as it is, instead of logging it. */
   | { readonly kind: "error"; readonly message: string; readonly plain: boolean };
@@ -44,8 +46,10 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
     return { kind: "error", message: `${path} ${decoded.message}`, plain: false };
   }
   try {
-    const document = toDocument(decoded.text);
-    return { kind: "values", values: readValues(document), unknownKeys: unknownKeys(document) };
+    const repeatedKeys: string[] = [];
+    const document = toDocument(decoded.text, repeatedKeys);
+    const values = readValues(document);
+    return { kind: "values", values, unknownKeys: unknownKeys(document), repeatedKeys };
   } catch (error) {
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
@@ -55,7 +59,7 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
 /** Behind a key's colon or before a key, where a space is meant: as copied from a web page. */
 const NO_BREAK_SPACE = /^[^\S\n]*\u00a0|^[^\S\n]*[\w-]+:[^\S\n]*\u00a0/m;
 
-function toDocument(text: string): Json {
+function toDocument(text: string, repeatedKeys: string[]): Json {
   const found = NO_BREAK_SPACE.exec(text);
   if (found !== null) {
     const line = text.slice(0, found.index).split("\n").length;
@@ -69,7 +73,13 @@ function toDocument(text: string): Json {
     // etcd reads the first document, as of a file that ends with "---".
     const problem = parsed.errors.find(({ code }) => code !== "MULTIPLE_DOCS");
     if (problem !== undefined) throw problem;
-    visit(parsed, { Scalar: (_key, scalar) => keepText(scalar) });
+    visit(parsed, {
+      Scalar: (_key, scalar) => keepText(scalar),
+      Map(_key, { items }) {
+        const keys = items.map(({ key }) => String(key)).filter((key) => key !== "<<");
+        repeatedKeys.push(...keys.filter((key, i) => keys.indexOf(key) < i));
+      },
+    });
     document = parsed.toJS();
   } catch (error) {
     const [reason] = (error as Error).message.split("\n", 1);

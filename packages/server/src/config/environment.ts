@@ -1,6 +1,7 @@
 import { goQuote } from "@kvorum/base";
 import { type FlagValues, parseFlagValue } from "./flag-value.js";
 import { type Flag, type FlagName, findFlag, flagNamed, flags } from "./flags.js";
+import { ignoredInput } from "./ignored-input.js";
 import type { Notice } from "./notice.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -16,6 +17,9 @@ export interface EnvironmentResult {
 const SHADOWED =
   "conflicting environment variable is shadowed by corresponding command-line flag " +
   "(either unset environment variable or disable flag))";
+
+const UNRECOGNIZED = "unrecognized environment variable";
+const NO_EFFECT = "environment variable has no effect";
 
 /** ETCD_LISTEN_CLIENT_URLS for listen-client-urls. */
 export function environmentName(flagName: string): string {
@@ -53,8 +57,14 @@ export function applyEnvironment(values: FlagValues, env: Environment): Environm
     for (const name of names) used.add(name);
     const name = names[0];
     if (name === undefined) continue;
+    for (const weaker of names.filter((other) => env[other] !== env[name])) {
+      notices.push(
+        ignoredInput(NO_EFFECT, { "environment-variable": weaker, "used-instead": name }),
+      );
+    }
     if (flag.isLenient && parseFlagValue(flag, env[name]!).kind === "error") {
-      notices.push(unrecognized(name));
+      const fields = { "environment-variable": name, remedy: "write true or false" };
+      notices.push(ignoredInput(UNRECOGNIZED, fields));
       continue;
     }
     problem = setFromEnvironment(values, flag, name, env[name]!, notices) ?? problem;
@@ -118,16 +128,11 @@ function checkNames(
       const meant = meantVariable(name);
       if (meant === undefined || env[meant] !== undefined) continue;
       const fields = { "environment-variable": name, "write-instead": meant };
-      state.notices.push({ level: "warn", message: "environment variable has no effect", fields });
+      state.notices.push(ignoredInput(NO_EFFECT, fields));
       continue;
     }
     // etcd prints the value too; a mistyped name may hold a password, so only the name is shown.
-    state.notices.push(unrecognized(name));
+    state.notices.push(ignoredInput(UNRECOGNIZED, { "environment-variable": name }));
   }
   return false;
-}
-
-function unrecognized(name: string): Notice {
-  const fields = { "environment-variable": name };
-  return { level: "warn", message: "unrecognized environment variable", fields };
 }

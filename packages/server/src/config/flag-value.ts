@@ -114,7 +114,8 @@ function parseUrls(flag: Flag, text: string): FlagValueResult {
 }
 
 function parseOrigins(text: string): FlagValueResult {
-  if (text === "" || text === "*") return ok(["*"]);
+  if (text === "") return ok([]);
+  if (text === "*") return ok(["*"]);
   const parsed = parseListenUrls(text.split(",").map(withPort));
   if (parsed.kind === "error") return fail(parsed.message);
   return ok([...new Set(parsed.value.map(({ href }) => href.replace(USUAL_PORT, "$1$2")))]);

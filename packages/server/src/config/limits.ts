@@ -28,6 +28,8 @@ export const configLimits = {
   compactionSleepMsDefault: 10,
   /** --watch-progress-notify-interval 0 */
   watchProgressNotifyMsDefault: 600_000,
+  /** Source: etcd minWatchProgressInterval. */
+  watchProgressNotifyMsMin: 100,
   /** --warning-unary-request-duration 0 */
   warningUnaryRequestMsDefault: 300,
   /** --bcrypt-cost outside of these means the default cost of 10. */

@@ -96,9 +96,9 @@ describe("values", () => {
   });
 
   it("tells whether it was said which pages may call", () => {
-    const [silent, like] = [configOf([]).http, configOf(["--cors=*", "--host-whitelist="]).http];
+    const [silent, like] = [configOf([]).http, configOf(["--cors=*", "--host-whitelist=*"]).http];
     expect([silent.corsOrigins, silent.hostWhitelist]).toEqual([undefined, undefined]);
-    expect([like.corsOrigins, like.hostWhitelist]).toEqual([["*"], []]);
+    expect([like.corsOrigins, like.hostWhitelist]).toEqual([["*"], ["*"]]);
   });
 
   it("takes the three ways to write a flag, and the last of several", () => {
@@ -165,6 +165,7 @@ describe("values", () => {
         level: "warn",
         message: "flag has no effect and is ignored",
         fields: { flag },
+        isAboutInput: true,
       });
     }
   });
@@ -238,6 +239,7 @@ describe("the environment", () => {
       level: "warn",
       message: "unrecognized environment variable",
       fields: { "environment-variable": "ETCD_FOO" },
+      isAboutInput: true,
     });
   });
 });

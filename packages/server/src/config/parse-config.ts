@@ -5,6 +5,7 @@ import { applyEnvironment, type Environment } from "./environment.js";
 import type { FlagValues } from "./flag-value.js";
 import { helpText, usageText } from "./help.js";
 import { hideSecrets } from "./hide-secrets.js";
+import { ignoredInput, tinyDurations } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
@@ -116,11 +117,16 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
       : failed(input, notices, parsed.message);
   }
   const loaded: Notice = { level: "info", message: FILE_LOADED, fields: { path } };
-  const { values, unknownKeys } = parsed;
+  const { values, unknownKeys, repeatedKeys } = parsed;
   for (const key of unknownKeys) {
     const message = "unrecognized key in the configuration file has no effect";
-    notices.push({ level: "warn", message, fields: { path, key } });
+    notices.push(ignoredInput(message, { path, key }));
   }
+  for (const key of repeatedKeys) {
+    const message = "repeated key in the configuration file: only its last value is used";
+    notices.push(ignoredInput(message, { path, key }));
+  }
+  notices.push(...tinyDurations(values));
   return finish(input, { values, notices, advertiseMissing: false, source: [loaded] });
 }
 

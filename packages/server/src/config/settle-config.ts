@@ -3,6 +3,7 @@ import { buildConfig } from "./build-config.js";
 import type { Config, LoggingConfig } from "./config.js";
 import type { FlagValues } from "./flag-value.js";
 import { flags } from "./flags.js";
+import { ineffectiveValues } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
@@ -72,6 +73,7 @@ export function settleConfig(
   const built = buildConfig(values, { ...urls, dataDir, logging });
   if (built.kind === "error") return { kind: "not-started", message: built.message, logging };
   warnAboutSizes(built.config, notices);
+  notices.push(...ineffectiveValues(values));
   return built;
 }
 

@@ -3,6 +3,7 @@ import { goDuration, goQuote } from "@kvorum/base";
 import { changedGates, gates } from "./feature-gates.js";
 import type { FlagValues } from "./flag-value.js";
 import { type FlagName, flags } from "./flags.js";
+import { ignoredInput } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import type { ListenUrl } from "./listen-url.js";
 import type { Notice } from "./notice.js";
@@ -196,5 +197,5 @@ function notBuilt(what: string, initial: string): string {
 }
 
 function ignoredNotice(name: FlagName): Notice {
-  return { level: "warn", message: "flag has no effect and is ignored", fields: { flag: name } };
+  return ignoredInput("flag has no effect and is ignored", { flag: name });
 }

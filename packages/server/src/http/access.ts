@@ -7,11 +7,11 @@ import { respondError } from "./respond.js";
 
 export interface AccessOptions {
   /**
-   * Other origins whose pages may call this server. Empty or containing "*": all. Undefined: none.
+   * Other origins whose pages may call this server. With "*": all. Undefined: none.
    */
   readonly corsOrigins: readonly string[] | undefined;
   /**
-   * Host names accepted without TLS. Empty or containing "*": all. Undefined: browsers on this
+   * Host names accepted without TLS. With "*": all. Undefined: browsers on this
    * machine may only use names that are sure to mean this machine, including `ownHosts`.
    */
   readonly hostWhitelist: readonly string[] | undefined;
@@ -104,7 +104,7 @@ export class AccessControl {
 }
 
 function allowsAll(list: readonly string[] | undefined): boolean {
-  return list !== undefined && (list.length === 0 || list.includes("*"));
+  return list?.includes("*") === true;
 }
 
 /** These methods change nothing, and the browser hides the answer from other sites. */

@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { parseConfig } from "./parse-config.js";
+
+interface Given {
+  readonly flags?: string;
+  readonly env?: Record<string, string>;
+  readonly file?: string;
+}
+
+function parse({ flags, env = {}, file }: Given) {
+  const argv = file === undefined ? (flags?.split(" ") ?? []) : ["--config-file=f"];
+  const result = parseConfig({ argv, env, readFile: () => Buffer.from(file!) });
+  if (result.kind !== "run") throw new Error(JSON.stringify(result));
+  const warnings = result.notices.filter(({ isAboutInput }) => isAboutInput);
+  return { config: result.config, fields: warnings.map(({ fields }) => fields) };
+}
+
+test.each<[Given, object[]]>([
+  [
+    { flags: "--auto-tls --client-cert-auth --trusted-ca-file=ca" },
+    [{ flag: "client-cert-auth" }, { flag: "trusted-ca-file" }],
+  ],
+  [{ flags: "--peer-auto-tls --peer-trusted-ca-file=ca" }, [{ flag: "peer-trusted-ca-file" }]],
+  [
+    { flags: "--cert-file=c --key-file=k --client-cert-allowed-hostname=h" },
+    [{ flag: "client-cert-allowed-hostname", remedy: "add --trusted-ca-file" }],
+  ],
+  [{ flags: "--trusted-ca-file=ca --peer-crl-file=r" }, [{ flag: "peer-crl-file" }]],
+  [{ flags: "--auto-tls --cert-file=c --key-file=k --client-cert-auth --client-crl-file=r" }, []],
+  [{ flags: "--auto-tls --client-cert-auth=false --trusted-ca-file=" }, []],
+  [{ flags: "--bcrypt-cost=40" }, [{ "given-cost": 40 }]],
+  [{ env: { KVORUM_ENABLE_UI: "off" } }, [{ remedy: "write true or false" }]],
+  [
+    { env: { KVORUM_BACKEND: "memory", ETCD_BACKEND: "sqlite" } },
+    [{ "environment-variable": "ETCD_BACKEND", "used-instead": "KVORUM_BACKEND" }],
+  ],
+  [{ file: "corrupt-check-time: 60" }, [{ key: "corrupt-check-time", value: 60 }]],
+  [
+    { file: "client-transport-security:\n  client-cert-auth: true\nclient-transport-security:\n" },
+    [{ key: "client-transport-security" }],
+  ],
+  [{}, []],
+])("%j is taken, with these warnings: %j", (given, fields) => {
+  expect(parse(given).fields).toMatchObject(fields);
+});
+
+test("progress notifications are at least 100 ms apart, as in etcd", () => {
+  const { config, fields } = parse({ flags: "--watch-progress-notify-interval=5ms" });
+  expect(config.limits.watchProgressIntervalMs).toBe(100);
+  expect(fields).toEqual([{ "min-watch-progress-notify-interval": "100ms" }]);
+});
+
+test.each([{ flags: "--cors= --host-whitelist=" }, { file: 'cors: ""\nhost-whitelist: ""' }])(
+  "an empty list, as templates leave it, does not allow every site: %j",
+  (given) => expect(parse(given).config.http).toEqual(parse({}).config.http),
+);
