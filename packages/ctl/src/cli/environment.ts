@@ -43,6 +43,32 @@ export function readEnvironment(
   return values;
 }
 
+/** Variables that stand for no global flag: `watch` reads two, and API chose etcdctl's version. */
+const OTHER_NAMES = ["api", "watch-key", "watch-range-end"];
+
+/** A sentence for each variable that has no effect. Values are left out: they may be passwords. */
+export function ignoredVariables(
+  env: Readonly<Record<string, string | undefined>>,
+  { prefixes, flags }: Names,
+): string[] {
+  const texts: string[] = [];
+  const known = new Set<string>();
+  for (const name of [...Object.keys(flags), ...OTHER_NAMES]) {
+    const variables = prefixes.map((prefix) => environmentName(prefix, name));
+    for (const variable of variables) known.add(variable);
+    const [used = "", ...others] = variables.filter((variable) => env[variable]);
+    for (const other of others) {
+      if (env[other] !== env[used]) texts.push(`${other} is ignored, since ${used} is set, too`);
+    }
+  }
+  for (const [variable, text] of Object.entries(env)) {
+    const isOurs = prefixes.some((prefix) => variable.startsWith(`${prefix}_`));
+    if (!isOurs || !text || known.has(variable)) continue;
+    texts.push(`${variable} is ignored: it names none of the flags that "options" lists`);
+  }
+  return texts;
+}
+
 function conflict(variable: string): CtlError {
   return new CtlError(
     "error",

@@ -19,6 +19,11 @@ export function splitWords(line: string): string[] | undefined {
   return words;
 }
 
+/** Whether `splitWords` drops a quotation mark that nothing closes. */
+export function hasLoneQuote(line: string): boolean {
+  return /["']/.test(line.replaceAll(WORD, ""));
+}
+
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*[^'"\t\n\f\r ]?/g;
 
 const SHORT: Readonly<Record<string, string>> = {

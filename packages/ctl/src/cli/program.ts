@@ -2,13 +2,14 @@ import { ClientError } from "@kvorum/client";
 import { Command, CommanderError, Option } from "commander";
 import { complete } from "./complete.js";
 import { CtlError, ExitCode, failure } from "./ctl-error.js";
-import { readEnvironment } from "./environment.js";
+import { ignoredVariables, readEnvironment } from "./environment.js";
 import { type Flags, type FlagValue, parseFlag } from "./flags.js";
 import { flagHelp, usageHelp } from "./help.js";
 import type { Io } from "./io.js";
 import { logLine } from "./log-line.js";
 import { type Scanned, scanArguments } from "./scan-arguments.js";
 import { type Entry, isGroup, type Verb } from "./verb.js";
+import { warn, warnOfSurplus } from "./warn.js";
 
 /** A command-line tool: its words, and how a verb gets what it works with. */
 export interface Tool<Context> {
@@ -163,6 +164,7 @@ function buildVerb<Context>(
       io.stdout.write(command.helpInformation());
       return;
     }
+    warnOfSurplus(io, verb, args);
     const context = tool.createContext(io, globalValues(tool, command, io));
     try {
       const flags = Object.fromEntries(readFlags(command, verb.flags));
@@ -207,11 +209,9 @@ function camelCase(name: string): string {
 function globalValues<Context>(tool: Tool<Context>, command: Command, io: Io): GlobalValues {
   const names = Object.keys(tool.globals);
   const given = new Set(names.filter((name) => optionValue(command, name) !== undefined));
-  const fromEnvironment = readEnvironment(io.env, {
-    prefixes: tool.environmentPrefixes,
-    flags: tool.globals,
-    given,
-  });
+  const variables = { prefixes: tool.environmentPrefixes, flags: tool.globals, given };
+  const fromEnvironment = readEnvironment(io.env, variables);
+  for (const text of ignoredVariables(io.env, variables)) warn(io, text);
   const values = new Map([...readFlags(command, tool.globals), ...fromEnvironment]);
   return { values, isSet: (name) => given.has(name) || fromEnvironment.has(name) };
 }

@@ -19,6 +19,8 @@ export interface Verb<Context> {
   readonly flags: Flags;
   /** What a shell offers as the first argument. */
   readonly choices?: readonly string[];
+  /** For a verb that ignores further arguments, as etcd's does: they get a warning. */
+  readonly argsUsed?: number;
   run(context: Context, invocation: Invocation<Flags>): Promise<void>;
 }
 

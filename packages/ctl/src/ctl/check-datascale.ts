@@ -45,6 +45,7 @@ export const checkDatascale = ctlVerb({
     ),
     ...tidyingFlags,
   },
+  argsUsed: 0,
   run: (context, { flags }) => {
     return measureMemory(context, { ...modelOf(MODELS, flags.load), ...flags });
   },

@@ -46,6 +46,7 @@ export const checkPerf = ctlVerb({
     ),
     ...tidyingFlags,
   },
+  argsUsed: 0,
   async run(context, { flags }) {
     const model = modelOf(MODELS, flags.load);
     const clients = await openClients(context, model.clients);

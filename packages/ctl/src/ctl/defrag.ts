@@ -9,6 +9,7 @@ export const defrag = ctlVerb({
   usage: "defrag",
   summary: "Defragments the storage of the etcd members with given endpoints",
   flags: clusterFlag,
+  argsUsed: 0,
   async run(context, { flags }) {
     const { io } = context;
     let failed: unknown;

@@ -25,6 +25,7 @@ const cancel = ctlVerb({
   usage: "cancel",
   summary: "Cancel the ongoing downgrade action to cluster",
   flags: {},
+  argsUsed: 0,
   run: (context) => ask(context, "cancel", ""),
 });
 

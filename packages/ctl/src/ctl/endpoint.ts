@@ -14,6 +14,7 @@ const health = ctlVerb({
   usage: "health",
   summary: "Checks the healthiness of endpoints specified in `--endpoints` flag",
   flags: clusterFlag,
+  argsUsed: 0,
   async run(context, { flags }) {
     const endpoints = await clusterEndpoints(context, flags);
     const list = await Promise.all(endpoints.map((endpoint) => healthOf(context, endpoint)));
@@ -67,6 +68,7 @@ const status = ctlVerb({
   description: `When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.
 The items in the lists are endpoint, ID, version, storage version, db size, in use, percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index, errors, downgrade target version, downgrade enabled.`,
   flags: clusterFlag,
+  argsUsed: 0,
   async run(context, { flags }) {
     const list: EndpointStatus[] = [];
     let failed: unknown;
@@ -96,6 +98,7 @@ const hashKv = ctlVerb({
     ...clusterFlag,
     rev: flag.int("maximum revision to hash (default: latest revision)"),
   },
+  argsUsed: 0,
   async run(context, { flags }) {
     const list: EndpointHash[] = [];
     let failed: unknown;

@@ -36,6 +36,7 @@ export const get = ctlVerb({
   usage: "get [options] <key> [range_end]",
   summary: "Gets the key or a range of keys",
   flags: getFlags,
+  argsUsed: 2,
   async run(context, { args, flags }) {
     const { key, options } = readGet(args, flags);
     const { kv } = await context.client();

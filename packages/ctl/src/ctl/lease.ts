@@ -66,6 +66,7 @@ const list = ctlVerb({
   usage: "list",
   summary: "List all active leases",
   flags: {},
+  argsUsed: 0,
   async run(context) {
     const { lease } = await context.client();
     try {

@@ -86,6 +86,7 @@ const list = ctlVerb({
   description: `When --write-out is set to simple, this command prints out comma-separated member lists for each endpoint.
 The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner.`,
   flags: { consistency: flag.string("Linearizable(l) or Serializable(s)", "l") },
+  argsUsed: 0,
   async run(context, { flags }) {
     const serializable = isSerializable(flags.consistency);
     const { cluster } = await context.client();

@@ -24,3 +24,11 @@ test.each([
 ])("%s is refused with etcdctl's text", (line, message) => {
   expect(() => parseCompare(line)).toThrow(message);
 });
+
+test("a second comparison in a line is refused, and a comment is not", () => {
+  const first = 'value("k") = "v"';
+  expect(() => parseCompare(`${first} && mod("j") > "0"`)).toThrow("on a line of its own");
+  for (const rest of [' # not mod("j")', ' // not mod("j")', ";"]) {
+    expect(parseCompare(first + rest)).toEqual(parseCompare(first));
+  }
+});

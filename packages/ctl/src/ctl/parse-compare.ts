@@ -18,12 +18,16 @@ export function parseCompare(line: string): Comparison {
   const key = quoted?.text ?? "";
   const rest = /^\)[\t ]*(\S*)[\t ]*(.*)$/s.exec(quoted?.rest ?? "");
   const sign = rest?.[1] ?? "";
-  const value = readQuoted(rest?.[2] ?? "")?.text;
+  const { text: value, rest: after = "" } = readQuoted(rest?.[2] ?? "") ?? {};
   if (value === undefined) {
     const got = `${readable(target)}(${goQuote(bytes(key))}) ${readable(sign)} ""`;
     throw malformed(`${readable(line)}; got ${got}`);
   }
   if (!isSign(sign)) throw malformed(`${readable(line)} (unknown result op ${readable(sign)})`);
+  // etcdctl drops what follows, and so would write under half of a condition.
+  if (/^[^#]*\(\s*["`]/.test(after.replace(/\/\/.*/s, ""))) {
+    throw malformed(`${readable(line)} (write each comparison on a line of its own)`);
+  }
   return comparison(line, { target, key: bytes(key), sign, value });
 }
 

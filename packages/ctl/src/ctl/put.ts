@@ -31,6 +31,7 @@ For example,
 $ cat file | put <key>
 will store the content of the file to <key>.`,
   flags: putFlags,
+  argsUsed: 2,
   async run(context, { args, flags }) {
     const { key, value, options } = await readPut(args, flags, context.io);
     const client = await context.client();

@@ -67,6 +67,7 @@ const grantPermission = ctlVerb({
   usage: "grant-permission [options] <role name> <permission type> <key> [endkey]",
   summary: "Grants a key to a role",
   flags: grantFlags,
+  argsUsed: 4,
   async run(context, { args, flags }) {
     const [name, type, ...keys] = args;
     if (name === undefined || type === undefined || keys.length === 0) {
@@ -90,6 +91,7 @@ const revokePermission = ctlVerb({
     prefix: flag.bool("revoke a prefix permission"),
     "from-key": flag.bool(`revoke ${FROM_KEY}`),
   },
+  argsUsed: 3,
   async run(context, { args, flags }) {
     const [name, ...keys] = args;
     const [key] = keys;

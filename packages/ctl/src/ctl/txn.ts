@@ -2,11 +2,12 @@ import { isUtf8 } from "node:buffer";
 import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
 import { badArguments, CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
-import { splitWords } from "../cli/go-words.js";
+import { hasLoneQuote, splitWords } from "../cli/go-words.js";
 import { readable, refusePastedQuotes } from "../cli/input-line.js";
 import { type Io, readLines } from "../cli/io.js";
 import { readFlags } from "../cli/read-flags.js";
 import { scanArguments } from "../cli/scan-arguments.js";
+import { warn, warnOfSurplus } from "../cli/warn.js";
 import { ctlVerb } from "./context.js";
 import { del, deleteFlags, readDelete } from "./delete.js";
 import { get, getFlags, readGet } from "./get.js";
@@ -72,7 +73,7 @@ async function* readBlock(
     const line = step.value.replaceAll(SPACES_AROUND, "");
     if (line === "") return;
     refusePastedQuotes(line);
-    if (!isUtf8(Buffer.from(line, "latin1"))) io.stderr.write(`Warning: ${readable(line)}${RAW}\n`);
+    if (!isUtf8(Buffer.from(line, "latin1"))) warn(io, `${readable(line)}${RAW}`);
     yield line;
   }
 }
@@ -97,6 +98,8 @@ async function readOp(line: string, io: Io): Promise<Op> {
   }
   const scanned = orInvalid(line, () => scanArguments(OPERATIONS, words));
   const args: Bytes[] = scanned.args.map((word) => Buffer.from(word, "latin1"));
+  if (scanned.verb !== undefined) warnOfSurplus(io, scanned.verb, args);
+  if (hasLoneQuote(line)) warn(io, `${readable(line)}: a quotation mark is not closed`);
   if (scanned.verb === get) {
     const { key, options } = readGet(
       args,

@@ -2,6 +2,7 @@ import { badArguments } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { type Io, inputText, readAll } from "../cli/io.js";
 import type { Group } from "../cli/verb.js";
+import { warn } from "../cli/warn.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 import { onlyName } from "./only-name.js";
 
@@ -21,6 +22,7 @@ const add = ctlVerb({
       given: flags["new-user-password"],
       hasNone: flags["no-password"],
     });
+    if (password === "") warn(context.io, "the password is empty: anybody can log in as this user");
     const { auth } = await context.client();
     const response = await auth.userAdd(name, password);
     context.display.show("userAdd", { name, response });
@@ -45,7 +47,7 @@ async function readUser(
 }
 
 async function readPassword(name: string, io: Io, isInteractive: boolean): Promise<string> {
-  if (!isInteractive) return firstWord(inputText(await (io.takeLine?.() ?? readAll(io.stdin))));
+  if (!isInteractive) return readFirstWord(io);
   const password = await io.askSecret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
   const again = await io.askSecret(`Type password of ${name} again for confirmation: `);
@@ -54,8 +56,11 @@ async function readPassword(name: string, io: Io, isInteractive: boolean): Promi
 }
 
 /** The first word of the first line, as Go's Scanf reads it. */
-function firstWord(text: string): string {
-  return /^[^\S\n]*([^\s]*)/.exec(text)![1]!;
+async function readFirstWord(io: Io): Promise<string> {
+  const text = inputText(await (io.takeLine?.() ?? readAll(io.stdin)));
+  const [, word = "", further] = /^[^\S\n]*(\S*)[^\S\n]*(\S?)/.exec(text)!;
+  if (further) warn(io, "the password ends at its first space; only the prompt keeps spaces");
+  return word;
 }
 
 const del = ctlVerb({
@@ -117,6 +122,8 @@ const passwd = ctlVerb({
   async run(context, { args, flags }) {
     const name = onlyName("user", "passwd", args);
     const password = await readPassword(name, context.io, flags.interactive);
+    // The server would take it for no password at all, and the user could never log in.
+    if (password === "") throw badArguments("empty password");
     const { auth } = await context.client();
     context.display.show("userPasswd", await auth.userChangePassword(name, password));
   },

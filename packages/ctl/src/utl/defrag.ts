@@ -23,6 +23,7 @@ export const defrag = utlVerb({
     "data-dir": flag.string("Required. Defragments a data directory not in use by etcd."),
     backend: backendFlag,
   },
+  argsUsed: 0,
   async run(context, { flags }) {
     const place = stoppedMember(context, flags);
     try {

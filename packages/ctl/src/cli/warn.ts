@@ -1,0 +1,22 @@
+import { goQuote } from "@kvorum/base";
+import type { Io } from "./io.js";
+import type { Verb } from "./verb.js";
+
+/** For input that etcd's tools accept, too, but that is unlikely to do what its writer meant. */
+export function warn(io: Io, text: string): void {
+  io.stderr.write(`Warning: ${text}\n`);
+}
+
+export function warnOfSurplus(
+  io: Io,
+  { name, argsUsed }: Pick<Verb<unknown>, "name" | "argsUsed">,
+  args: readonly (string | Uint8Array)[],
+): void {
+  const surplus = argsUsed === undefined ? undefined : args[argsUsed];
+  if (surplus === undefined) return;
+  const reason =
+    argsUsed === 0
+      ? "it takes only flags, written as --name=value"
+      : `it takes at most ${argsUsed} arguments; quote a text that has spaces`;
+  warn(io, `${name} ignores ${goQuote(surplus)}: ${reason}`);
+}
