@@ -25,6 +25,7 @@ const USAGE = `Usage: npm run cluster -- [options] [flags of kvorum for every me
 function readArguments(args) {
   const options = {
     backends: { type: "string", default: "lmdb" },
+    backend: { type: "string" },
     size: { type: "string", default: "3" },
     "data-dir": { type: "string", default: "kvorum-cluster.etcd" },
     "base-port": { type: "string" },
@@ -36,7 +37,9 @@ function readArguments(args) {
     if (token.kind === "option-terminator") mine.add(token.index);
     if (token.kind !== "option" || !Object.hasOwn(options, token.name)) continue;
     mine.add(token.index);
-    if (options[token.name].type === "string" && !token.inlineValue) mine.add(token.index + 1);
+    if (options[token.name].type !== "string" || token.inlineValue) continue;
+    if (token.value?.startsWith("--") ?? true) fail(`${token.rawName} needs a value`);
+    mine.add(token.index + 1);
   }
   return { values, rest: args.filter((_, index) => !mine.has(index)) };
 }
@@ -54,7 +57,7 @@ function readSettings() {
   }
   const size = Number(values.size);
   if (!SIZES.includes(size)) fail(`--size must be one of ${SIZES.join(", ")}, not ${values.size}`);
-  const named = String(values.backends).split(",").filter(Boolean);
+  const named = values.backend ? [values.backend] : values.backends.split(",").filter(Boolean);
   if (named.length !== 1 && named.length !== size) {
     fail(`--backends names ${named.length} engines for ${size} members`);
   }
@@ -67,7 +70,7 @@ function readSettings() {
     fail(`--base-port must be a number from 0 to ${basePortMax}, not ${values["base-port"]}`);
   }
   const engines = Array.from({ length: size }, (_, i) => named[i] ?? named[0]);
-  return { size, engines, basePort, dataDir: resolve(String(values["data-dir"])), rest };
+  return { size, engines, basePort, dataDir: resolve(values["data-dir"]), rest };
 }
 
 /** Resolves to a port that is free now; held until all are chosen, so that all differ. */

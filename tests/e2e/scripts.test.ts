@@ -8,6 +8,8 @@ const cluster = fileURLToPath(new URL("../../scripts/cluster.mjs", import.meta.u
 test.each([
   [["--size", "4"], "--size must be one of 1, 3, 5, not 4"],
   [["--backends", "lmdb,leveldb"], "--backends names 2 engines for 3 members"],
+  [["--size", "4", "--data-dir"], "--data-dir needs a value"],
+  [["--backend", "--size", "4"], "--backend needs a value"],
   [["--base-port", "x"], "--base-port must be a number from 0 to 65530, not x"],
   [["--base-port", "65531"], "--base-port must be a number from 0 to 65530, not 65531"],
   [["--size=1", "--base-port=65535"], "--base-port must be a number from 0 to 65534, not 65535"],
