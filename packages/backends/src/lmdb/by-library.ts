@@ -130,7 +130,7 @@ async function copyRecords(from: Environment, path: string): Promise<void> {
   for (const bucket of BUCKETS) {
     let range: { readonly start?: Buffer; readonly exclusiveStart?: boolean } = {};
     for (;;) {
-      const records = [...from.tables[bucket].getRange({ ...range, limit: COPIED_AT_ONCE })];
+      const records = firstRecords(from.tables[bucket].getRange(range));
       if (records.length === 0) break;
       root.transactionSync(() => {
         for (const { key, value } of records) void tables[bucket].put(key, value);
@@ -144,5 +144,16 @@ async function copyRecords(from: Environment, path: string): Promise<void> {
   await file.datasync().finally(() => file.close());
 }
 
-/** Records copied without a pause: some milliseconds. */
-const COPIED_AT_ONCE = 1_000;
+/** What is copied without a pause: some milliseconds of work. */
+const COPIED_AT_ONCE = { records: 1_000, bytes: 4 * 1024 * 1024 };
+
+function firstRecords<Entry extends { readonly value: Uint8Array }>(all: Iterable<Entry>): Entry[] {
+  const records: Entry[] = [];
+  let bytes = 0;
+  for (const record of all) {
+    records.push(record);
+    bytes += record.value.length;
+    if (records.length === COPIED_AT_ONCE.records || bytes >= COPIED_AT_ONCE.bytes) break;
+  }
+  return records;
+}
