@@ -32,6 +32,7 @@ export const AUTH_KINDS = { username: "other", password: "other", token: "other"
 export interface ClientOptions {
   /** `host:port`, `http(s)://host:port` or `unix(s)://path`; at least one. */
   readonly endpoints: readonly string[];
+  /** Not used for an endpoint that starts with `http://`, as in etcd's client. */
   readonly tls?: TlsOptions;
   readonly auth?: AuthOptions;
   /**
