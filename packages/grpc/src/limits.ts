@@ -182,6 +182,8 @@ export const backedUp = {
   pieces: 16,
   /** A piece of this length or more holds at most 16 times as much, and is not copied. */
   shortBytes: 4096,
+  /** Nor are pieces of this length or more that follow each other in one buffer, see `SendQueue`. */
+  runPieceBytes: 512,
   /** Of the queue's own memory, taken at once. */
   ownBytes: 16_384,
 } as const;

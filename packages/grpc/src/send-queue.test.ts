@@ -17,3 +17,17 @@ it("a queue that backs up lets go of the memory that short pieces were cut from"
   const held = [...new Set(moved.map(({ buffer }) => buffer))];
   expect(held.reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(30 * READ_BYTES);
 });
+
+it("pieces that fill their buffers are not copied, since other streams may have them, too", () => {
+  const queue = new SendQueue();
+  const buffers = Array.from({ length: 16 }, (_, i) => Buffer.alloc(READ_BYTES, i));
+  for (const buffer of buffers) {
+    for (let at = 0; at < READ_BYTES; at += 2_048) queue.push(buffer.subarray(at, at + 2_048));
+  }
+  const moved: Uint8Array[] = [];
+  const output = { appendReference: (bytes: Uint8Array) => void moved.push(bytes) };
+  queue.moveTo(output as Output, queue.bytes, 0);
+  expect(Buffer.concat(moved).equals(Buffer.concat(buffers))).toBe(true);
+  const copies = moved.filter((piece) => !buffers.some(({ buffer }) => buffer === piece.buffer));
+  expect(copies.length).toBeLessThanOrEqual(buffers.length);
+});

@@ -5,12 +5,17 @@ import type { MessagePart } from "./types.js";
 /** Fewer pieces that are gone are not worth moving the others; half of all at least, or it adds up. */
 const COMPACT_MIN = 256;
 
+/** How many times their own bytes pieces may keep alive. */
+const HELD_FACTOR_MAX = 16;
+
 const NO_ROOM = Buffer.alloc(0);
 
 /**
  * The bytes of one stream that wait for a window or the socket, in order. A short piece keeps alive
  * the whole buffer that it was cut from, which `bytes` does not count: 64 KiB for an event of 50
- * bytes. So a queue that backs up copies short pieces into memory of its own.
+ * bytes. So a queue that backs up copies short pieces into memory of its own, unless those before
+ * them already make up a good part of the same buffer: many streams may share the events of a
+ * history.
  */
 export class SendQueue {
   #pieces: MessagePart[] = [];
@@ -19,13 +24,15 @@ export class SendQueue {
   #consumed = 0;
   /** What is left of its own memory. */
   #room = NO_ROOM;
+  /** The buffer of the latest pieces, and their bytes. */
+  #run: ArrayBufferLike | undefined;
+  #runBytes = 0;
   bytes = 0;
 
   push(piece: MessagePart): void {
     if (piece.length === 0) return;
     const isBackedUp = this.#pieces.length - this.#first >= backedUp.pieces;
-    const isCopied =
-      isBackedUp && piece.length < backedUp.shortBytes && piece instanceof Uint8Array;
+    const isCopied = isBackedUp && piece instanceof Uint8Array && this.#holdsMuchMore(piece);
     this.#pieces.push(isCopied ? this.#copyOf(piece) : piece);
     this.bytes += piece.length;
   }
@@ -54,7 +61,17 @@ export class SendQueue {
     this.#first = 0;
     this.#consumed = 0;
     this.#room = NO_ROOM;
+    this.#run = undefined;
     this.bytes = 0;
+  }
+
+  #holdsMuchMore(piece: Uint8Array): boolean {
+    if (piece.length >= backedUp.shortBytes) return false;
+    if (piece.length < backedUp.runPieceBytes) return true;
+    const { buffer } = piece;
+    this.#runBytes = piece.length + (buffer === this.#run ? this.#runBytes : 0);
+    this.#run = buffer;
+    return buffer.byteLength > HELD_FACTOR_MAX * this.#runBytes;
   }
 
   #copyOf(piece: Uint8Array): Buffer {
@@ -72,6 +89,7 @@ export class SendQueue {
       this.#pieces = [];
       this.#first = 0;
       this.#room = NO_ROOM;
+      this.#run = undefined;
     } else if (this.#first >= COMPACT_MIN && this.#first * 2 >= this.#pieces.length) {
       this.#pieces = this.#pieces.slice(this.#first);
       this.#first = 0;
