@@ -29,6 +29,11 @@ export class QueueRoom implements ConnectionRoom {
     return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
   }
 
+  get isCrowded(): boolean {
+    const { sender, context } = this.#host;
+    return sender.queuedBytes > context.limits.queuedReplySoftBytesMax / 4;
+  }
+
   whenFree(callback: () => void): void {
     this.#waiting.push(callback);
   }

@@ -53,6 +53,8 @@ export interface Peer {
 export interface ConnectionRoom {
   /** More than `queuedReplySoftBytesMax` is queued. */
   readonly isShort: boolean;
+  /** A quarter of that is queued: what can be sent in smaller portions should be. */
+  readonly isCrowded?: boolean;
   /** While it is short: calls back once when it is no more, at the connection's end at the latest. */
   whenFree(callback: () => void): void;
 }

@@ -219,13 +219,18 @@ export class CatchUp {
     const { source, header } = this.#core;
     const reader = new SliceReader(slice, source, header);
     const streams = new Set<HubStream>();
+    let previous: HubStream | undefined;
     for (const watcher of watchers) {
       const { stream } = watcher;
       const isWithin = slice.from <= watcher.next && watcher.next < slice.next;
       if (watcher.state !== "lagging" || !isWithin || !stream.canCatchUp) continue;
       if (watcher.next < source.compactRevision) continue;
-      const { batch, next } = reader.portion(watcher.kind, watcher.next);
-      stream.advance(watcher, batch, next);
+      // What one stream was given may crowd the connection of the next.
+      if (stream !== previous) previous?.flush();
+      previous = stream;
+      const portion = reader.portion(watcher.kind, watcher.next, stream.isCrowded);
+      if (portion === undefined) continue;
+      stream.advance(watcher, portion.batch, portion.next);
       streams.add(stream);
     }
     for (const stream of streams) {

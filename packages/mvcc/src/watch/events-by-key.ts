@@ -1,8 +1,8 @@
 import type { KeyRange } from "../packed/key-tree.js";
 
 /**
- * The events of a long revision in the order of their keys, so that each of many watchers finds its
- * few without reading all.
+ * Many events in the order of their keys, so that each of many watchers finds its few without
+ * reading all.
  */
 export class EventsByKey<Logged extends { readonly event: { readonly key: string } }> {
   readonly #events: readonly Logged[];
@@ -17,13 +17,21 @@ export class EventsByKey<Logged extends { readonly event: { readonly key: string
     this.#order = isSorted ? undefined : Uint32Array.from(events.keys()).sort(byKey);
   }
 
-  /** In the order of the revision. */
+  count(range: KeyRange): number {
+    return this.#endOf(range) - this.#firstFrom(range.start);
+  }
+
+  /** In their original order. */
   of(range: KeyRange): readonly Logged[] {
     const start = this.#firstFrom(range.start);
-    const end = range.end === undefined ? this.#events.length : this.#firstFrom(range.end);
+    const end = this.#endOf(range);
     if (end - start === this.#events.length) return this.#events;
     if (this.#order === undefined) return this.#events.slice(start, end);
     return Array.from(this.#order.slice(start, end).sort(), (place) => this.#events[place]!);
+  }
+
+  #endOf({ end }: KeyRange): number {
+    return end === undefined ? this.#events.length : this.#firstFrom(end);
   }
 
   #firstFrom(key: string): number {

@@ -15,6 +15,14 @@ export const watchLimits = {
   resyncPeriodMs: 100,
   /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
+  /** The same while its connection is crowded, where each of thousands of streams may hold one. */
+  crowdedResponseBytesMax: 32 * 1024,
+  /**
+   * Events, and bytes of them, after which a turn of the catch-up builds no further response.
+   * Source: an estimate of ten milliseconds of work.
+   */
+  turnEventsMax: 50_000,
+  turnEventBytesMax: 16 << 20,
   /** No response of several revisions has more: many clients take no message above 4 MiB. */
   joinedRevisionsBytesMax: 2 << 20,
   /**

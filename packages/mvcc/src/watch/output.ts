@@ -20,6 +20,8 @@ export interface ResponsePiece {
  * close it.
  */
 export interface WatchOutput {
+  /** Much waits on the connection that it shares with others: history comes in short responses. */
+  readonly isCrowded?: boolean;
   /** One response in several pieces. The bytes are shared with other streams: never change them. */
   write(parts: readonly Uint8Array[]): boolean;
   /**

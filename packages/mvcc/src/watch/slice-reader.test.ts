@@ -10,15 +10,23 @@ const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const KEYS = 4_000;
 const keyOf = (n: number) => `k${String(n).padStart(4, "0")}`;
 
-test(`watchers find their events in long revisions without reading all (seed ${seed})`, () => {
-  const prng = createPrng(seed);
+const prng = createPrng(seed);
+const someKeys = (length: number) => Array.from({ length }, () => prng.below(KEYS));
+
+test.each([
+  {
+    kind: "long",
+    numbers: [[7, 3], Array.from({ length: KEYS }, (_, n) => n), someKeys(50), someKeys(KEYS)],
+    turns: 20,
+  },
+  {
+    kind: "short",
+    numbers: Array.from({ length: 100 }, (_, at) => someKeys(at === 50 ? 300 : 40)),
+    turns: 1,
+  },
+])(`watchers find their events in $kind revisions without reading all (seed ${seed})`, (given) => {
   let reads = 0;
-  const lists = [
-    [7, 3],
-    Array.from({ length: KEYS }, (_, n) => n),
-    Array.from({ length: 50 }, () => prng.below(KEYS)),
-    Array.from({ length: KEYS }, () => prng.below(KEYS)),
-  ].map((numbers) => numbers.map(keyOf));
+  const lists = given.numbers.map((numbers) => numbers.map(keyOf));
   const revisions = lists.map((keys, at) => {
     const events = keys.map((key, sub) => ({
       revision: { main: at + 1, sub },
@@ -29,11 +37,11 @@ test(`watchers find their events in long revisions without reading all (seed ${s
     }));
     return loggedRevision({ main: at + 1, events: events as unknown as StoreEvent[] });
   });
-  const slice = { from: 1, next: 5, revisions };
-  for (let turn = 0; turn < 20; turn++) {
+  const slice = { from: 1, next: lists.length + 1, revisions };
+  for (let turn = 0; turn < given.turns; turn++) {
     const reader = new SliceReader(slice, {} as WatchSource, () => new Uint8Array());
-    for (let i = 0; i < 20; i++) {
-      const [first, from] = [prng.below(KEYS - 9), 1 + prng.below(4)];
+    for (let i = 0; i < 400 / given.turns; i++) {
+      const [first, from] = [prng.below(KEYS - 9), 1 + prng.below(lists.length)];
       const end = prng.below(2) === 0 ? undefined : keyOf(first + 9);
       const selector = { key: keyOf(first), end, kinds: [] } as unknown as Selector;
       const kind = responseKind(selector, { noPut: false, noDelete: false, prevKv: false });

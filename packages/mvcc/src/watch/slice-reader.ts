@@ -19,7 +19,7 @@ export interface Portion {
 }
 
 /**
- * Builds the responses for the watchers of one slice. Watchers of the same kind at the same
+ * Builds one turn's responses for the watchers of one slice. Watchers of the same kind at the same
  * revision share a response.
  */
 export class SliceReader {
@@ -29,10 +29,18 @@ export class SliceReader {
   /** The header field that was encoded last; most portions end where the slice does. */
   #head: { readonly next: MainRevision; readonly bytes: Uint8Array } | undefined;
   readonly #portions = new Map<ResponseKind, Map<MainRevision, Portion>>();
+  readonly #shortPortions = new Map<ResponseKind, Map<MainRevision, Portion>>();
+  /** The events of the short revisions, and their indexes; a long revision has its own. */
+  #short: readonly LoggedEvent[] | undefined;
   #byKey: Map<string, LoggedEvent[]> | undefined;
-  /** The revisions that `#byKey` leaves out. */
-  readonly #long: LoggedRevision[] = [];
+  #byRange: EventsByKey<LoggedEvent> | undefined;
+  #long: readonly LoggedRevision[] | undefined;
   #scans = 0;
+  /** Events that were looked at: those of the watcher's keys, and the others. */
+  #selected = 0;
+  #skipped = 0;
+  /** Of all responses. */
+  #bytes = 0;
 
   /** @param header encodes the header of a response */
   constructor(
@@ -45,22 +53,33 @@ export class SliceReader {
     this.#header = header;
   }
 
-  /** @param from within the slice */
-  portion(kind: ResponseKind, from: MainRevision): Portion {
-    let places = this.#portions.get(kind);
+  /**
+   * @param from within the slice
+   * @param isShort see `watchLimits.crowdedResponseBytesMax`
+   * @returns undefined if it would have to be built, and the reader has done a turn's work
+   */
+  portion(kind: ResponseKind, from: MainRevision, isShort: boolean): Portion | undefined {
+    const portions = isShort ? this.#shortPortions : this.#portions;
+    let places = portions.get(kind);
     if (places === undefined) {
       places = new Map();
-      this.#portions.set(kind, places);
+      portions.set(kind, places);
     }
     let portion = places.get(from);
-    if (portion === undefined) {
-      portion = this.#read(kind, from);
+    if (portion === undefined && !this.#isSpent) {
+      portion = this.#read(kind, from, isShort);
       places.set(from, portion);
+      this.#bytes += portion.batch?.bodyLength ?? 0;
     }
     return portion;
   }
 
-  #read(kind: ResponseKind, from: MainRevision): Portion {
+  get #isSpent(): boolean {
+    const { turnEventsMax, turnEventBytesMax } = watchLimits;
+    return this.#selected >= turnEventsMax || this.#bytes >= turnEventBytesMax;
+  }
+
+  #read(kind: ResponseKind, from: MainRevision, isShort: boolean): Portion {
     const encoded = new EncodedEvents();
     let next = this.slice.next;
     let revisions = 0;
@@ -71,7 +90,8 @@ export class SliceReader {
       const { main } = logged.event.revision;
       if (main !== current) {
         // A revision is never split: the response ends before one, not within it.
-        if (revisions >= watchLimits.revisionsPerBatchMax || encoded.isFull) {
+        const isEnough = isShort && encoded.bytes >= watchLimits.crowdedResponseBytesMax;
+        if (revisions >= watchLimits.revisionsPerBatchMax || encoded.isFull || isEnough) {
           next = main;
           break;
         }
@@ -104,8 +124,10 @@ export class SliceReader {
   /** The events of the slice from that revision on which a watcher of that kind gets, in order. */
   *matches(kind: ResponseKind, from: MainRevision): Iterable<LoggedEvent> {
     const { selector } = kind;
-    if (selector.end === undefined && this.#scans >= SCANS_BEFORE_INDEX) {
-      for (const logged of this.#keyEvents(selector)) {
+    const inShort = this.#lookUp(selector);
+    if (inShort !== undefined) {
+      for (const logged of this.#withLong(inShort, selector)) {
+        this.#selected++;
         if (logged.event.revision.main >= from && passes(kind, logged)) yield logged;
       }
       return;
@@ -114,37 +136,49 @@ export class SliceReader {
     const { revisions } = this.slice;
     for (let i = lowerBound(revisions, 0, from); i < revisions.length; i++) {
       for (const logged of candidates(revisions[i]!, selector)) {
-        if (selects(selector, logged.event.key) && passes(kind, logged)) yield logged;
+        const isSelected = selects(selector, logged.event.key);
+        if (isSelected) this.#selected++;
+        else this.#skipped++;
+        if (isSelected && passes(kind, logged)) yield logged;
       }
     }
   }
 
-  #keyEvents(selector: Selector): readonly LoggedEvent[] {
-    this.#byKey ??= this.#indexShortRevisions();
-    const inShort = this.#byKey.get(mapKeyOf(selector.key)) ?? [];
+  /** The selector's events in the short revisions; undefined where a scan costs less. */
+  #lookUp(selector: Selector): readonly LoggedEvent[] | undefined {
+    if (this.#scans < SCANS_BEFORE_INDEX) return undefined;
+    if (selector.end !== undefined && this.#skipped <= this.#selected) return undefined;
+    this.#short ??= this.slice.revisions.flatMap((one) => (isLong(one) ? [] : one.events));
+    if (selector.end === undefined) {
+      this.#byKey ??= groupByKey(this.#short);
+      return this.#byKey.get(mapKeyOf(selector.key)) ?? [];
+    }
+    if (this.#skipped <= SCANS_BEFORE_INDEX * this.#short.length) return undefined;
+    this.#byRange ??= new EventsByKey(this.#short);
+    const range = rangeOf(selector);
+    const isNarrow = this.#byRange.count(range) <= NARROW_SHARE * this.#short.length;
+    return isNarrow ? this.#byRange.of(range) : undefined;
+  }
+
+  #withLong(inShort: readonly LoggedEvent[], selector: Selector): readonly LoggedEvent[] {
+    this.#long ??= this.slice.revisions.filter(isLong);
     if (this.#long.length === 0) return inShort;
     const inLong = this.#long.flatMap((revision) => candidates(revision, selector));
-    return [...inShort, ...inLong.filter(({ event }) => event.key === selector.key)].sort(
+    return [...inShort, ...inLong.filter(({ event }) => selects(selector, event.key))].sort(
       (a, b) => a.event.revision.main - b.event.revision.main,
     );
   }
+}
 
-  #indexShortRevisions(): Map<string, LoggedEvent[]> {
-    const byKey = new Map<string, LoggedEvent[]>();
-    for (const revision of this.slice.revisions) {
-      if (isLong(revision)) {
-        this.#long.push(revision);
-        continue;
-      }
-      for (const logged of revision.events) {
-        const key = mapKeyOf(logged.event.key);
-        const events = byKey.get(key);
-        if (events === undefined) byKey.set(key, [logged]);
-        else events.push(logged);
-      }
-    }
-    return byKey;
+function groupByKey(events: readonly LoggedEvent[]): Map<string, LoggedEvent[]> {
+  const byKey = new Map<string, LoggedEvent[]>();
+  for (const logged of events) {
+    const key = mapKeyOf(logged.event.key);
+    const group = byKey.get(key);
+    if (group === undefined) byKey.set(key, [logged]);
+    else group.push(logged);
   }
+  return byKey;
 }
 
 /** A long revision has an index of its own, which outlives the turn: a reader serves only some. */
@@ -162,3 +196,6 @@ function isLong({ events }: LoggedRevision): boolean {
 
 /** A few watchers read the slice through; for more an index by key is worth its making. */
 const SCANS_BEFORE_INDEX = 4;
+
+/** A range with more of the events is scanned: a scan ends when the response is full. */
+const NARROW_SHARE = 1 / 8;

@@ -149,6 +149,10 @@ export class WatchStream implements HubStream {
     return isReady && this.#lagging.size > 0;
   }
 
+  get isCrowded(): boolean {
+    return this.#options.output.isCrowded === true;
+  }
+
   get lagging(): Iterable<Watcher> {
     return this.#lagging;
   }

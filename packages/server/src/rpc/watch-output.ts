@@ -40,6 +40,10 @@ export class CallWatchOutput implements WatchOutput {
     };
   }
 
+  get isCrowded(): boolean {
+    return this.#call.peer.room?.isCrowded === true;
+  }
+
   write(parts: readonly Uint8Array[]): boolean {
     if (this.#long === undefined) return this.#call.writeParts(parts);
     if (this.#waiting.push(parts) > WAITING_RESPONSES_MAX) {
