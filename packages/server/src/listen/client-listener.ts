@@ -1,4 +1,4 @@
-import type { Server } from "node:http";
+import type { RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket, type Server as TlsServer } from "node:tls";
 import type { Clock } from "@kvorum/base";
@@ -34,6 +34,8 @@ export class ClientListener {
   readonly #handshakes: TlsServer | undefined;
   readonly #turns: AcceptTurns;
   #http: Server | undefined;
+  /** HTTP/1.1 responses that the system has not taken completely. */
+  readonly #responses = new Set<ServerResponse>();
   #grpc: GrpcServer | undefined;
   #http2Pages: Http2Handler | undefined;
   /** Serves HTTP/2 where no gRPC is served. */
@@ -66,7 +68,7 @@ export class ClientListener {
   serve(servers: ClientServers): void {
     this.#grpc = servers.grpc;
     if (servers.http !== undefined) {
-      this.#http = createSocketHttp(servers.http, {
+      this.#http = createSocketHttp(this.#tracked(servers.http), {
         headersTimeout: serverLimits.requestHeadTimeoutMs,
         maxHeaderSize: serverLimits.requestHeadBytesMax,
         // Clients reuse idle connections and would find them closed; etcd never closes them.
@@ -84,15 +86,36 @@ export class ClientListener {
   /** Accepts no more; idle connections for pages end. Those for gRPC are its server's to drain. */
   stopAccepting(): void {
     this.#port.stopAccepting();
-    this.#http?.close();
+    // Node counts a connection as idle once its response has ended, sent or not.
+    if (this.#unsent().length === 0) this.#http?.close();
     void this.#pagesOnly?.drain();
+  }
+
+  /** Resolves when the complete HTTP/1.1 responses are sent, or their connections closed. */
+  async sent(): Promise<void> {
+    const closed = (response: ServerResponse) =>
+      new Promise((resolve) => response.once("close", resolve));
+    await Promise.all(this.#unsent().map(closed));
   }
 
   /** Ends every connection now. */
   close(): void {
     this.stopAccepting();
+    this.#http?.close();
     this.#pagesOnly?.close();
     this.#port.close();
+  }
+
+  #tracked(handle: RequestListener): RequestListener {
+    return (request, response) => {
+      this.#responses.add(response);
+      response.once("close", () => this.#responses.delete(response));
+      handle(request, response);
+    };
+  }
+
+  #unsent(): ServerResponse[] {
+    return [...this.#responses].filter(({ writableEnded }) => writableEnded);
   }
 
   #hand(socket: Socket): void {

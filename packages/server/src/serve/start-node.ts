@@ -179,6 +179,7 @@ function running(
         v2?.stop();
         ui?.stop();
         await member.stop();
+        await Promise.all(listening.map(({ listener }) => listener.sent()));
       } finally {
         for (const timer of timers) timer.clear();
         close();
