@@ -162,6 +162,23 @@ describe("a leader's records", () => {
     await first.backend.close();
   });
 
+  test("that could not be removed after a failure are removed before the next try", async () => {
+    const warnings: string[] = [];
+    const fs = Object.create(nodeFileSystem);
+    const stores = new ReceivedStores({ ...place, fs, warn: (text) => warnings.push(text) }, 0);
+    open.push(stores);
+    const read = () => {
+      fs.list = () => Promise.reject(new Error("too many open files"));
+      return Promise.reject(new Error("cut"));
+    };
+    const source = { read, end: async () => {} };
+    await expect(stores.receive(INDEX, { form: "records", source })).rejects.toThrow("cut");
+    expect(warnings).toEqual([expect.stringContaining("too many open files")]);
+    delete fs.list;
+    await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "whole")));
+    expect(await leftovers(), "one directory with its mark").toHaveLength(2);
+  });
+
   test("are given up when the member stops", async () => {
     const stores = new ReceivedStores(place, 0);
     const silent: ByteSource = { read: () => new Promise(() => {}), end: async () => {} };

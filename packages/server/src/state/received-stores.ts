@@ -1,6 +1,6 @@
-import { basename } from "node:path";
+import { basename, join } from "node:path";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import { type LogIndex, removeInSteps } from "@kvorum/base";
+import { type LogIndex, messageOf, removeInSteps } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
@@ -30,6 +30,8 @@ export class ReceivedStores {
   readonly #complete = new Map<LogIndex, BuiltStore>();
   readonly #arriving = new Map<Promise<void>, StoppableSource>();
   #arrivals = 0;
+  /** Directories of failed arrivals: whatever made them fail may have hindered their removal, too. */
+  readonly #failed: string[] = [];
   /** Index of the last snapshot that the log recorded; they are recorded and taken one by one. */
   #claimed: LogIndex | undefined;
   /** A store of this index or a later one is in use. */
@@ -119,17 +121,35 @@ export class ReceivedStores {
   async #receive(content: StoreContent): Promise<void> {
     const { index } = content;
     const name = this.#nameFor(index);
-    const store = await buildStore(this.#place, name, content);
+    await this.#removeFailed();
+    let store: BuiltStore | undefined;
     try {
+      store = await buildStore(this.#place, name, content);
       await markReceived(this.#place, name);
     } catch (error) {
-      await removeMark(this.#place, name).catch(() => {});
-      await this.#remove(store).catch(() => {});
+      // Of several errors the first says what is wrong.
+      await store?.backend.close().catch(() => {});
+      this.#failed.push(name);
+      await this.#removeFailed();
       throw error;
     }
     const isSpare = this.#complete.has(index) || index <= this.#usedIndex;
     if (isSpare) await this.#discard(store);
     else this.#complete.set(index, store);
+  }
+
+  async #removeFailed(): Promise<void> {
+    const { fs, dataDir, warn } = this.#place;
+    for (const name of this.#failed.splice(0)) {
+      const directory = join(dataDir.memberDirectory, name);
+      try {
+        await removeMark(this.#place, name);
+        await removeStore({ fs, directory });
+      } catch (error) {
+        this.#failed.push(name);
+        warn(`${directory} stays until the next snapshot or start: ${messageOf(error)}`);
+      }
+    }
   }
 
   /** Another one than that in use, and than those of other arrivals. */
@@ -143,12 +163,8 @@ export class ReceivedStores {
     return name;
   }
 
-  async #discard(store: BuiltStore): Promise<void> {
-    await removeMark(this.#place, basename(store.directory));
-    await this.#remove(store);
-  }
-
-  async #remove({ backend, directory }: BuiltStore): Promise<void> {
+  async #discard({ backend, directory }: BuiltStore): Promise<void> {
+    await removeMark(this.#place, basename(directory));
     await backend.close();
     await removeStore({ fs: this.#place.fs, directory });
   }
