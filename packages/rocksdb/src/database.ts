@@ -1,3 +1,4 @@
+import { existsSync, readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
@@ -29,6 +30,7 @@ export async function openDatabase(
   directory: string,
   options: Omit<RocksDatabaseOptions, "name" | keyof typeof FIXED_OPTIONS>,
 ): Promise<Database> {
+  releaseRemoved();
   const waiting = failed.get(directory);
   if (waiting !== undefined) {
     await recover(waiting.key);
@@ -68,6 +70,15 @@ export function closeDatabase(
   for (const family of Object.values(database)) family.close();
   // The thread that reads has it open, too.
   if (!registryStatus().some(({ path }) => path === directory)) writeMark(directory);
+}
+
+/** A failed database whose files are gone can't recover, and would hold their space for good. */
+function releaseRemoved(): void {
+  for (const [directory, database] of failed) {
+    if (existsSync(directory) && readdirSync(directory).length > 0) continue;
+    failed.delete(directory);
+    database.key.destroy();
+  }
 }
 
 const FIXED_OPTIONS = {

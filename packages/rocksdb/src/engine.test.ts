@@ -1,5 +1,6 @@
 import {
   cpSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -103,6 +104,25 @@ test.skipIf(missing !== undefined)("a store opens with another compression", asy
     expect(backend.get("key", Buffer.from("zstd"))).toHaveLength(1);
     await backend.close();
   }
+});
+
+test.skipIf(missing !== undefined)("a failed store is let go once it is removed", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const library = loadLibrary();
+  const [first, next] = [join(parent, "first"), join(parent, "next")];
+  const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
+  const isOpenBesideNext = async () => {
+    closeDatabase(library, next, await openDatabase(library, next, options));
+    return library.registryStatus().some(({ path }) => path === first);
+  };
+  for (const directory of [first, next]) mkdirSync(directory);
+  const failed = await openDatabase(library, first, options);
+  failed.key.getLastError = () => ({ writesDisabled: true });
+  closeDatabase(library, first, failed);
+  expect(await isOpenBesideNext()).toBe(true);
+  rmSync(first, { recursive: true });
+  expect(await isOpenBesideNext()).toBe(false);
 });
 
 test.skipIf(missing !== undefined)(

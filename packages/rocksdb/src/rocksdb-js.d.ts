@@ -81,6 +81,7 @@ declare module "@harperfast/rocksdb-js" {
     /** The same for a text. */
     getDBProperty(name: string): string | undefined;
     /** The last error of the database's threads, also when it is over. */
+    destroy(): void;
     getLastError(): { readonly writesDisabled: boolean } | null;
     setLastError(error: null): void;
     /** @throws as long as the reason of the error is there */
