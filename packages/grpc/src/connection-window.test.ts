@@ -17,7 +17,7 @@ afterEach(() => harness.close());
 
 test("the window is widened once, for a client that sends large messages", async () => {
   harness = await startHarness({
-    limits: { connectionWindowBytes: 100_000, wideWindowBytes: 1_000_000 },
+    limits: { connectionWindowBytes: 100_000, wideWindowBytes: 1_000_000, uploadSignMs: 1e9 },
   });
   const client = await RawClient.handshake(harness.port);
   const granted = () =>
@@ -37,5 +37,18 @@ test("the window is widened once, for a client that sends large messages", async
   await isAnswered(7);
   expect(granted()).toBe(1_000_000);
   client.send(dataFrame(3, Buffer.alloc(0), Flag.END_STREAM));
+  client.close();
+});
+
+test("a client that sends a large message slowly hears from the server meanwhile", async () => {
+  harness = await startHarness({ limits: { uploadSignMs: 0 } });
+  const client = await RawClient.handshake(harness.port);
+  const beginning = Buffer.concat([Buffer.of(0), uint32(500_000)]);
+  client.send(headersFrame(1, requestFields("/test.Echo/Unary")), dataFrame(1, beginning));
+  client.send(dataFrame(1, Buffer.alloc(1_000)));
+  client.send(unaryRequest(3, "/test.Echo/Unary", Buffer.alloc(0)));
+  await client.trailers(3);
+  const updates = client.frames.filter(({ type }) => type === FrameType.WINDOW_UPDATE);
+  expect(updates.map(({ payload }) => payload.readUInt32BE(0))).toContain(1_005);
   client.close();
 });

@@ -1,8 +1,12 @@
+import type { Clock } from "@kvorum/base";
 import { writeWindowUpdate } from "./http2/frame-writer.js";
 import { ErrorCode, Http2Error } from "./http2/http2-error.js";
 import type { Output } from "./http2/output.js";
 import type { TransportLimits } from "./limits.js";
 import { ReceiveWindow } from "./receive-window.js";
+import type { ServerContext } from "./server-context.js";
+
+type WindowContext = Pick<ServerContext, "limits" | "clock">;
 
 /**
  * The bytes that a client may have in flight on one connection. The window starts small, because it
@@ -12,14 +16,17 @@ import { ReceiveWindow } from "./receive-window.js";
 export class ConnectionWindow {
   readonly #output: Output;
   readonly #limits: TransportLimits;
+  readonly #clock: Clock;
   readonly #wake: () => void;
   readonly #window: ReceiveWindow;
   #isWide = false;
+  #grantedMs = 0;
 
   /** @param wake there is output */
-  constructor(output: Output, limits: TransportLimits, wake: () => void) {
+  constructor(output: Output, { limits, clock }: WindowContext, wake: () => void) {
     this.#output = output;
     this.#limits = limits;
+    this.#clock = clock;
     this.#wake = wake;
     this.#window = new ReceiveWindow(limits.connectionWindowBytes);
   }
@@ -29,7 +36,7 @@ export class ConnectionWindow {
     if (!this.#window.receive(bytes)) {
       throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
     }
-    const update = this.#window.takeUpdate();
+    const update = this.#window.takeUpdate(this.#isSignDue);
     if (update > 0) this.#grant(update);
   }
 
@@ -43,7 +50,16 @@ export class ConnectionWindow {
     this.#grant(more);
   }
 
+  /**
+   * On a slow link a client's ping waits behind its long message. It takes any frame as a sign of
+   * life, but half a wide window may take minutes to fill.
+   */
+  get #isSignDue(): boolean {
+    return this.#isWide && this.#clock.nowMs() - this.#grantedMs >= this.#limits.uploadSignMs;
+  }
+
   #grant(bytes: number): void {
+    this.#grantedMs = this.#clock.nowMs();
     writeWindowUpdate(this.#output, 0, bytes);
     this.#wake();
   }

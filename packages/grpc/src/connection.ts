@@ -74,7 +74,7 @@ export class Connection implements Reader {
     this.sender = new Sender(this, context);
     this.#room = new QueueRoom(this);
     this.peer = { socket, address: formatAddress(socket), room: this.#room, state: undefined };
-    this.window = new ConnectionWindow(this.sender.output, limits, () => this.wake());
+    this.window = new ConnectionWindow(this.sender.output, context, () => this.wake());
     this.#messages = new MessageReceiver(context, this.sender, {
       wake: () => this.wake(),
       window: this.window,

@@ -15,6 +15,8 @@ export interface TransportLimits {
   /** The window of a connection once a message of `largeMessageBytes` has begun on it. */
   readonly wideWindowBytes: number;
   readonly largeMessageBytes: number;
+  /** Such a connection gets a WINDOW_UPDATE at least this often while its data arrive. */
+  readonly uploadSignMs: number;
   /** A chunk below this is read at once, however much others have sent: about 30 small requests. */
   readonly lightChunkBytes: number;
   /** How long larger chunks are read in one turn of the event loop before the others wait. */
@@ -131,6 +133,7 @@ export const defaultLimits: TransportLimits = {
   connectionWindowBytes: MIB,
   wideWindowBytes: 16 * MIB,
   largeMessageBytes: 64 * KIB,
+  uploadSignMs: 1_000,
   lightChunkBytes: 4 * KIB,
   readTurnMs: 10,
   readTurnBytesMin: 512 * KIB,

@@ -26,9 +26,12 @@ export class ReceiveWindow {
     this.#available += bytes;
   }
 
-  /** How much to give back now, 0 for nothing yet; the caller sends the WINDOW_UPDATE. */
-  takeUpdate(): number {
-    if (this.#owed < this.#windowBytes >> 1) return 0;
+  /**
+   * How much to give back now, 0 for nothing yet; the caller sends the WINDOW_UPDATE.
+   * @param isUrgent all that is owed, however little
+   */
+  takeUpdate(isUrgent = false): number {
+    if (!isUrgent && this.#owed < this.#windowBytes >> 1) return 0;
     const update = this.#owed;
     this.#owed = 0;
     this.#available += update;
