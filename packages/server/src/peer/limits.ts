@@ -40,7 +40,7 @@ export const peerLimits = {
   snapshotMessageBytesMax: 64 * 1024 * 1024,
   /** Snapshots being sent, and as many being received. Source: etcd maxInFlightMsgSnap. */
   snapshotsInFlightMax: 16,
-  /** A snapshot whose bytes the far end does not take for this long has failed. */
+  /** A snapshot has failed if the far end needs this long for one chunk, about a mebibyte. */
   snapshotStallMs: 30_000,
   /** From a snapshot's last byte to the answer: the receiver syncs the file first. */
   snapshotAnswerTimeoutMs: 300_000,
