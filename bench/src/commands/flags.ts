@@ -86,11 +86,13 @@ export interface CommandLine {
   readonly flags: Flags;
   /** As it may be typed again. */
   readonly text: string;
+  /** One line for each flag or value that is accepted and has no effect. */
+  readonly warnings: readonly string[];
 }
 
 /** @throws BenchError "USAGE" */
 export function parseCommandLine(args: readonly string[]): CommandLine {
-  const { values: flags, positionals } = parse(args);
+  const { values: flags, positionals, tokens } = parse(args);
   const [named, ...rest] = positionals;
   const verb = VERBS.find((known) => known === (named ?? (flags.guard ? "guard" : "compare")));
   if (verb === undefined) {
@@ -106,14 +108,32 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     throw new BenchError("USAGE", `--${name} means nothing to ${verb}, only to ${where}\n${SEE}`);
   }
   const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
-  return { verb, flags, text: ["npm run bench --", ...shown].join(" ") };
+  const warnings = overridden(flags, tokens);
+  return { verb, flags, text: ["npm run bench --", ...shown].join(" "), warnings };
+}
+
+/** A flag that takes one value keeps the last. Scripts may rely on that, so it is no error. */
+function overridden(flags: Flags, tokens: ReturnType<typeof parse>["tokens"]): string[] {
+  return Object.entries(flags).flatMap(([name, last]) => {
+    if (typeof last !== "string") return [];
+    const isLost = tokens.some(
+      (token) => token.kind === "option" && token.name === name && token.value !== last,
+    );
+    return isLost ? [`--${name} is given more than once: only --${name} ${last} counts`] : [];
+  });
 }
 
 const SEE = "npm run bench -- --help tells all commands, and COMMAND --help its flags";
 
 function parse(args: readonly string[]) {
   try {
-    return parseArgs({ args: [...args], options: FLAGS, strict: true, allowPositionals: true });
+    return parseArgs({
+      args: [...args],
+      options: FLAGS,
+      strict: true,
+      allowPositionals: true,
+      tokens: true,
+    });
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     // Node's advice on dashes in positional arguments leads nowhere here.

@@ -9,6 +9,7 @@ import { large } from "./large.js";
 import { load } from "./load.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
+import { warn } from "./warn.js";
 
 const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> = {
   ...{ compare, growth, large, kubernetes, load, page, readme },
@@ -19,6 +20,7 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
 /** Runs what the command line asks for; returns the exit code. @throws BenchError */
 export async function runCommand(args: readonly string[]): Promise<number> {
   const line = parseCommandLine(args);
+  for (const warning of line.warnings) warn(warning);
   if (!line.flags.help) return COMMANDS[line.verb](line);
   const isNamed = args.includes(line.verb);
   console.log(helpText(isNamed ? line.verb : undefined));
