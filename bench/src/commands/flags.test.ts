@@ -54,7 +54,7 @@ describe("the command line", () => {
     const named = helpText(verb).match(/(?<= {2})--[a-z-]+/g) ?? [];
     for (const flag of named) {
       const text = faultOf(() => parseCommandLine([verb, `${flag}=1`]));
-      expect(text).not.toMatch(/Unknown option|means nothing/);
+      expect(text).not.toMatch(/Unknown option|means nothing to/);
     }
   });
 });

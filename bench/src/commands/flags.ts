@@ -79,6 +79,80 @@ const FLAGS = {
   help: { type: "boolean", short: "h", verbs: VERBS },
 } as const satisfies Record<string, Flag>;
 
+/** A way to run a command in which some of its flags have no effect. */
+interface Mode {
+  readonly holds: (verb: Verb, flags: Flags) => boolean;
+  readonly ignores: readonly (keyof typeof FLAGS)[];
+  /** Worded to follow "--flag means nothing". */
+  readonly where: string;
+  /** True where a release accepted these flags: they get a warning instead of an error. */
+  readonly isTolerated?: true;
+}
+
+const MODES: readonly Mode[] = [
+  {
+    holds: (verb, flags) => verb === "large" && flags.data !== undefined,
+    ignores: ["rounds", "keys", "key-size", "value-size", "entropy", "processes"],
+    where: "with --data",
+  },
+  {
+    holds: (verb, flags) => verb === "large" && flags.data === undefined,
+    ignores: ["size", "phases", "updates", "time-lapse"],
+    where: "without --data kubernetes",
+  },
+  {
+    holds: (_, flags) => flags.endpoint !== undefined,
+    ignores: ["engines", "etcd", "no-etcd", "no-kvorum", "scratch-dir"],
+    where: "with --endpoint, which starts no server",
+  },
+  {
+    holds: (verb, flags) => verb === "kubernetes" && flags.endpoint === undefined,
+    ignores: ["cacert", "cert", "key", "insecure-skip-tls-verify"],
+    where: "without --endpoint; --tls makes certificates for the run",
+  },
+  {
+    holds: (_, flags) => flags["no-kvorum"] === true,
+    ignores: ["engines"],
+    where: "with --no-kvorum",
+  },
+  {
+    holds: (_, flags) => flags["no-etcd"] === true,
+    ignores: ["etcd"],
+    where: "with --no-etcd",
+    isTolerated: true,
+  },
+  {
+    holds: (verb) => verb === "compare",
+    ignores: ["guard"],
+    where: "to compare, which judges no ratio; the command guard does",
+    isTolerated: true,
+  },
+  {
+    holds: (verb) => verb === "large",
+    ignores: ["processes"],
+    where: "to large, whose load comes from one process",
+    isTolerated: true,
+  },
+  {
+    holds: (_, flags) => flags.cert === undefined,
+    ignores: ["key"],
+    where: "without --cert, and does not turn TLS on",
+    isTolerated: true,
+  },
+  {
+    holds: (_, flags) => flags.key === undefined,
+    ignores: ["cert"],
+    where: "without --key: no client certificate is sent",
+    isTolerated: true,
+  },
+  {
+    holds: (_, flags) => flags["insecure-skip-tls-verify"] === true,
+    ignores: ["cacert"],
+    where: "with --insecure-skip-tls-verify",
+    isTolerated: true,
+  },
+];
+
 export type Flags = ReturnType<typeof parse>["values"];
 
 export interface CommandLine {
@@ -108,8 +182,23 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     throw new BenchError("USAGE", `--${name} means nothing to ${verb}, only to ${where}\n${SEE}`);
   }
   const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
-  const warnings = overridden(flags, tokens);
+  const warnings = [...overridden(flags, tokens), ...checkModes(verb, flags)];
   return { verb, flags, text: ["npm run bench --", ...shown].join(" "), warnings };
+}
+
+/** Returns a warning for each ignored flag that is tolerated. @throws BenchError "USAGE" */
+function checkModes(verb: Verb, flags: Flags): string[] {
+  const warnings: string[] = [];
+  for (const { holds, ignores, where, isTolerated } of MODES) {
+    if (!holds(verb, flags)) continue;
+    for (const name of ignores) {
+      if (flags[name] === undefined) continue;
+      const message = `--${name} means nothing ${where}`;
+      if (!isTolerated) throw new BenchError("USAGE", `${message}\n${SEE}`);
+      warnings.push(message);
+    }
+  }
+  return warnings;
 }
 
 /** A flag that takes one value keeps the last. Scripts may rely on that, so it is no error. */

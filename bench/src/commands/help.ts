@@ -124,7 +124,8 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
       ${PHASES.map(({ name }) => name).join(", ")}
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
   --time-lapse        the same changes and compactions, as fast as the server takes them
-                      One server at a time, 10 connections with 10 streams each`,
+                      One server at a time, 10 connections with 10 streams each; it takes no
+                      --rounds, --keys, --key-size, --value-size, --entropy or --processes`,
     servers(PERSISTENT),
     load("10", "1000000").replace("(default 0.5)", "(default 2)"),
     report("bench-large"),

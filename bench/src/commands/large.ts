@@ -1,4 +1,3 @@
-import { BenchError } from "../bench-error.js";
 import { runComparison } from "../compare/run-comparison.js";
 import { type Setting, settingsOf } from "../compare/settings.js";
 import { findWorkloads } from "../workloads/catalogue.js";
@@ -24,10 +23,6 @@ const DEFRAGMENT_RATE = "1000";
 export async function large(line: CommandLine): Promise<number> {
   const { flags, text } = line;
   if (flags.data !== undefined) return largeCluster(line);
-  for (const name of ["size", "phases", "updates", "time-lapse"] as const) {
-    if (flags[name] === undefined) continue;
-    throw new BenchError("USAGE", `--${name} means nothing without --data kubernetes`);
-  }
   const load = checkLoad({
     ...loadOptions(flags, { keyCount: KEYS, seconds: SECONDS, warmupSeconds: WARM_UP_SECONDS }),
     ratePerSecond: undefined,

@@ -33,3 +33,40 @@ it("does not warn of a repetition that loses no value", async () => {
   const { stderr } = await run("compare --etcd a --etcd b --tls --tls --seed 1 --seed 1 --help");
   expect(stderr).toBe("");
 });
+
+it.each([
+  ["large --data kubernetes", "--rounds=3 --keys=9 --key-size=20 --value-size=9 --entropy=0"],
+  ["large --data kubernetes", "--processes=2"],
+  ["large", "--size=1GB --phases=list --updates=1 --time-lapse"],
+  ["kubernetes --endpoint a:1", "--engines=lmdb --etcd=a --no-etcd --no-kvorum --scratch-dir=a"],
+  ["kubernetes", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
+  ["compare --no-kvorum", "--engines=lmdb"],
+])("refuses what %s would ignore: %s", async (mode, flags) => {
+  for (const flag of flags.split(" ")) {
+    const { refusal } = await run(`${mode} ${flag} --help`);
+    expect(refusal ?? "accepted").toContain(`${flag.split("=")[0]} means nothing with`);
+  }
+});
+
+it.each([
+  ["compare --guard", "--guard means nothing to compare"],
+  ["growth --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
+  ["large --processes 2", "--processes means nothing to large"],
+  ["load --key a", "--key means nothing without --cert"],
+  ["load --cert a", "--cert means nothing without --key"],
+  ["load --cacert a --insecure-skip-tls-verify", "--cacert means nothing with --insecure"],
+])("accepts %s with a warning", async (line, warning) => {
+  const { refusal, stderr } = await run(`${line} --help`);
+  expect(refusal).toBeUndefined();
+  expect(stderr).toContain(warning);
+});
+
+it.each([
+  "--guard",
+  "large --rounds 2 --keys 9",
+  "large --data kubernetes --size 1GB --rate 9 --engines lmdb",
+  "kubernetes --tls --engines lmdb --scratch-dir a",
+  "kubernetes --endpoint a:1 --rounds 2 --cacert a --cert a --key a",
+])("accepts %s without a warning", async (line) => {
+  expect(await run(`${line} --help`)).toMatchObject({ refusal: undefined, stderr: "" });
+});
