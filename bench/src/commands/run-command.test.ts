@@ -1,5 +1,10 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { BenchError } from "../bench-error.js";
+import { startServer } from "../compare/server-process.js";
+import { kvorumTarget } from "../compare/target.js";
 import { runCommand } from "./run-command.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
@@ -18,6 +23,12 @@ async function run(line: string) {
   log.mockClear();
   error.mockClear();
   return { refusal, stdout, stderr };
+}
+
+function scratch(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-command-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
 it.each([
@@ -69,4 +80,28 @@ it.each([
   "kubernetes --endpoint a:1 --rounds 2 --cacert a --cert a --key a",
 ])("accepts %s without a warning", async (line) => {
   expect(await run(`${line} --help`)).toMatchObject({ refusal: undefined, stderr: "" });
+});
+
+/** A command with these flags is refused just before it would start servers. */
+const NO_SERVERS = "--no-etcd --no-kvorum";
+
+it("names the workloads of a comparison that ignore --rate", async () => {
+  const { stderr } = await run(`compare ${NO_SERVERS} --rate 9 --members 1,3`);
+  const ignoring = [
+    "put-alone, range-alone, range-100k, range-stream, watch-1k, watch-10k, watch-latency",
+    "watch-slow, lease-keepalive, lock-contention, kubernetes, snapshot-save, snapshot-restore",
+    "restart, start",
+  ];
+  expect(stderr).toBe(`warning: --rate has no effect on ${ignoring.join(", ")}`);
+});
+
+it("runs a workload that ignores --rate, with a warning", async () => {
+  const server = await startServer(await kvorumTarget("memory"), { dataDir: join(scratch(), "d") });
+  onTestFinished(() => server.stop());
+  const load = `load --endpoint ${server.endpoint} --seconds 0.1 --warmup 0 --connections 1`;
+  expect((await run(`${load} --workloads put --rate 100`)).stderr).toBe("");
+  expect((await run(`${load} --workloads put-alone`)).stderr).toBe("");
+  const { stdout, stderr } = await run(`${load} --workloads put,put-alone --rate 100`);
+  expect(stderr).toBe("warning: --rate has no effect on put-alone");
+  expect(stdout).toMatch(/^put-alone: \d/m);
 });

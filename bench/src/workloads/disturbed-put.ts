@@ -29,7 +29,7 @@ interface Disturb {
 function disturbed(name: string, title: string, disturb: Disturb): Workload {
   const family = "Maintenance";
   return {
-    ...{ name, title, family, needsFill: true, touchesWholeStore: true },
+    ...{ name, title, family, needsFill: true, touchesWholeStore: true, takesRate: true },
     run: ({ load }) => runDisturbed(load, disturb),
   };
 }

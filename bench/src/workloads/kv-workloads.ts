@@ -53,6 +53,7 @@ function single(
     title,
     needsFill,
     canSplit: true,
+    takesRate: true,
     run({ load, onConnected }) {
       const chosen = operation(createSource(load), load);
       return runLoad(load, () => chosen, { onConnected });
@@ -67,6 +68,7 @@ function alone(workload: Workload, name: string, title: string): Workload {
     name,
     title,
     canSplit: false,
+    takesRate: false,
     run: ({ load, server }) =>
       workload.run({
         server,
@@ -96,6 +98,7 @@ function mixed(
     title,
     needsFill: true,
     canSplit: true,
+    takesRate: true,
     run({ load, onConnected }) {
       const source = createSource(load);
       const writes = write(source);
@@ -129,6 +132,7 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
     title,
     needsFill: true,
     canSplit: true,
+    takesRate: streams > 1,
     run({ load, team }) {
       const { keys, prng } = createSource(load);
       const operation = (isStream ? rangeStreamOperation : rangeOperation)({

@@ -71,5 +71,7 @@ export interface Workload {
   readonly touchesWholeStore?: boolean;
   /** True where several processes may each run a share of it. */
   readonly canSplit?: boolean;
+  /** True where a load with a rate makes it an open loop; the others set their own pace. */
+  readonly takesRate?: boolean;
   run(context: WorkloadContext): Promise<LoadResult>;
 }
