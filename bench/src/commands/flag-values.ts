@@ -1,10 +1,12 @@
 import { readFileSync } from "node:fs";
 import { BackendError, ENGINE_NAMES } from "@kvorum/backends";
+import { decodePem } from "@kvorum/base";
 import { BenchError } from "../bench-error.js";
 import { findEtcds, kvorumTarget, type Target } from "../compare/target.js";
 import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
 import type { TlsOptions } from "../wire/transport.js";
 import type { Flags } from "./flags.js";
+import { warn } from "./warn.js";
 
 /** The servers that the flags name, the reference first. @throws BenchError "USAGE" */
 export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Target[]> {
@@ -112,15 +114,27 @@ export function tlsOptions(flags: Flags): TlsOptions | undefined {
   const skipVerify = flags["insecure-skip-tls-verify"] ?? false;
   if (!flags.tls && !skipVerify && cacert === undefined && cert === undefined) return undefined;
   return {
-    ca: read("cacert", cacert),
-    cert: read("cert", cert),
-    key: read("key", key),
+    ca: readPem("cacert", cacert),
+    cert: readPem("cert", cert),
+    key: readPem("key", key),
     skipVerify,
   };
 }
 
-function read(name: string, path: string | undefined): Buffer | undefined {
+/** The file as OpenSSL reads it, see `decodePem`. @throws BenchError "USAGE" */
+function readPem(name: "cacert" | "cert" | "key", path: string | undefined): Buffer | undefined {
   if (path === undefined) return undefined;
+  const bytes = read(name, path);
+  const decoded = decodePem(bytes, name === "key" ? "private key" : "certificate");
+  if (decoded.kind === "pem") return decoded.bytes;
+  const message = `--${name} ${path} ${decoded.message}`;
+  if (name !== "cacert") throw new BenchError("USAGE", message);
+  // Node skips an unusable authority, and a load that verifies no server runs without one.
+  warn(message);
+  return bytes;
+}
+
+function read(name: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {

@@ -1,10 +1,12 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { BenchError } from "../bench-error.js";
+import { makeIdentity } from "../compare/identity.js";
 import { startServer } from "../compare/server-process.js";
 import { kvorumTarget } from "../compare/target.js";
+import { tlsOptions } from "./flag-values.js";
 import { runCommand } from "./run-command.js";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
@@ -104,4 +106,30 @@ it("runs a workload that ignores --rate, with a warning", async () => {
   const { stdout, stderr } = await run(`${load} --workloads put,put-alone --rate 100`);
   expect(stderr).toBe("warning: --rate has no effect on put-alone");
   expect(stdout).toMatch(/^put-alone: \d/m);
+});
+
+it.each(["utf8", "utf16le"] as const)(
+  "reads PEM in %s with a byte order mark",
+  async (encoding) => {
+    const directory = scratch();
+    await makeIdentity(directory);
+    const files = ["ca", "cert", "key"].map((name) => join(directory, `${name}.pem`));
+    const texts = files.map((file) => readFileSync(file, "utf8"));
+    for (const [i, file] of files.entries()) writeFileSync(file, `\ufeff${texts[i]}`, encoding);
+    const { ca, cert, key } = tlsOptions({ cacert: files[0], cert: files[1], key: files[2] })!;
+    expect([ca, cert, key].map(String)).toEqual(texts);
+  },
+);
+
+it("refuses a certificate or key that is no PEM, and warns of such an authority", async () => {
+  const file = join(scratch(), "text");
+  writeFileSync(file, "no PEM");
+  // The command ends at this flag, after it has read the files and before it connects.
+  const load = "load --endpoint 127.0.0.1:0 --seconds 0";
+  const refusalOf = async (flags: string) => (await run(`${load} ${flags}`)).refusal;
+  expect(await refusalOf(`--cert ${file}`)).toContain(`--cert ${file} holds no certificate`);
+  expect(await refusalOf(`--tls --key ${file}`)).toContain(`--key ${file} holds no private key`);
+  const { refusal, stderr } = await run(`${load} --cacert ${file}`);
+  expect(stderr).toContain(`--cacert ${file} holds no certificate`);
+  expect(refusal).toContain("--seconds");
 });
