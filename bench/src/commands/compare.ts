@@ -17,11 +17,13 @@ import type { Workload } from "../workloads/workload.js";
 import { loadOptions, type OpenEnded, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { catchInterruption } from "./interruption.js";
+import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { createProgress } from "./progress.js";
 import { warn } from "./warn.js";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare({ flags, text }: CommandLine): Promise<number> {
+  const paths = reportPaths(flags, "bench-report");
   const load = checkLoad(loadOptions(flags));
   const members = parseMembers(flags.members ?? "1");
   const chosen = (count: number): Workload[] => workloadsOf(flags, count);
@@ -34,7 +36,7 @@ export async function compare({ flags, text }: CommandLine): Promise<number> {
     isSecure: flags.tls ?? false,
     scratchDir: flags["scratch-dir"],
   });
-  return report(comparison, flags, "bench-report");
+  return report(comparison, paths);
 }
 
 /** The same before any server is started. @throws BenchError "USAGE" */
@@ -68,10 +70,8 @@ export async function withProgress(
 }
 
 /** Prints a report and writes its files; returns the exit code. */
-export function report(comparison: Comparison, flags: Flags, name: string): number {
+export function report(comparison: Comparison, { json, html }: ReportPaths): number {
   console.log(renderText(comparison, process.stdout.columns));
-  const json = flags.json ?? `${name}.json`;
-  const html = flags.html ?? `${name}.html`;
   writeFileSync(json, JSON.stringify(comparison));
   writeFileSync(html, renderHtml(comparison));
   console.log(`Written: ${json}, ${html}`);

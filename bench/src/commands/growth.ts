@@ -3,6 +3,7 @@ import { findWorkloads } from "../workloads/catalogue.js";
 import { checkLoad, QUOTA_ARGS, report, withProgress } from "./compare.js";
 import { loadOptions, numberOf, numbersOf, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
+import { reportPaths } from "./output-paths.js";
 
 const KEYS = [10_000, 100_000, 1_000_000];
 const CONNECTIONS = [1, 10, 100, 1000];
@@ -10,6 +11,7 @@ const WORKLOADS = ["put", "range"];
 
 /** Curves over keys and connections; returns the exit code. @throws BenchError */
 export async function growth({ flags, text }: CommandLine): Promise<number> {
+  const paths = reportPaths(flags, "bench-growth");
   const keys = numbersOf("keys", flags.keys, KEYS);
   const connections = numbersOf("connections", flags.connections, CONNECTIONS);
   const base = loadOptions({
@@ -33,5 +35,5 @@ export async function growth({ flags, text }: CommandLine): Promise<number> {
     moreArgs: QUOTA_ARGS,
     scratchDir: flags["scratch-dir"],
   });
-  return report(comparison, flags, "bench-growth");
+  return report(comparison, paths);
 }

@@ -12,12 +12,14 @@ import { formatNumber } from "../report/format.js";
 import { QUOTA_ARGS, report, withProgress } from "./compare.js";
 import { numberOf, roundsOf, targetsOf, tlsOptions } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
+import { reportPaths } from "./output-paths.js";
 
 const NAME = "bench-kubernetes-load";
 const PROFILE = "small";
 
 /** The load of Kubernetes through etcd's own Go client; returns the exit code. @throws BenchError */
 export async function kubernetes({ flags, text }: CommandLine): Promise<number> {
+  const paths = reportPaths(flags, NAME);
   const profile = profileOf(flags);
   const phases = findClientPhases(flags.workloads);
   const seed = numberOf("seed", flags.seed, DEFAULT_LOAD.seed);
@@ -50,7 +52,7 @@ export async function kubernetes({ flags, text }: CommandLine): Promise<number> 
             ...{ moreArgs: QUOTA_ARGS, scratchDir: flags["scratch-dir"] },
           })
         : await compareEndpoints(flags.endpoint);
-    return report(comparison, flags, NAME);
+    return report(comparison, paths);
   } finally {
     client.end();
   }

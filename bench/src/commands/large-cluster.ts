@@ -9,6 +9,7 @@ import { formatNumber } from "../report/format.js";
 import { checkLoad, report, withProgress } from "./compare.js";
 import { bytesOf, loadOptions, numberOf, targetsOf } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
+import { reportPaths } from "./output-paths.js";
 
 const NAME = "bench-kubernetes";
 const SIZE_BYTES = 1e9;
@@ -23,6 +24,7 @@ export async function largeCluster({ flags, text }: CommandLine): Promise<number
   if (flags.data !== "kubernetes") {
     throw new BenchError("USAGE", `--data ${flags.data}: there is only kubernetes`);
   }
+  const paths = reportPaths(flags, NAME);
   const minutes = numberOf("updates", flags.updates, 0);
   const isTimeLapse = flags["time-lapse"] ?? false;
   if (isTimeLapse && minutes <= 0) {
@@ -33,13 +35,12 @@ export async function largeCluster({ flags, text }: CommandLine): Promise<number
   const load = checkLoad(loadOptions({ ...LOAD, ...flags }, { seconds: 10, warmupSeconds: 1 }));
   const quotaBytes = Math.max(QUOTA_BYTES_LEAST, QUOTA_SHARE * sizeBytes);
   const population = new Population(load.seed);
-  const json = flags.json ?? `${NAME}.json`;
   const comparison = await withProgress(
     (options) =>
       runStore(options, {
         phases,
         share: () => ({ objects: new StoredObjects(population), sizeBytes }),
-        keep: (soFar) => writeFileSync(json, JSON.stringify(soFar)),
+        keep: (soFar) => writeFileSync(paths.json, JSON.stringify(soFar)),
       }),
     {
       ...{ kind: "kubernetes", command: text, load, rounds: 1 },
@@ -51,7 +52,7 @@ export async function largeCluster({ flags, text }: CommandLine): Promise<number
       described: describe(load, sizeBytes),
     },
   );
-  return report(comparison, flags, NAME);
+  return report(comparison, paths);
 }
 
 function describe(load: Omit<LoadOptions, "endpoints">, sizeBytes: number) {

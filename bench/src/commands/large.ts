@@ -5,6 +5,7 @@ import { checkLoad, QUOTA_ARGS, report, withProgress } from "./compare.js";
 import { loadOptions, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { largeCluster } from "./large-cluster.js";
+import { reportPaths } from "./output-paths.js";
 
 const KEYS = 1_000_000;
 const SECONDS = 10;
@@ -23,6 +24,7 @@ const DEFRAGMENT_RATE = "1000";
 export async function large(line: CommandLine): Promise<number> {
   const { flags, text } = line;
   if (flags.data !== undefined) return largeCluster(line);
+  const paths = reportPaths(flags, "bench-large");
   const load = checkLoad({
     ...loadOptions(flags, { keyCount: KEYS, seconds: SECONDS, warmupSeconds: WARM_UP_SECONDS }),
     ratePerSecond: undefined,
@@ -35,7 +37,7 @@ export async function large(line: CommandLine): Promise<number> {
     moreArgs: QUOTA_ARGS,
     scratchDir: flags["scratch-dir"],
   });
-  return report(comparison, flags, "bench-large");
+  return report(comparison, paths);
 }
 
 function largeSetting(flags: Flags): Setting {

@@ -11,9 +11,11 @@ import type { Workload } from "../workloads/workload.js";
 import { warnOfRate, workloadsOf } from "./compare.js";
 import { loadOptions, tlsOptions } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
+import { writableFile } from "./output-paths.js";
 
 /** Against servers that somebody else runs; returns the exit code. @throws BenchError */
 export async function load({ flags }: CommandLine): Promise<number> {
+  if (flags.json !== undefined) writableFile("json", flags.json);
   const endpoints = flags.endpoint ?? [];
   if (endpoints.length === 0) throw new BenchError("USAGE", "load needs --endpoint HOST:PORT");
   const given = { ...loadOptions(flags), tls: tlsOptions(flags), endpoints };

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -132,4 +132,35 @@ it("refuses a certificate or key that is no PEM, and warns of such an authority"
   const { refusal, stderr } = await run(`${load} --cacert ${file}`);
   expect(stderr).toContain(`--cacert ${file} holds no certificate`);
   expect(refusal).toContain("--seconds");
+});
+
+it.each([
+  `compare ${NO_SERVERS} --json`,
+  `compare ${NO_SERVERS} --html`,
+  `growth ${NO_SERVERS} --json`,
+  `large ${NO_SERVERS} --html`,
+  `large ${NO_SERVERS} --data kubernetes --json`,
+  "kubernetes --profile none --json",
+  "load --json",
+  "page --from missing.json --html",
+])("checks the path of %s before it begins", async (line) => {
+  const directory = scratch();
+  const file = join(directory, "kept");
+  writeFileSync(file, "old");
+  const flag = line.split(" ").at(-1);
+  for (const path of [`${directory}/no/x`, `${directory}/no/`, `${file}/x`, directory, ""]) {
+    expect((await run(`${line} ${path}`)).refusal).toContain(`${flag} ${path} can't be written`);
+  }
+  for (const path of [file, join(directory, "new")]) {
+    expect((await run(`${line} ${path}`)).refusal).not.toContain("can't be written");
+  }
+  expect(readdirSync(directory)).toEqual(["kept"]);
+  expect(readFileSync(file, "utf8")).toBe("old");
+});
+
+it("refuses a --scratch-dir that is missing", async () => {
+  const directory = scratch();
+  const line = `compare --no-etcd --engines memory --scratch-dir ${directory}/no`;
+  const { refusal } = await run(`${line} --json ${directory}/x --html ${directory}/y`);
+  expect(refusal).toContain(`--scratch-dir ${directory}/no can't be written`);
 });

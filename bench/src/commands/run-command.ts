@@ -7,6 +7,7 @@ import { helpText } from "./help.js";
 import { kubernetes } from "./kubernetes.js";
 import { large } from "./large.js";
 import { load } from "./load.js";
+import { checkDirectory } from "./output-paths.js";
 import { page } from "./page.js";
 import { readme } from "./readme.js";
 import { warn } from "./warn.js";
@@ -21,8 +22,12 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
 export async function runCommand(args: readonly string[]): Promise<number> {
   const line = parseCommandLine(args);
   for (const warning of line.warnings) warn(warning);
-  if (!line.flags.help) return COMMANDS[line.verb](line);
-  const isNamed = args.includes(line.verb);
-  console.log(helpText(isNamed ? line.verb : undefined));
-  return 0;
+  if (line.flags.help) {
+    const isNamed = args.includes(line.verb);
+    console.log(helpText(isNamed ? line.verb : undefined));
+    return 0;
+  }
+  const scratchDir = line.flags["scratch-dir"];
+  if (scratchDir !== undefined) checkDirectory("scratch-dir", scratchDir);
+  return COMMANDS[line.verb](line);
 }
