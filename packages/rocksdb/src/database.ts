@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
@@ -75,9 +75,12 @@ export function closeDatabase(
 /** A failed database whose files are gone can't recover, and would hold their space for good. */
 function releaseRemoved(): void {
   for (const [directory, database] of failed) {
-    if (existsSync(directory) && readdirSync(directory).length > 0) continue;
+    const isThere = existsSync(directory);
+    if (isThere && readdirSync(directory).length > 0) continue;
     failed.delete(directory);
     database.key.destroy();
+    // It was made anew, for the next store of that name.
+    if (isThere) mkdirSync(directory, { recursive: true });
   }
 }
 

@@ -117,10 +117,17 @@ test.skipIf(missing !== undefined)("a failed store is let go once it is removed"
     return library.registryStatus().some(({ path }) => path === first);
   };
   for (const directory of [first, next]) mkdirSync(directory);
-  const failed = await openDatabase(library, first, options);
-  failed.key.getLastError = () => ({ writesDisabled: true });
-  closeDatabase(library, first, failed);
+  const openAndFail = async () => {
+    const failed = await openDatabase(library, first, options);
+    failed.key.getLastError = () => ({ writesDisabled: true });
+    closeDatabase(library, first, failed);
+    return failed;
+  };
+  const failed = await openAndFail();
   expect(await isOpenBesideNext()).toBe(true);
+  rmSync(first, { recursive: true });
+  mkdirSync(first);
+  expect((await openAndFail()) === failed, "the next store of that name").toBe(false);
   rmSync(first, { recursive: true });
   expect(await isOpenBesideNext()).toBe(false);
 });
