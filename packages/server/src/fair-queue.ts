@@ -65,6 +65,15 @@ export class FairQueue<T, Client extends object = object> {
     return item;
   }
 
+  /** The next item of a client that keeps its turn; its place among the clients stays. */
+  takeOf(client: Client): T | undefined {
+    const line = this.#lines.get(client);
+    if (line === undefined) return undefined;
+    const item = this.#shift(line);
+    if (lengthOf(line) === 0) this.#lines.delete(client);
+    return item;
+  }
+
   /** Of a client that sits out. */
   rejoin(client: Client): void {
     const line = this.#aside.get(client)!;

@@ -108,3 +108,19 @@ test("nothing is tried while there are places, even if a turn's time is spent", 
   await clock.run(1_000);
   expect(trials).toEqual(Array(12).fill(false));
 });
+
+test("a client's short work does not take turns with longer work piece by piece", async () => {
+  const { clock, reads } = serve(0);
+  const order: string[] = [];
+  const add = (call: ReturnType<typeof caller>, name: string, ms: number) =>
+    reads.runShortFirst(call, () => {
+      order.push(name);
+      clock.stall(ms);
+    });
+  const [slow, quick] = [caller(), caller()];
+  for (let i = 0; i < 20; i++) void add(slow, "slow", 4);
+  for (let i = 0; i < 20; i++) void add(quick, "quick", 0.25);
+  await clock.run(1_000);
+  expect(order).toHaveLength(40);
+  expect(order.lastIndexOf("quick")).toBeLessThan(30);
+});

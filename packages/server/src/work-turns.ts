@@ -11,17 +11,22 @@ export interface Waiter {
 
 interface Waiting {
   readonly call: Waiter;
+  readonly client: Client;
   /** @param isTrial see `runShortFirst` */
   begin(isTrial: boolean): void;
 }
 
-type Lines = FairQueue<Waiting, Partial<ConnectionRoom>>;
+type Client = Partial<ConnectionRoom>;
+type Lines = FairQueue<Waiting, Client>;
 
 /** Work under way that takes several turns of the event loop, some milliseconds in each. */
 const UNDER_WAY_MAX = 16;
 
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
+
+/** A client keeps its turn for this long while its work is short: one stretch of a long read. */
+const SHARE_MS = 3;
 
 /** Trials get about as much of a turn as the work under way takes, or they would pile up, too. */
 const TRIALS_MS = 50;
@@ -61,7 +66,8 @@ export class WorkTurns {
           reject(error);
         }
       };
-      this.#waiting.add(room ?? call.peer, { call, begin });
+      const client = room ?? call.peer;
+      this.#waiting.add(client, { call, client, begin });
     });
   }
 
@@ -89,7 +95,8 @@ export class WorkTurns {
           reject(error);
         }
       };
-      this.#untried.add(room ?? call.peer, { call, begin });
+      const client = room ?? call.peer;
+      this.#untried.add(client, { call, client, begin });
     });
   }
 
@@ -139,11 +146,24 @@ export class WorkTurns {
     });
   }
 
+  /** If clients took turns by count, each short read would wait for a longer one of every other. */
+  #beginShare(): void {
+    const endMs = this.#spentMs + SHARE_MS;
+    const underWay = this.#underWay;
+    let next = this.#take(this.#untried);
+    while (next !== undefined) {
+      next.begin(false);
+      const wasShort = this.#underWay === underWay && this.#spentMs < endMs;
+      if (!wasShort || !this.#mayBegin || next.client.isShort) return;
+      next = this.#untried.takeOf(next.client);
+    }
+  }
+
   readonly #turn = (): void => {
     this.#isScheduled = false;
     this.#spentMs = 0;
     while (this.#waiting.size > 0 && this.#mayBegin) this.#take(this.#waiting)?.begin(false);
-    while (this.#untried.size > 0 && this.#mayBegin) this.#take(this.#untried)?.begin(false);
+    while (this.#untried.size > 0 && this.#mayBegin) this.#beginShare();
     // A trial of long work is wasted, so there are few unless all places are taken.
     const isFull = this.#underWay >= UNDER_WAY_MAX;
     if (!isFull && this.#waiting.size > 0) this.#take(this.#untried)?.begin(true);
