@@ -78,7 +78,12 @@ function releaseRemoved(): void {
     const isThere = existsSync(directory);
     if (isThere && readdirSync(directory).length > 0) continue;
     failed.delete(directory);
-    database.key.destroy();
+    try {
+      database.key.destroy();
+    } catch (error) {
+      // The library closes it first, and then fails to make its lock file if the parent is gone.
+      if (!/No such file or directory/.test((error as Error).message)) throw error;
+    }
     // It was made anew, for the next store of that name.
     if (isThere) mkdirSync(directory, { recursive: true });
   }

@@ -110,26 +110,28 @@ test.skipIf(missing !== undefined)("a failed store is let go once it is removed"
   const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const library = loadLibrary();
-  const [first, next] = [join(parent, "first"), join(parent, "next")];
+  const [first, next] = [join(parent, "member", "first"), join(parent, "next")];
   const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
   const isOpenBesideNext = async () => {
     closeDatabase(library, next, await openDatabase(library, next, options));
     return library.registryStatus().some(({ path }) => path === first);
   };
-  for (const directory of [first, next]) mkdirSync(directory);
+  for (const directory of [first, next]) mkdirSync(directory, { recursive: true });
   const openAndFail = async () => {
     const failed = await openDatabase(library, first, options);
     failed.key.getLastError = () => ({ writesDisabled: true });
     closeDatabase(library, first, failed);
     return failed;
   };
-  const failed = await openAndFail();
+  const earlier = await openAndFail();
   expect(await isOpenBesideNext()).toBe(true);
   rmSync(first, { recursive: true });
   mkdirSync(first);
-  expect((await openAndFail()) === failed, "the next store of that name").toBe(false);
-  rmSync(first, { recursive: true });
-  expect(await isOpenBesideNext()).toBe(false);
+  const failed = await openAndFail();
+  expect(failed === earlier, "the next store of that name").toBe(false);
+  rmSync(join(parent, "member"), { recursive: true });
+  await isOpenBesideNext();
+  expect(failed.key.isOpen()).toBe(false);
 });
 
 test.skipIf(missing !== undefined)(

@@ -82,6 +82,7 @@ declare module "@harperfast/rocksdb-js" {
     getDBProperty(name: string): string | undefined;
     /** The last error of the database's threads, also when it is over. */
     destroy(): void;
+    isOpen(): boolean;
     getLastError(): { readonly writesDisabled: boolean } | null;
     setLastError(error: null): void;
     /** @throws as long as the reason of the error is there */
