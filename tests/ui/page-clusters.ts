@@ -19,9 +19,8 @@ export interface PageCluster {
 /** Passwords are hashed as quickly as can be. */
 const args = ["--bcrypt-cost", "4"];
 
-/** Members on three engines, the first of which serves the page. */
-export async function startEngines(): Promise<PageCluster> {
-  const engines = ["lmdb", "leveldb", "sqlite"];
+/** One member on each engine, the first of which serves the page. */
+export async function startEngines(engines = ["lmdb", "leveldb", "sqlite"]): Promise<PageCluster> {
   const cluster = await TestCluster.start({ programs: engines.map(kvorumOn), args });
   await cluster.leader();
   const url = cluster.at(0).clientUrl;

@@ -28,7 +28,7 @@ export function AuthSwitch({ change }: { readonly change: Change }) {
         <ConfirmButton
           label="Turn it off"
           question="Really let everybody do everything"
-          onConfirm={() => void turn("disable")}
+          onConfirm={() => turn("disable")}
         />
       ) : (
         <button type="button" onClick={() => void turn("enable")}>

@@ -134,7 +134,7 @@ function GrantForm({ role, change }: { readonly role: Role; readonly change: Cha
         isPlain
         label="Delete"
         question={`Really delete ${role.name}`}
-        onConfirm={() => void change("role/delete", { role: role.name })}
+        onConfirm={() => change("role/delete", { role: role.name })}
       />
     </form>
   );

@@ -119,7 +119,7 @@ function UserTools({ user, change }: { readonly user: User; readonly change: Cha
         isPlain
         label="Delete"
         question={`Really delete ${user.name}`}
-        onConfirm={() => void change("user/delete", { name: user.name })}
+        onConfirm={() => change("user/delete", { name: user.name })}
       />
     </span>
   );

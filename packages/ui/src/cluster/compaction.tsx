@@ -46,7 +46,7 @@ export function Compaction() {
         label="Compact"
         question={`Really forget all before ${digits === "" ? "the newest" : integerText(Number(digits))}`}
         disabled={!isValid}
-        onConfirm={() => void compact()}
+        onConfirm={() => compact()}
       />
       <div role="status" class="quiet">
         {!isValid

@@ -16,8 +16,11 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
   const { writes } = useShell();
   const seen = useSignal(kv);
   const error = useSignal<CallError | undefined>(undefined);
+  const isDeleting = useSignal(false);
   const isChanged = seen.value !== kv;
   const remove = async () => {
+    if (isDeleting.peek()) return;
+    isDeleting.value = true;
     error.value = undefined;
     try {
       const result = await writes.delete(seen.peek());
@@ -25,6 +28,8 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
       else seen.value = result.current;
     } catch (cause) {
       error.value = callErrorOf(cause);
+    } finally {
+      isDeleting.value = false;
     }
   };
   return (
@@ -41,10 +46,15 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
       )}
       {error.value === undefined ? null : <Failure error={error.value} />}
       <p class="actions">
-        <button type="button" class="danger" onClick={() => void remove()}>
-          {isChanged ? "Delete it all the same" : "Delete"}
+        <button
+          type="button"
+          class="danger"
+          aria-disabled={isDeleting.value}
+          onClick={() => void remove()}
+        >
+          {isDeleting.value ? "Deleting …" : isChanged ? "Delete it all the same" : "Delete"}
         </button>
-        <button type="button" onClick={onCancel}>
+        <button type="button" disabled={isDeleting.value} onClick={onCancel}>
           Keep it
         </button>
       </p>

@@ -39,7 +39,9 @@ export class Drafts {
     this.created.value ??= new Draft(this.#writes, prefix, "");
   }
 
-  drop(key: Bytes): void {
+  /** Does nothing if another draft has taken the place of this one. */
+  drop(key: Bytes, draft: Draft | undefined): void {
+    if (this.of(key) !== draft) return;
     const left = new Map(this.#byKey.value);
     left.delete(key);
     this.#byKey.value = left;

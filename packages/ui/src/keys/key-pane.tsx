@@ -30,7 +30,7 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
   const { value: kv, error, isLoading } = answer.value;
   const draft = revision === 0 ? drafts.of(name) : undefined;
   const finish = (what: string) => {
-    drafts.drop(name);
+    drafts.drop(name, draft);
     said.value = what;
     keys.reload();
     void askAgain();

@@ -6,28 +6,39 @@ export interface ConfirmButtonProps {
   readonly question: string;
   readonly isPlain?: boolean;
   readonly disabled?: boolean;
-  readonly onConfirm: () => void;
+  /** If it returns a promise, the button says that it is working until that is settled. */
+  readonly onConfirm: () => unknown;
 }
 
 /** A button that must be pressed twice. Moving the focus away in between cancels it. */
 export function ConfirmButton(props: ConfirmButtonProps) {
   const isAsking = useSignal(false);
+  const isWorking = useSignal(false);
+  const confirm = async () => {
+    isWorking.value = true;
+    try {
+      await props.onConfirm();
+    } finally {
+      isWorking.value = false;
+    }
+  };
   return (
     <button
       type="button"
       class={isAsking.value ? "danger" : props.isPlain === true ? "plain" : ""}
       disabled={props.disabled}
+      aria-disabled={isWorking.value || undefined}
       onBlur={() => {
         isAsking.value = false;
       }}
       onClick={(event) => {
         // The second half of a double click has not seen the question.
-        if (event.detail > 1) return;
-        if (isAsking.peek()) props.onConfirm();
+        if (event.detail > 1 || isWorking.peek()) return;
+        if (isAsking.peek()) void confirm();
         isAsking.value = !isAsking.peek();
       }}
     >
-      {isAsking.value ? props.question : `${props.label} …`}
+      {isWorking.value ? "Working …" : isAsking.value ? props.question : `${props.label} …`}
     </button>
   );
 }

@@ -1,0 +1,89 @@
+import type { Browser, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, expect } from "vitest";
+import { testUnless } from "../support/skip.js";
+import { type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
+import { launchBrowser, noBrowser } from "./support.js";
+
+/** What is typed, and the focus, while answers are slow or lost and the user goes on. */
+
+const inBrowser = testUnless(noBrowser);
+let browser: Browser;
+let cluster: PageCluster;
+let page: Page;
+
+beforeAll(async () => {
+  if (noBrowser !== undefined) return;
+  [browser, cluster] = await Promise.all([launchBrowser(), startEngines(["lmdb"])]);
+  await put(cluster, "other", "another value");
+});
+afterEach(() => page?.close());
+afterAll(async () => {
+  await Promise.all([browser?.close(), cluster?.stop()]);
+});
+
+const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
+const button = (name: string) => page.getByRole("button", { name, exact: true });
+const editor = () => page.getByRole("textbox", { name: "Value" });
+const paneText = () => page.locator(".pane").innerText();
+
+/** Opens a new tab at a key whose value is "first". */
+async function openAt(key: string): Promise<void> {
+  await put(cluster, key, "first");
+  page = await browser.newPage();
+  await cluster.open(page, `/keys/${key}`);
+  await Promise.all([button("Edit").waitFor(), row(key).waitFor()]);
+}
+
+async function type(text: string): Promise<void> {
+  await editor().focus();
+  await page.keyboard.press("Control+a");
+  await page.keyboard.insertText(text);
+}
+
+/** Holds the page's calls of `path` back. The result lets them pass, or fail. */
+async function hold(path: string): Promise<(how?: "continue" | "abort") => void> {
+  let release: (how: "continue" | "abort") => void;
+  const released = new Promise<"continue" | "abort">((resolve) => {
+    release = resolve;
+  });
+  await page.route(`**/v3/${path}`, async (route) => route[await released]());
+  return (how = "continue") => release(how);
+}
+
+inBrowser("a delete that is under way says so, and can't be called off", async () => {
+  await openAt("slow-delete");
+  await button("Delete …").click();
+  const release = await hold("kv/txn");
+  await button("Delete").click();
+  await expect.poll(paneText).toContain("Deleting …");
+  expect(await button("Deleting …").isDisabled()).toBe(true);
+  expect(await button("Keep it").isDisabled()).toBe(true);
+  release();
+  await expect.poll(paneText).toContain("There is no such key");
+});
+
+inBrowser("a delete leaves the draft that was begun meanwhile", async () => {
+  await openAt("deleted");
+  await button("Delete …").click();
+  const release = await hold("kv/txn");
+  await button("Delete").click();
+  await button("Edit").click();
+  await type("mine");
+  release();
+  await page.getByText("Deleted.").waitFor();
+  expect(await editor().allInnerTexts()).toEqual(["mine"]);
+  expect(await textAt(cluster, "deleted")).toBeUndefined();
+});
+
+inBrowser("a delete of a user says that it is under way", async () => {
+  await cluster.call("auth/user/add", { name: "ana", password: "a" });
+  page = await browser.newPage();
+  await cluster.open(page, "/users");
+  const release = await hold("auth/user/delete");
+  await button("Delete …").click();
+  await button("Really delete ana").click();
+  await expect.poll(() => button("Working …").count()).toBe(1);
+  expect(await button("Working …").isDisabled()).toBe(true);
+  release();
+  await button("Working …").waitFor({ state: "detached" });
+});
