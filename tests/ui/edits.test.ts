@@ -87,3 +87,22 @@ inBrowser("a delete of a user says that it is under way", async () => {
   release();
   await button("Working …").waitFor({ state: "detached" });
 });
+
+inBrowser("bringing back a version asks before it replaces a changed draft", async () => {
+  await openAt("brought");
+  const { header } = await cluster.call<{ header: { revision: string } }>("maintenance/status", {});
+  await button("Edit").click();
+  await type("mine");
+  const bringBack = async () => {
+    await page.getByLabel("Revision").fill(header.revision);
+    await button("Bring back …").click();
+    await expect.poll(paneText).toContain("You have an unsaved change");
+  };
+  await bringBack();
+  await button("Keep mine").click();
+  await page.getByLabel("Revision").fill("");
+  expect(await editor().innerText()).toBe("mine");
+  await bringBack();
+  await button("Replace mine").click();
+  expect(await editor().innerText()).toBe("first");
+});

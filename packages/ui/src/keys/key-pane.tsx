@@ -13,8 +13,10 @@ import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";
 import { ValueView } from "../values/value-view.js";
 import { DeleteKey } from "./delete-key.js";
+import type { Draft } from "./draft.js";
 import { DraftForm } from "./draft-form.js";
 import { KeyFacts } from "./key-facts.js";
+import { ReplaceDraft } from "./replace-draft.js";
 
 /** One key: its value, what the cluster knows of it, and its history. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
@@ -109,11 +111,17 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
   const failure = useSignal<CallError | undefined>(undefined);
   const view = useSignal<"value" | "history">("value");
   const isDeleting = useSignal(false);
-  const bringBack = (old: KeyValue) => {
-    keys.bringBack(old).catch((error: unknown) => {
+  const question = useSignal<{ old: KeyValue; draft: Draft } | undefined>(undefined);
+  const bringBack = async (old: KeyValue, givenUp?: Draft) => {
+    question.value = undefined;
+    try {
+      const draft = await keys.bringBack(old, givenUp);
+      question.value = draft && { old, draft };
+    } catch (error) {
       failure.value = callErrorOf(error);
-    });
+    }
   };
+  const asked = question.value;
   return (
     <>
       <KeyFacts kv={kv} />
@@ -132,19 +140,26 @@ function KeyBody({ kv, isNewest, onDeleted }: KeyBodyProps) {
         {isNewest ? (
           <KeyTools kv={kv} onDelete={() => (isDeleting.value = true)} />
         ) : (
-          <button type="button" onClick={() => bringBack(kv)}>
+          <button type="button" onClick={() => void bringBack(kv)}>
             Bring back …
           </button>
         )}
       </div>
       {failure.value === undefined ? null : <Failure error={failure.value} />}
+      {asked === undefined ? null : (
+        <ReplaceDraft
+          {...asked}
+          onReplace={() => void bringBack(asked.old, asked.draft)}
+          onCancel={() => (question.value = undefined)}
+        />
+      )}
       {isDeleting.value ? (
         <DeleteKey kv={kv} onDone={onDeleted} onCancel={() => (isDeleting.value = false)} />
       ) : null}
       {view.value === "value" ? (
         <ValueView value={kv.value} />
       ) : (
-        <VersionList newest={kv} onBringBack={bringBack} />
+        <VersionList newest={kv} onBringBack={(old) => void bringBack(old)} />
       )}
     </>
   );

@@ -5,6 +5,7 @@ import { type Bytes, bytesOfText, NO_END, prefixEnd } from "../api/bytes.js";
 import type { GuardedWrites } from "../api/guarded-writes.js";
 import { bytesOfKeyText } from "../api/key-text.js";
 import type { KeyRange, KeyValue, Store } from "../api/store.js";
+import type { Draft } from "./draft.js";
 import { Drafts } from "./drafts.js";
 import { KeyTree, type TreeOptions } from "./key-tree.js";
 
@@ -62,14 +63,22 @@ export class KeysState {
     this.drafts.create(key === undefined ? bytesOfKeyText(this.search.peek()) : folder);
   }
 
-  /** Begins a change that makes an old version of a key the newest. */
-  async bringBack(old: KeyValue): Promise<void> {
+  /**
+   * Begins a change that makes an old version of a key the newest.
+   * @param givenUp a draft that the user has agreed to lose
+   * @returns the changed draft that is in the way, if there is one; then nothing is begun
+   */
+  async bringBack(old: KeyValue, givenUp?: Draft): Promise<Draft | undefined> {
     const current = await this.#store.get(old.key);
+    const draft = this.drafts.of(old.key);
+    if (draft !== givenUp && draft?.isChanged.peek()) return draft;
     if (current === undefined) this.drafts.revive(old);
     else this.drafts.change(current, old.value);
-    if (this.atRevision.peek() === 0) return;
-    this.revision.value = "";
-    this.reload();
+    if (this.atRevision.peek() !== 0) {
+      this.revision.value = "";
+      this.reload();
+    }
+    return undefined;
   }
 
   /** Reads the tree anew once nothing more is typed for a moment. */

@@ -1,0 +1,36 @@
+import { useEffect, useRef } from "preact/hooks";
+import type { KeyValue } from "../api/store.js";
+import { Difference } from "../values/difference.js";
+import type { Draft } from "./draft.js";
+
+export interface ReplaceDraftProps {
+  readonly draft: Draft;
+  /** The version that is to be brought back. */
+  readonly old: KeyValue;
+  readonly onReplace: () => void;
+  readonly onCancel: () => void;
+}
+
+/** Asks before an old version takes the place of a text that is not saved. */
+export function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftProps) {
+  const keep = useRef<HTMLButtonElement>(null);
+  // The button that led here may be far down in the history.
+  useEffect(() => keep.current?.focus(), []);
+  return (
+    <div class="conflict" role="alertdialog" aria-label="Replace your text">
+      <p>
+        <strong>You have an unsaved change of this key.</strong> The old version would replace it.
+      </p>
+      <h2>From your text to the old version</h2>
+      <Difference before={draft.value ?? ""} after={old.value} />
+      <p class="actions">
+        <button type="button" class="danger" onClick={onReplace}>
+          Replace mine
+        </button>
+        <button type="button" ref={keep} onClick={onCancel}>
+          Keep mine
+        </button>
+      </p>
+    </div>
+  );
+}
