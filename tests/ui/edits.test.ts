@@ -1,4 +1,4 @@
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { testUnless } from "../support/skip.js";
 import { type PageCluster, put, startEngines, textAt } from "./page-clusters.js";
@@ -105,4 +105,53 @@ inBrowser("bringing back a version asks before it replaces a changed draft", asy
   await bringBack();
   await button("Replace mine").click();
   expect(await editor().innerText()).toBe("first");
+});
+
+inBrowser("a slow save shows its value to who has left and come back", async () => {
+  await openAt("away");
+  await button("Edit").click();
+  await type("second");
+  const release = await hold("kv/txn");
+  await button("Save").click();
+  await row("other").click();
+  await page.getByText("another value").waitFor();
+  const read = page.waitForResponse("**/v3/kv/range");
+  await page.goBack();
+  await read;
+  await editor().waitFor();
+  release();
+  await expect.poll(() => page.locator(".value").innerText()).toContain("second");
+});
+
+inBrowser("a slow read after a save does not offer the old value", async () => {
+  await openAt("stale");
+  await button("Edit").click();
+  await type("second");
+  const release = await hold("kv/range");
+  await button("Save").click();
+  await page.getByText("Saved.").waitFor();
+  expect(await paneText()).not.toContain("first");
+  release();
+  await button("Edit").click();
+  expect(await editor().innerText()).toBe("second");
+});
+
+inBrowser("a slow answer to an older question leaves the newer one alone", async () => {
+  await openAt("asked");
+  const { header } = await cluster.call<{ header: { revision: string } }>("maintenance/status", {});
+  await put(cluster, "asked", "second");
+  await page.route("**/v3/kv/range", (route) => route.abort(), { times: 1 });
+  await page.getByLabel("Revision").fill(header.revision);
+  await button("Try again").waitFor();
+  const held: Route[] = [];
+  await page.route("**/v3/kv/range", (route) => void held.push(route), { times: 1 });
+  await button("Try again").click();
+  await expect.poll(() => held.length).toBe(1);
+  await page.getByLabel("Revision").fill("");
+  await page.locator(".value").getByText("second").waitFor();
+  await held[0]!.continue();
+  // There is no response to a call that the page has given up.
+  await (await held[0]!.request().response())?.finished();
+  await button("Edit").click();
+  expect(await editor().innerText()).toBe("second");
 });

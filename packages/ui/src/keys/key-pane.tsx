@@ -23,9 +23,10 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
   const { store, keys } = useShell();
   const { drafts } = keys;
   const revision = keys.atRevision.value;
+  const changes = keys.changesOf(name);
   const ask = useCallback(
     (signal: AbortSignal) => store.get(name, revision, { signal }),
-    [store, name, revision],
+    [store, name, revision, changes],
   );
   const [answer, askAgain] = useAnswer(ask);
   const said = useSignal("");
@@ -34,8 +35,7 @@ export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onCl
   const finish = (what: string) => {
     drafts.drop(name, draft);
     said.value = what;
-    keys.reload();
-    void askAgain();
+    keys.noteChange(name);
   };
   return (
     <article class="key-pane">

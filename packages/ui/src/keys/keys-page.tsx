@@ -53,7 +53,8 @@ interface PaneProps {
 }
 
 function Pane({ chosen, onChoose }: PaneProps) {
-  const { drafts, reload } = useShell().keys;
+  const { keys } = useShell();
+  const { drafts } = keys;
   const created = drafts.created.value;
   if (created === undefined) {
     if (chosen === undefined) return <p class="empty">Choose a key to see its value.</p>;
@@ -64,7 +65,7 @@ function Pane({ chosen, onChoose }: PaneProps) {
   };
   const finish = () => {
     close();
-    reload();
+    keys.noteChange(created.key);
     onChoose(created.key);
   };
   return (

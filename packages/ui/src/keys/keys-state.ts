@@ -34,6 +34,7 @@ export class KeysState {
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #readable: KeysStateOptions["readable"];
+  readonly #changes = signal<ReadonlyMap<Bytes, number>>(new Map());
   #typing: Timer | undefined;
   /** The tree that is read at the moment, or was last. */
   #coming: KeyTree | undefined;
@@ -79,6 +80,17 @@ export class KeysState {
       this.reload();
     }
     return undefined;
+  }
+
+  /** Says that a key may have changed, so that the tree and its pane are read anew. */
+  noteChange(key: Bytes): void {
+    this.#changes.value = new Map(this.#changes.peek()).set(key, this.changesOf(key) + 1);
+    this.reload();
+  }
+
+  /** How often `noteChange` was called for a key. What was read at a lower count is stale. */
+  changesOf(key: Bytes): number {
+    return this.#changes.value.get(key) ?? 0;
   }
 
   /** Reads the tree anew once nothing more is typed for a moment. */
