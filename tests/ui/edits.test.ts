@@ -155,3 +155,17 @@ inBrowser("a slow answer to an older question leaves the newer one alone", async
   await button("Edit").click();
   expect(await editor().innerText()).toBe("second");
 });
+
+inBrowser("the tree leaves the focus in the search field", async () => {
+  await openAt("searched");
+  await row("other").click();
+  // As by a click on a blank spot: the tree can't tell where the focus went.
+  await row("other").blur();
+  await page.keyboard.press("/");
+  await page.keyboard.type("sea");
+  await row("other").waitFor({ state: "detached" });
+  // Effects run after the next frame.
+  await page.evaluate("new Promise((go) => requestAnimationFrame(() => setTimeout(go)))");
+  await page.keyboard.type("rch");
+  expect(await page.getByRole("searchbox").inputValue()).toBe("search");
+});

@@ -25,7 +25,9 @@ export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
 
   useEffect(() => {
     const line = list.current?.children[activeAt];
-    // A line that is taken away takes the focus with it.
+    const { activeElement, body } = document;
+    // A line that is taken away leaves the focus on the body. Anywhere else the user has put it.
+    if (activeElement !== body && !list.current?.contains(activeElement)) hasFocus.current = false;
     if (hasFocus.current && line instanceof HTMLElement) line.focus();
   }, [activeAt, rows]);
 
