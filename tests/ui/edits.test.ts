@@ -24,6 +24,7 @@ afterAll(async () => {
 const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
 const button = (name: string) => page.getByRole("button", { name, exact: true });
 const editor = () => page.getByRole("textbox", { name: "Value" });
+const keyField = () => page.getByRole("textbox", { name: "Key", exact: true });
 const paneText = () => page.locator(".pane").innerText();
 
 /** Opens a new tab at a key whose value is "first". */
@@ -168,4 +169,25 @@ inBrowser("the tree leaves the focus in the search field", async () => {
   await page.evaluate("new Promise((go) => requestAnimationFrame(() => setTimeout(go)))");
   await page.keyboard.type("rch");
   expect(await page.getByRole("searchbox").inputValue()).toBe("search");
+});
+
+inBrowser("a new key can be selected but not changed while it is saved", async () => {
+  await openAt("beside");
+  await button("New key").click();
+  await editor().waitFor();
+  await keyField().fill("frozen");
+  await type("precious");
+  const release = await hold("kv/txn");
+  await page.keyboard.press("Control+Enter");
+  await page.getByText("Saving …").waitFor();
+  await page.keyboard.type("more");
+  await page.locator(".cm-line").click({ clickCount: 3, force: true });
+  expect(await page.evaluate("getSelection().toString().trim()")).toBe("precious");
+  expect(await keyField().isEditable()).toBe(false);
+  expect(await page.getByLabel("Ends after").isEditable()).toBe(false);
+  release("abort");
+  await page.getByRole("alert").waitFor();
+  await page.keyboard.press("End");
+  await page.keyboard.type("!");
+  expect(await editor().innerText()).toBe("precious!");
 });

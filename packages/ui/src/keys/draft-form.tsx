@@ -21,6 +21,8 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   const language = isHex || seen === undefined ? "text" : languageOf(seen.value);
   /** Incremented to recreate the editor when the text is changed from outside it. */
   const round = useSignal(0);
+  // Once saved, a new key leaves this form, and what was typed meanwhile would be lost.
+  const isReadOnly = isSaving.value && seen === undefined;
   const format = () => {
     const pieces = jsonPieces(text.peek());
     if (pieces === undefined) return;
@@ -36,8 +38,6 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   return (
     <form
       class="draft"
-      // Once saved, a new key leaves this form, and what was typed meanwhile would be lost.
-      inert={isSaving.value && seen === undefined}
       onSubmit={(event) => {
         event.preventDefault();
         void save();
@@ -55,6 +55,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
         text={text.peek()}
         language={language}
         label="Value"
+        isReadOnly={isReadOnly}
         onChange={(changed) => {
           text.value = changed;
         }}
@@ -62,14 +63,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
       {problem.value === undefined ? null : <p class="warning">{problem}</p>}
       {error.value === undefined ? null : <Failure error={error.value} />}
       <p class="actions">
-        <button
-          type="submit"
-          class="main"
-          disabled={isSaving.value}
-          aria-keyshortcuts="Control+Enter"
-        >
-          {isSaving.value ? "Saving …" : "Save"}
-        </button>
+        <SaveButton isSaving={isSaving.value} />
         {language === "json" ? (
           <button type="button" onClick={format}>
             One value a line
@@ -83,13 +77,22 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   );
 }
 
-function NewKeyFields({ draft: { name, ttlSeconds } }: { readonly draft: Draft }) {
+function SaveButton({ isSaving }: { readonly isSaving: boolean }) {
+  return (
+    <button type="submit" class="main" disabled={isSaving} aria-keyshortcuts="Control+Enter">
+      {isSaving ? "Saving …" : "Save"}
+    </button>
+  );
+}
+
+function NewKeyFields({ draft: { name, ttlSeconds, isSaving } }: { readonly draft: Draft }) {
   return (
     <div class="fields">
-      <TextField label="Key" value={name} isWide required class="mono" />
+      <TextField label="Key" value={name} readOnly={isSaving.value} isWide required class="mono" />
       <TextField
         label="Ends after (seconds)"
         value={ttlSeconds}
+        readOnly={isSaving.value}
         inputMode="numeric"
         pattern="[0-9]*"
         placeholder="never"

@@ -4,6 +4,7 @@ export interface TextFieldProps {
   readonly label: string;
   readonly value: Signal<string>;
   readonly required?: boolean;
+  readonly readOnly?: boolean;
   readonly class?: string;
   readonly placeholder?: string;
   readonly pattern?: string;

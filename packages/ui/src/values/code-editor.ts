@@ -2,7 +2,7 @@ import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
-import { EditorState, type Extension } from "@codemirror/state";
+import { Compartment, EditorState, type Extension } from "@codemirror/state";
 import {
   drawSelection,
   EditorView,
@@ -18,6 +18,12 @@ export interface CodeEditorOptions {
   /** Said to whoever does not see it. */
   readonly label: string;
   readonly onChange: (text: string) => void;
+}
+
+export interface CodeEditor {
+  /** A read-only editor keeps its focus, and its text can be selected and copied. */
+  setReadOnly(isReadOnly: boolean): void;
+  remove(): void;
 }
 
 const colours = HighlightStyle.define([
@@ -41,11 +47,11 @@ const theme = EditorView.theme({
 /**
  * Mounts an editor in its own shadow root. There its styles need no `<style>` element, which the
  * page's content security policy forbids.
- * @returns a function that removes it
  */
-export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions): () => void {
+export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions): CodeEditor {
   const root = parent.shadowRoot ?? parent.attachShadow({ mode: "open" });
   const { text, language, label, onChange } = options;
+  const readOnly = new Compartment();
   const view = new EditorView({
     root,
     parent: root,
@@ -53,6 +59,7 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
       doc: text,
       extensions: [
         lineEndsOf(text),
+        readOnly.of([]),
         ...[lineNumbers(), drawSelection(), history(), bracketMatching()],
         // The tabulator key leaves the editor, as it does any other field.
         // Control+Enter is the form's, and adds no line.
@@ -67,7 +74,12 @@ export function mountCodeEditor(parent: HTMLElement, options: CodeEditorOptions)
     }),
   });
   view.focus();
-  return () => view.destroy();
+  return {
+    setReadOnly(isReadOnly) {
+      view.dispatch({ effects: readOnly.reconfigure(EditorState.readOnly.of(isReadOnly)) });
+    },
+    remove: () => view.destroy(),
+  };
 }
 
 /**

@@ -1,21 +1,21 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
-import type { CodeEditorOptions } from "./code-editor.js";
+import type { CodeEditor, CodeEditorOptions } from "./code-editor.js";
 
 /** An editor; its code is loaded on first use. `text` is the initial content. */
-export function Editor(props: CodeEditorOptions) {
+export function Editor(props: CodeEditorOptions & { readonly isReadOnly: boolean }) {
   const place = useRef<HTMLDivElement>(null);
   const state = useSignal<"loading" | "ready" | CallError>("loading");
+  const editor = useSignal<CodeEditor | undefined>(undefined);
   const first = useRef(props);
   useEffect(() => {
-    let remove: (() => void) | undefined;
     let isGone = false;
     import("./code-editor.js").then(
       ({ mountCodeEditor }) => {
         if (isGone || place.current === null) return;
-        remove = mountCodeEditor(place.current, first.current);
+        editor.value = mountCodeEditor(place.current, first.current);
         state.value = "ready";
       },
       (error: unknown) => {
@@ -24,9 +24,11 @@ export function Editor(props: CodeEditorOptions) {
     );
     return () => {
       isGone = true;
-      remove?.();
+      editor.peek()?.remove();
     };
-  }, [state]);
+  }, [state, editor]);
+  const mounted = editor.value;
+  useLayoutEffect(() => mounted?.setReadOnly(props.isReadOnly), [mounted, props.isReadOnly]);
   const { value } = state;
   return (
     <div class="editor">
