@@ -191,3 +191,40 @@ inBrowser("a new key can be selected but not changed while it is saved", async (
   await page.keyboard.type("!");
   expect(await editor().innerText()).toBe("precious!");
 });
+
+inBrowser(
+  "the form of a new key gives way to the tree and to Back, and keeps its text",
+  async () => {
+    await openAt("here");
+    await button("New key").click();
+    await type("mine");
+    const ways = [
+      { go: () => row("here").click(), shown: "first" },
+      { go: () => row("other").click(), shown: "another value" },
+      { go: () => page.goBack(), shown: "first" },
+    ];
+    for (const { go, shown } of ways) {
+      await go();
+      await expect.poll(paneText).toContain(shown);
+      await button("New key").click();
+      expect(await editor().innerText()).toBe("mine");
+    }
+    await cluster.open(page, "/keys/missing");
+    await button("Go on with your new key").click();
+    expect(await editor().innerText()).toBe("mine");
+  },
+);
+
+inBrowser("the form of a new key, saved after one has left it, leads nowhere", async () => {
+  await openAt("left");
+  await button("New key").click();
+  await type("mine");
+  await keyField().fill("late");
+  const release = await hold("kv/txn");
+  await button("Save").click();
+  await row("other").click();
+  await expect.poll(paneText).toContain("another value");
+  release();
+  await row("late").waitFor();
+  expect(page.url()).toMatch(/other$/);
+});

@@ -51,6 +51,9 @@ export class Shell {
         return name === undefined ? undefined : this.access.readable(name);
       },
     });
+    this.place.subscribe(() => {
+      this.keys.drafts.isCreating.value = false;
+    });
     this.live = new LiveState(this.clock, (request, call) => this.gateway.watch(request, call));
     this.cluster = new ClusterState(this.clock, this.gateway);
     this.tasks = new MemberTasks(this.clock, this.gateway);

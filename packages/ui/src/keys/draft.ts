@@ -24,6 +24,7 @@ export class Draft {
   readonly conflict = signal<KeyValue | "deleted" | undefined>(undefined);
   readonly #seen = signal<KeyValue | undefined>(undefined);
   readonly #writes: GuardedWrites;
+  readonly #firstName: string;
 
   /** What the text is a change of; undefined: the key is new. */
   readonly seen = computed(() => this.#seen.value);
@@ -41,7 +42,14 @@ export class Draft {
     this.isHex = plainTextOf(value) === undefined;
     this.#seen.value = seen;
     this.name.value = keyText(seen?.key ?? (from as Bytes));
+    this.#firstName = this.name.peek();
     this.text.value = textOfValue(value);
+  }
+
+  /** Whether anything was typed into any field, or a save is under way. */
+  get isBegun(): boolean {
+    const hasFields = this.name.value !== this.#firstName || this.ttlSeconds.value !== "";
+    return hasFields || this.isChanged.value || this.isSaving.value;
   }
 
   get key(): Bytes {

@@ -9,6 +9,8 @@ export class Drafts {
   readonly #writes: GuardedWrites;
   readonly #byKey = signal<ReadonlyMap<Bytes, Draft>>(new Map());
   readonly created = signal<Draft | undefined>(undefined);
+  /** Whether the form of the new key is on show. Its draft is kept while it is not. */
+  readonly isCreating = signal(false);
   /** Whether closing the tab would lose something. */
   readonly hasChanges = computed(() =>
     [...this.#byKey.value.values(), this.created.value].some((draft) => draft?.isChanged.value),
@@ -36,7 +38,8 @@ export class Drafts {
 
   /** Goes on with the new key that was begun, if there is one. */
   create(prefix: Bytes): void {
-    this.created.value ??= new Draft(this.#writes, prefix, "");
+    if (!this.created.peek()?.isBegun) this.created.value = new Draft(this.#writes, prefix, "");
+    this.isCreating.value = true;
   }
 
   /** Does nothing if another draft has taken the place of this one. */

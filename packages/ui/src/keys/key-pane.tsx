@@ -94,7 +94,7 @@ function Missing(props: { name: Bytes; isLoading: boolean; hasFailed: boolean })
     <div class="empty">
       <p>There is no such key.</p>
       <button type="button" onClick={() => drafts.create(props.name)}>
-        Create it
+        {drafts.created.value?.isBegun ? "Go on with your new key" : "Create it"}
       </button>
     </div>
   );

@@ -27,8 +27,12 @@ export function KeysPage() {
   useEffect(() => {
     if (chosen !== undefined) keys.tree.peek().reveal(chosen);
   }, [keys, chosen]);
-  const choose = (key: Bytes | undefined) => shell.go({ page: "keys", key });
-  const hasPane = chosen !== undefined || keys.drafts.created.value !== undefined;
+  const choose = (key: Bytes | undefined) => {
+    // The place does not change if this key was chosen already.
+    keys.drafts.isCreating.value = false;
+    shell.go({ page: "keys", key });
+  };
+  const hasPane = chosen !== undefined || keys.drafts.isCreating.value;
   return (
     <div class={hasPane ? "split has-choice" : "split"}>
       <section class="side" aria-label="Tree of keys">
@@ -56,22 +60,24 @@ function Pane({ chosen, onChoose }: PaneProps) {
   const { keys } = useShell();
   const { drafts } = keys;
   const created = drafts.created.value;
-  if (created === undefined) {
+  if (created === undefined || !drafts.isCreating.value) {
     if (chosen === undefined) return <p class="empty">Choose a key to see its value.</p>;
     return <KeyPane key={chosen} name={chosen} onClose={() => onChoose(undefined)} />;
   }
   const close = () => {
     drafts.created.value = undefined;
+    drafts.isCreating.value = false;
   };
   const finish = () => {
+    // Whoever has gone elsewhere during the save stays there.
+    if (drafts.isCreating.peek()) onChoose(created.key);
     close();
     keys.noteChange(created.key);
-    onChoose(created.key);
   };
   return (
     <article class="key-pane">
       <h1>New key</h1>
-      <DraftForm draft={created} onSaved={finish} onDiscard={close} />
+      <DraftForm key={created} draft={created} onSaved={finish} onDiscard={close} />
     </article>
   );
 }
