@@ -88,3 +88,45 @@ test("what is typed during a save stays, as a change of what was saved", async (
   expect(await draft.save()).toBe(true);
   expect(requests).toEqual([compared("5"), compared("9")]);
 });
+
+const lost = new CallError(Code.unreachable, "no answer");
+
+/** The answer to a write that finds the key with this value, at revision 8. */
+function found(value: string) {
+  const kv = { key: "aw==", value: btoa(value), mod_revision: "8", version: "3" };
+  return { responses: [{ response_range: { kvs: [kv] } }] };
+}
+
+test.each([
+  { what: "a change", from: seen },
+  { what: "a new key", from: "k" },
+])("$what whose answer was lost counts as saved at the next try", async ({ from }) => {
+  const draft = new Draft(writesOf(lost, found("mine")).writes, from, "mine");
+  await draft.save();
+  expect([await draft.save(), draft.conflict.value]).toEqual([true, undefined]);
+});
+
+test("what is typed after an answer was lost replaces what that call saved", async () => {
+  const { writes, requests } = writesOf(lost, found("mine"), { succeeded: true });
+  const draft = new Draft(writes, seen, "mine");
+  await draft.save();
+  draft.text.value = "mine, and more";
+  expect(await draft.save()).toBe(true);
+  expect(requests).toEqual([compared("5"), compared("5"), compared("8")]);
+});
+
+test("another value is a conflict although an answer was lost", async () => {
+  const draft = new Draft(writesOf(lost, found("theirs")).writes, seen, "mine");
+  await draft.save();
+  expect(await draft.save()).toBe(false);
+  expect(draft.conflict.value).toMatchObject({ value: "theirs" });
+});
+
+test("a key without the lease that was asked for is not that of a lost call", async () => {
+  const { writes } = writesOf({ ID: "1" }, lost, { ID: "2" }, found("mine"), {});
+  const draft = new Draft(writes, "k", "mine");
+  draft.ttlSeconds.value = "60";
+  await draft.save();
+  expect(await draft.save()).toBe(false);
+  expect(draft.conflict.value).toMatchObject({ value: "mine" });
+});

@@ -1,7 +1,7 @@
 import { computed, signal } from "@preact/signals";
 import { type Bytes, bytesOfText } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { GuardedWrites } from "../api/guarded-writes.js";
+import type { GuardedWrites, PutRequest, WriteResult } from "../api/guarded-writes.js";
 import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { KeyValue } from "../api/store.js";
 import { bytesOfHex, textOfValue } from "../values/hex-text.js";
@@ -25,6 +25,8 @@ export class Draft {
   readonly #seen = signal<KeyValue | undefined>(undefined);
   readonly #writes: GuardedWrites;
   readonly #firstName: string;
+  /** Writes whose call failed since the last answer. The cluster may have done one all the same. */
+  #unanswered: readonly Required<PutRequest>[] = [];
 
   /** What the text is a change of; undefined: the key is new. */
   readonly seen = computed(() => this.#seen.value);
@@ -70,7 +72,7 @@ export class Draft {
     try {
       const seen = this.#seen.peek();
       const ttlSeconds = Number(this.ttlSeconds.peek());
-      const result = await this.#writes.put({ key, value, seen, ttlSeconds });
+      const result = await this.#put({ key, value, seen, ttlSeconds });
       if (!result.isDone) {
         this.conflict.value = result.current ?? "deleted";
         return false;
@@ -102,4 +104,27 @@ export class Draft {
     this.#seen.value = current === "deleted" ? undefined : current;
     this.conflict.value = undefined;
   }
+
+  /** Like `GuardedWrites.put`, but the draft's own unanswered write is no conflict. */
+  async #put(request: Required<PutRequest>): Promise<WriteResult> {
+    const earlier = this.#unanswered;
+    this.#unanswered = [...earlier, request];
+    let result = await this.#writes.put(request);
+    const current = result.isDone ? undefined : result.current;
+    const isOwn = (sent: Required<PutRequest>) =>
+      sent.ttlSeconds === request.ttlSeconds && isResultOf(current, sent);
+    if (current !== undefined && earlier.some(isOwn)) {
+      result =
+        current.value === request.value
+          ? { isDone: true, revision: current.modRevision }
+          : await this.#writes.put({ ...request, seen: current });
+    }
+    this.#unanswered = [];
+    return result;
+  }
+}
+
+function isResultOf(kv: KeyValue | undefined, sent: Required<PutRequest>): boolean {
+  if (kv?.key !== sent.key || kv.value !== sent.value) return false;
+  return sent.ttlSeconds === 0 || kv.lease !== "0";
 }
