@@ -27,6 +27,10 @@ const editor = () => page.getByRole("textbox", { name: "Value" });
 const keyField = () => page.getByRole("textbox", { name: "Key", exact: true });
 const paneText = () => page.locator(".pane").innerText();
 
+/** By then effects have run, and the browser has taken the focus from what is disabled. */
+const nextFrame = () =>
+  page.evaluate("new Promise((go) => requestAnimationFrame(() => setTimeout(go)))");
+
 /** Opens a new tab at a key whose value is "first". */
 async function openAt(key: string): Promise<void> {
   await put(cluster, key, "first");
@@ -165,8 +169,7 @@ inBrowser("the tree leaves the focus in the search field", async () => {
   await page.keyboard.press("/");
   await page.keyboard.type("sea");
   await row("other").waitFor({ state: "detached" });
-  // Effects run after the next frame.
-  await page.evaluate("new Promise((go) => requestAnimationFrame(() => setTimeout(go)))");
+  await nextFrame();
   await page.keyboard.type("rch");
   expect(await page.getByRole("searchbox").inputValue()).toBe("search");
 });
@@ -228,3 +231,43 @@ inBrowser("the form of a new key, saved after one has left it, leads nowhere", a
   await row("late").waitFor();
   expect(page.url()).toMatch(/other$/);
 });
+
+const isFocusInPane = async () => (await page.locator(".pane:focus-within").count()) === 1;
+
+inBrowser("the focus stays in the pane through a conflict and a save", async () => {
+  await openAt("focused");
+  await button("Edit").click();
+  await type("mine");
+  await put(cluster, "focused", "theirs");
+  await page.keyboard.press("Control+Enter");
+  await button("Save mine over it").waitFor();
+  expect(await isFocusInPane()).toBe(true);
+  await button("Save mine over it").press("Enter");
+  await button("Edit").waitFor();
+  expect(await isFocusInPane()).toBe(true);
+});
+
+inBrowser(
+  "the focus stays in the pane through a failed save, a new key and its delete",
+  async () => {
+    await openAt("near");
+    await button("New key").click();
+    await type("mine");
+    await keyField().fill("made");
+    const release = await hold("kv/txn");
+    await button("Save").press("Enter");
+    await button("Saving …").waitFor();
+    await nextFrame();
+    release("abort");
+    await page.getByRole("alert").waitFor();
+    expect(await isFocusInPane()).toBe(true);
+    await page.unroute("**/v3/kv/txn");
+    await page.keyboard.press("Enter");
+    await page.getByRole("heading", { name: "made" }).waitFor();
+    expect(await isFocusInPane()).toBe(true);
+    await button("Delete …").click();
+    await button("Delete").press("Enter");
+    await page.getByText("There is no such key").waitFor();
+    expect(await isFocusInPane()).toBe(true);
+  },
+);

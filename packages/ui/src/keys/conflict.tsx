@@ -1,6 +1,7 @@
 import type { KeyValue } from "../api/store.js";
 import { Difference } from "../values/difference.js";
 import type { Draft } from "./draft.js";
+import { keepFocusInPane } from "./keep-focus-in-pane.js";
 
 export interface ConflictProps {
   readonly draft: Draft;
@@ -21,7 +22,7 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
         ? "There is such a key already."
         : `Somebody changed this key meanwhile, at revision ${current.modRevision}.`;
   return (
-    <div class="conflict" role="alert">
+    <div class="conflict" ref={keepFocusInPane} role="alert">
       <p>
         <strong>{what}</strong> Nothing was saved, and your text is still here.
       </p>

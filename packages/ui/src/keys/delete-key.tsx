@@ -4,6 +4,7 @@ import type { KeyValue } from "../api/store.js";
 import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
+import { keepFocusInPane } from "./keep-focus-in-pane.js";
 
 export interface DeleteKeyProps {
   readonly kv: KeyValue;
@@ -33,7 +34,7 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
     }
   };
   return (
-    <div class="conflict" role="alertdialog" aria-label="Delete this key">
+    <div class="conflict" ref={keepFocusInPane} role="alertdialog" aria-label="Delete this key">
       {isChanged ? (
         <>
           <p>

@@ -6,6 +6,7 @@ import { jsonPieces } from "../values/json-pieces.js";
 import { formsOf } from "../values/value-form.js";
 import { Conflict } from "./conflict.js";
 import type { Draft } from "./draft.js";
+import { keepFocusInPane } from "./keep-focus-in-pane.js";
 
 export interface DraftFormProps {
   readonly draft: Draft;
@@ -38,6 +39,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   return (
     <form
       class="draft"
+      ref={keepFocusInPane}
       onSubmit={(event) => {
         event.preventDefault();
         void save();
@@ -79,7 +81,7 @@ export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
 
 function SaveButton({ isSaving }: { readonly isSaving: boolean }) {
   return (
-    <button type="submit" class="main" disabled={isSaving} aria-keyshortcuts="Control+Enter">
+    <button type="submit" class="main" aria-disabled={isSaving} aria-keyshortcuts="Control+Enter">
       {isSaving ? "Saving …" : "Save"}
     </button>
   );

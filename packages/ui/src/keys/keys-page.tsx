@@ -44,7 +44,7 @@ export function KeysPage() {
           onChoose={choose}
         />
       </section>
-      <section class="pane" aria-label="Key">
+      <section class="pane" aria-label="Key" tabIndex={-1}>
         <Pane chosen={chosen} onChoose={choose} />
       </section>
     </div>

@@ -2,6 +2,7 @@ import { useEffect, useRef } from "preact/hooks";
 import type { KeyValue } from "../api/store.js";
 import { Difference } from "../values/difference.js";
 import type { Draft } from "./draft.js";
+import { keepFocusInPane } from "./keep-focus-in-pane.js";
 
 export interface ReplaceDraftProps {
   readonly draft: Draft;
@@ -17,7 +18,7 @@ export function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftPr
   // The button that led here may be far down in the history.
   useEffect(() => keep.current?.focus(), []);
   return (
-    <div class="conflict" role="alertdialog" aria-label="Replace your text">
+    <div class="conflict" ref={keepFocusInPane} role="alertdialog" aria-label="Replace your text">
       <p>
         <strong>You have an unsaved change of this key.</strong> The old version would replace it.
       </p>
