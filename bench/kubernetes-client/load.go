@@ -41,7 +41,7 @@ type TLS struct {
 	SkipVerify bool   `json:"skipVerify"`
 }
 
-// callTimeout ends a call that a server never answers; a busy one is far from it.
+// callTimeout ends a call that a server never answers; a busy server answers long before it.
 const callTimeout = time.Minute
 
 // load is one client of one cluster, as the API server has one for each kind of object, and what it
@@ -83,7 +83,7 @@ func newLoad(settings Settings) (*load, error) {
 }
 
 func (l *load) close() {
-	// The process ends with it: nobody could do anything about a connection that ends badly.
+	// The process is about to exit, so nothing could be done about an error on closing.
 	_ = l.client.Close()
 }
 

@@ -98,8 +98,8 @@ func (o *objects) create(ctx context.Context, client *kubernetes.Client, number 
 	return nil
 }
 
-// update is GuaranteedUpdate of Kubernetes: it puts at the revision that the cache has, and again at the
-// newer one with which the server refuses that. It returns how often somebody else was first.
+// update is Kubernetes' GuaranteedUpdate: it puts at the cached revision, and on a conflict retries
+// at the newer revision that the server returned. It returns the number of conflicts.
 func (o *objects) update(
 	ctx context.Context, client *kubernetes.Client, number, sequence int,
 ) (conflicts int, err error) {

@@ -23,7 +23,8 @@ var phases = map[string]func(*load, *Report) error{
 	"steady":         steady,
 }
 
-// getsPerPod makes the phase as long as the others: a read takes half the time of a write or less.
+// getsPerPod makes the read phase as long as the others: a read is at least twice as fast as a
+// write.
 const (
 	getsPerPod = 2
 	getsMax    = 100_000

@@ -27,8 +27,8 @@ type Calls struct {
 	Samples []int64 `json:"samples"`
 	// Errors by their text, with the number of times.
 	Errors map[string]int `json:"errors"`
-	// Count and Seconds of what arrived, where that is more than the samples and took longer than the
-	// phase; else 0.
+	// Count and Seconds cover all arrivals, if these outnumber the samples and outlasted the phase;
+	// otherwise both are 0.
 	Count   int     `json:"count"`
 	Seconds float64 `json:"seconds"`
 

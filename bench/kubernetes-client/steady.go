@@ -126,7 +126,7 @@ func (l *load) grantLease() error {
 	return nil
 }
 
-// createEvent puts an object that goes by itself. Its name is that of no event before.
+// createEvent puts an object that expires with its lease, under a name that no event had before.
 func (l *load) createEvent(ctx context.Context) error {
 	key := fmt.Sprintf("%sevents/default/%016x", l.Prefix, rand.Uint64())
 	put, err := l.client.Kubernetes.OptimisticPut(ctx, key, l.pods.value(0, 0), 0,

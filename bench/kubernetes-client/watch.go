@@ -96,7 +96,7 @@ func (a *audience) askForProgress(ctx context.Context) {
 	}
 }
 
-// write must be told before each, with its sequence.
+// write must be called before each write, with that write's sequence number.
 func (a *audience) write(sequence int) {
 	a.begun[sequence].Store(time.Now().UnixNano())
 }
@@ -105,7 +105,8 @@ func (a *audience) follow(channel clientv3.WatchChan, created chan<- error) {
 	var newest int64
 	for response := range channel {
 		if err := response.Err(); err != nil {
-			// Whoever waits for the creation hears of it there.
+			// Pass the error to the caller, in case it is still waiting for the watch to be
+			// created.
 			select {
 			case created <- err:
 			default:
@@ -159,7 +160,7 @@ func (a *audience) take(event *clientv3.Event) error {
 	return nil
 }
 
-// wait until all have seen so many writes, and the server has told its progress.
+// wait blocks until every watch has seen that many writes and a progress notification has arrived.
 func (a *audience) wait(writes int) {
 	end := time.Now().Add(eventsWithin)
 	for int(a.arrived.Load()) < writes || a.progress.Load() == 0 {
@@ -177,8 +178,8 @@ func (a *audience) close() {
 	a.done.Wait()
 }
 
-// watchedMax pods are updated while they are watched: every watch gets each of them twice, with its old
-// and its new value.
+// watchedMax is the most pods that are updated while they are watched: every watch gets each pod
+// twice, with its old and its new value.
 const watchedMax = 2000
 
 func updateWatched(l *load, report *Report, of streams) error {

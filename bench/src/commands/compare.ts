@@ -39,7 +39,7 @@ export async function compare({ flags, text }: CommandLine): Promise<number> {
   return report(comparison, paths);
 }
 
-/** The same before any server is started. @throws BenchError "USAGE" */
+/** Checks the load's options before any server is started. @throws BenchError "USAGE" */
 export function checkLoad(load: OpenEnded): OpenEnded {
   checkLoadOptions({ ...load, endpoints: ["to be started"] });
   return load;

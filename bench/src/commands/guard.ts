@@ -25,7 +25,7 @@ import type { CommandLine, Flags } from "./flags.js";
 const GUARD_FILE = fileURLToPath(new URL("../../guard.json", import.meta.url));
 const WORKLOADS = ["put", "range", "mixed", "txn-put"];
 const ROUNDS = 3;
-/** Of a run: longer than those of a quick comparison, since the ratios are kept. */
+/** Length of a run: longer than in a quick comparison, since the ratios are kept. */
 const SECONDS = 1.5;
 
 /**
@@ -69,7 +69,7 @@ async function runAgainst(line: CommandLine, directory: string): Promise<number>
   return conclude(judgeTwins(comparison, names, twins));
 }
 
-/** Those that are judged; a report has the fill before them, too. */
+/** The workloads that are judged; a report also lists the fill that precedes them. */
 function workloadsOf({ workloads }: Flags): readonly Workload[] {
   return findWorkloads(workloads?.split(",") ?? WORKLOADS);
 }

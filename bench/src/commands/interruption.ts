@@ -2,7 +2,10 @@ import { nodeClock } from "@kvorum/base/node";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
-/** A signal to the process group comes again within so long, from npm and others that pass it on. */
+/**
+ * npm and other parents forward a signal sent to the process group; the duplicate arrives within
+ * this time.
+ */
 const ECHO_MS = 500;
 
 /** Takes the signals that end a process, so that a long run can end in good order. */

@@ -14,9 +14,9 @@ const WARM_UP_SECONDS = 2;
 /** In this order: the store is as the filling left it until puts begin. */
 const WORKLOADS = ["start", "restart", "snapshot-save", "put-compacting", "put-defragmenting"];
 /**
- * Calls a second while the latency during defragmentation is taken: an open loop, so that a server
- * that stops does not thereby have fewer late calls; so slow that an etcd that stops for seconds
- * keeps them all waiting, where it refuses further ones when 5,000 wait.
+ * Calls a second while latency is measured during defragmentation. The loop is open, so that a
+ * stalled server does not get away with fewer late calls. The rate is low enough for etcd to queue
+ * every call during a stall of seconds: it refuses new ones once 5,000 are waiting.
  */
 const DEFRAGMENT_RATE = "1000";
 

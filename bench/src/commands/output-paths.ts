@@ -38,7 +38,7 @@ export function writableFile(flag: string, path: string): string {
 
 /** @throws BenchError "USAGE" unless files can be made in `path` */
 export function checkDirectory(flag: string, path: string): void {
-  // Without the last part a plain file would pass.
+  // Without the trailing "/." a plain file would pass.
   checked(flag, path, () => accessSync(`${path || "."}${sep}.`, constants.W_OK));
 }
 

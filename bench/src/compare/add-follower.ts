@@ -15,8 +15,9 @@ const PROMOTED_WITHIN_MS = 60_000;
 const PROMOTE_EVERY_MS = 20;
 
 /**
- * Gives a host of one process a second member, as one that lost its data is replaced: it is added as
- * a learner, starts with nothing, and is promoted. Once it has stopped, the host has no quorum.
+ * Adds a second member to a single-process host, the way a member that lost its data is replaced:
+ * it joins as a learner, starts empty, and is promoted. Once it has stopped, the host has no
+ * quorum.
  * @throws BenchError
  */
 export async function addFollower(host: Host): Promise<Follower> {

@@ -82,7 +82,7 @@ function readMetrics(address: string, tls: TlsOptions | undefined): Promise<stri
       response.on("error", () => undefined);
       response.on("end", () => resolve(response.statusCode === 200 ? text : ""));
     });
-    // Behind the end of a whole answer it changes nothing.
+    // After a complete response the promise is already resolved, so this `resolve` has no effect.
     request.on("close", () => {
       late.clear();
       resolve("");

@@ -92,7 +92,10 @@ function pickServer(host: Host, leadership: Leadership | undefined, side: Side):
   return server;
 }
 
-/** A run during which the leader changed is no run at a leader, nor one at a follower. */
+/**
+ * Adds an error if an election took place during the run: such a run measures neither a leader nor
+ * a follower.
+ */
 async function withElections(
   host: Host,
   before: Leadership,

@@ -91,9 +91,9 @@ function cpuSeconds(stat: string): number | undefined {
 }
 
 /**
- * Linux counts in `write_bytes` the memory that was changed and goes to the disk. Since 6.16 that may
- * be 2 MiB for a page that was written anew in the middle of a file on ext4. `wchar` has what the
- * process asked to write, also to sockets. So the smaller one is nearer to the truth.
+ * Linux's `write_bytes` counts dirtied memory that goes to the disk. Since 6.16, rewriting one page
+ * in the middle of a file on ext4 may count as 2 MiB. `wchar` counts what the process asked to
+ * write, sockets included. Both overcount, so the smaller is nearer to the truth.
  */
 function writtenBytes(io: string): number | undefined {
   const changed = number(/^write_bytes: (\d+)$/m.exec(io)?.[1]);

@@ -92,8 +92,9 @@ async function runRound(session: Session, setting: Setting, round: number): Prom
 }
 
 /**
- * Starts `targets` one after the other, prepares each (an unprepared one is left out), and ends all
- * of them behind `work`. A server that fails is a failure of its own and spares the others.
+ * Starts `targets` one after the other, prepares each, runs `work` on those that were prepared
+ * successfully, and then stops them all. A server that fails is recorded as a failure and does not
+ * affect the others.
  */
 export async function withHosts(
   session: Session,
@@ -128,7 +129,7 @@ export async function withHosts(
   }
 }
 
-/** One run; false where it failed, was not made any more, or a reply was wrong. */
+/** Makes one run; false if it failed, got a wrong reply, or was skipped after an interruption. */
 export async function runRow(
   session: Session,
   host: Host,
@@ -165,7 +166,10 @@ export async function keepRun(
   }
 }
 
-/** Notes why a run, or a step beside the runs, was not made. @throws what is no failure of a server */
+/**
+ * Records why a run or another step failed.
+ * @throws `error` again, unless it is a server's failure
+ */
 export function fail(
   session: Session,
   error: unknown,

@@ -74,7 +74,7 @@ export function runGrowth(
   });
 }
 
-/** Keeps what `test`, asked one after the other, holds good. */
+/** Keeps the hosts that pass `test`, testing one at a time. */
 async function filter(
   hosts: readonly Host[],
   test: (host: Host) => Promise<boolean>,

@@ -16,8 +16,8 @@ export interface RunRecord {
   /** What the server used over time, all members together. */
   readonly usage?: readonly UsagePoint[];
   /**
-   * Without pages of files, at the end and at most during the run; of a cluster that of the member
-   * with the most. Only where it was watched.
+   * Memory not backed by files, at the end of the run and at its peak; in a cluster, that of the
+   * member with the most. Set only if memory was watched.
    */
   readonly anonymousBytes?: number;
   readonly anonymousPeakBytes?: number;

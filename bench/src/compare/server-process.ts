@@ -62,8 +62,8 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const place = options.place ?? (await placeAlone());
   const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
   const startMs = nodeClock.nowMs();
-  // A group of its own: a terminal's Ctrl-C reaches the bench alone, which ends its servers. Without
-  // a terminal, whoever ends the whole group means them as well.
+  // On a terminal the server gets its own process group, so Ctrl-C reaches only the bench, which
+  // stops its servers. Without a terminal, a signal to the whole group is meant for them too.
   const detached = process.stderr.isTTY === true;
   const stdio = ["ignore", "ignore", "pipe"] as const;
   const env = withoutPlaces(target.env ?? process.env);
@@ -80,7 +80,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const failure = (what: string): BenchError =>
     new BenchError("SERVER", `${target.name} ${what}\n${log()}`.trimEnd());
   const endpoint = `127.0.0.1:${port}`;
-  // Ends a connection as well that the system has accepted, and the server never serves.
+  // The kill also ends a connection that the kernel has accepted but the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
   while (!(await answers(endpoint, options))) {
     if (hasEnded) {
@@ -121,7 +121,10 @@ const POLL_MS = 5;
 /** Variables that name a member's files, addresses and cluster. */
 const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;
 
-/** With those of the user's own member, a server of the bench would start on that one's data. */
+/**
+ * Drops the `PLACES` variables: if the user has set them for a member of their own, a server of the
+ * bench would start on that member's data.
+ */
 function withoutPlaces(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !PLACES.test(name)));
 }

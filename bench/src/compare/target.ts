@@ -40,7 +40,8 @@ export async function kvorumTarget(engine: string): Promise<Target> {
   const { capabilities } = await loadEngine(engine);
   return {
     name: `kvorum ${engine.replace(/^.*[\\/]/, "").replace(/\.[cm]?js$/, "")}`,
-    // As when it is called by name: its head sets up Node and the C library, and finds this Node.
+    // As when it is run by name: the script's header sets up Node and the C library, and finds this
+    // Node on PATH.
     command: "/bin/sh",
     args: [KVORUM, "--backend", engine],
     env: { ...process.env, PATH: [dirname(process.execPath), process.env.PATH].join(delimiter) },
@@ -65,7 +66,7 @@ export function ofCheckout(target: Target, directory: string): Target {
   return {
     ...target,
     name: `${target.name} before`,
-    // By its own first line, which is not that of a shell script in every release.
+    // Run through its own shebang line, since it is not a shell script in every release.
     command: join(server, "bin", "kvorum.js"),
     args: target.args.filter((arg) => arg !== KVORUM),
     versionArgs: ["--version"],

@@ -33,7 +33,7 @@ export async function buildClient(onBuild: () => void): Promise<string> {
   if (existsSync(program)) return program;
   onBuild();
   mkdirSync(cache, { recursive: true });
-  // Another bench may build it at the same time: whichever ends last puts the same in its place.
+  // Another bench may be building too: the last to finish replaces the program with the same one.
   const draft = `${program}.${process.pid}`;
   await go(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o", draft, "."]);
   renameSync(draft, program);

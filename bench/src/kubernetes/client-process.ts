@@ -16,7 +16,7 @@ export interface ClientCalls {
   /** Pairs, in microseconds: when a call ended, since the phase began, and its latency. */
   readonly samples: readonly number[];
   readonly errors: Readonly<Record<string, number>>;
-  /** Of what arrived, where that is more than the samples and took longer than the phase; else 0. */
+  /** Counts all arrivals, if these outnumber the samples and outlasted the phase; otherwise 0. */
   readonly count: number;
   readonly seconds: number;
 }

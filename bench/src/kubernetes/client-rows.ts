@@ -19,7 +19,7 @@ export function clientRows(phases: readonly ClientPhase[], options: ClientOption
   const processes = new Map<string, ClientProcess>();
   const start = async (load: LoadOptions): Promise<ClientProcess> => {
     const key = load.endpoints.join();
-    // It knows the revisions of pods that are gone, or those of another server on that port.
+    // The old process knows the revisions of deleted pods, or of another server on that port.
     processes.get(key)?.end();
     processes.delete(key);
     const client = await ClientProcess.start(options, load);

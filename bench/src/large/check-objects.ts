@@ -19,7 +19,7 @@ export async function checkObjects(
   const [connection] = await connectAll(load, 1);
   const { count } = await new RpcClient(connection!).range({ ...REGISTRY, countOnly: true });
   connection!.close();
-  // Of a call that failed nobody knows whether it made or deleted its object.
+  // A failed call may or may not have created or deleted its object.
   const isWhole = Math.abs(count - objects.live) <= objects.inHand;
   const prng = createPrng(load.seed);
   let left = READS;

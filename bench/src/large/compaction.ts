@@ -16,9 +16,8 @@ import type { Phase, PhaseContext } from "./phase.js";
 const CHANGES = 100_000;
 
 /**
- * Lets the cluster live for 100,000 changes, then compacts them away while it lives on, as fast as the
- * server lets it. The result is that of the time of the compaction; its figures hold it against the
- * time before.
+ * Makes 100,000 changes, then compacts them away while changes continue as fast as the server
+ * allows. The result covers the compaction; its figures compare it with the time before.
  */
 export const COMPACTION: Phase = {
   name: "compaction",

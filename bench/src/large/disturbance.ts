@@ -21,7 +21,7 @@ export interface Disturbed<T> {
   readonly tookMs: number;
 }
 
-/** The result under the call, behind that of the same load before it. */
+/** The result during the call, appended to the result of the same load before the call. */
 export function joinedWithBefore(
   normal: LoadResult,
   { result, tookMs }: Disturbed<unknown>,
@@ -35,8 +35,8 @@ export function joinedWithBefore(
 }
 
 /**
- * Runs a load as long as one long call lasts.
- * @param call makes it on a connection of its own, and tells `onBegin` when that stands
+ * Runs a load for as long as one long call lasts.
+ * @param call makes the call on its own connection, and calls `onBegin` once connected
  */
 export async function beside<T>(
   { load, choose }: Omit<ObjectLoad, "goesOn">,

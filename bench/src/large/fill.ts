@@ -8,11 +8,13 @@ import type { Phase } from "./phase.js";
 
 /**
  * Bytes of objects that one transaction creates while the store is filled: a pod, or several small
- * ones. Larger ones save etcd a third of its processor time and Kvorum none, and the thousands of
- * entries that a member keeps of its log would then be most of its memory.
+ * objects. Larger transactions save etcd a third of its processor time and Kvorum none, and the
+ * thousands of log entries that a member keeps would then take up most of its memory.
  */
 const TRANSACTION_BYTES = 8 * 1024;
-/** Before the disk is measured: up to 64 MiB of what was acknowledged stand in the log alone. */
+/**
+ * The wait before disk usage is measured: up to 64 MiB of acknowledged writes are only in the log.
+ */
 const COMMIT_WAIT_MS = 2_000;
 
 /** Creates objects until the store has its size; the rate is their bytes a second. */

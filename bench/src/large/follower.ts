@@ -9,13 +9,14 @@ import { runObjectLoad } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
 /**
- * Changes behind the filling, so that the leader has no longer the whole log: by default a member
- * of etcd and one of Kvorum keep 5,000 entries behind a snapshot, which is made every 10,000.
+ * Changes made after the fill, so that the leader no longer has the whole log: by default both etcd
+ * and Kvorum take a snapshot every 10,000 entries and keep the 5,000 before it.
  */
 const CHANGES = 16_000;
 /**
- * Changes meanwhile. Without any, etcd 3.7.1 may never serve: a snapshot doesn't move the applied
- * index by which it refuses requests as too many, its own first one among them.
+ * Changes a second while the follower catches up. Without any, etcd 3.7.1 may never serve: a
+ * snapshot doesn't advance the applied index that it checks before refusing a request as "too many
+ * requests", and it refuses even its own first request.
  */
 const RATE_PER_SECOND = 50;
 

@@ -12,7 +12,7 @@ import type { StoredObjects } from "../objects/stored-objects.js";
 import type { ClientConnection } from "../wire/connection.js";
 import type { Phase, PhaseContext } from "./phase.js";
 
-/** What clients of the API server ask for by default, and it of its store. */
+/** The default page size of the API server's clients, and of the API server towards its store. */
 const PAGE = 500;
 const FIRST = Buffer.from("/registry/pods/");
 const END = Buffer.from("/registry/pods0");

@@ -12,8 +12,9 @@ import { updatesFor } from "./updates.js";
 import { watchedChanges } from "./watched.js";
 
 /**
- * In the order in which they run: the store is as the filling left it until changes begin. Few changes
- * come during the compaction at a steady rate, so it goes first and leaves the other hardly any.
+ * The phases in the order in which they run: the store stays as the fill left it until changes
+ * begin. The compaction at a steady rate goes first, because few changes arrive during it, so it
+ * leaves hardly any for the other compaction.
  */
 export const PHASES: readonly Phase[] = [
   ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION],
@@ -21,9 +22,9 @@ export const PHASES: readonly Phase[] = [
 ];
 
 /**
- * Those that a list names, or all; behind the filling, which all need.
- * @param updateMinutes of changes that are measured before the compaction, which would leave them
- *   room on the disk; 0 is none
+ * The phases that `list` names, or all of them; always after the fill, which they all need.
+ * @param updateMinutes minutes of changes to measure, 0 for none. They run before the compactions,
+ *   which would free disk space for them.
  * @throws BenchError "USAGE"
  */
 export function findPhases(

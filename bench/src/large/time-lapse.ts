@@ -10,13 +10,13 @@ import { SLICE_MS } from "./object-load.js";
 import type { Phase, PhaseContext } from "./phase.js";
 import { MINUTE_CHANGES } from "./updates.js";
 
-/** Of the last minute's idle time, in which an engine may give space back before it is measured. */
+/** Part of the last minute's idle time: an engine may release space before it is measured. */
 const LAST_REST_MS = 30_000;
 
 /**
- * The changes and compactions of `updatesFor` without the idle time between them. They take turns:
- * in real time few changes come during a compaction, and at full speed those of minutes would, which
- * stay on the disk.
+ * The changes and compactions of `updatesFor` without the idle time between them. Changes and
+ * compactions take turns: in real time few changes arrive during a compaction, but at full speed
+ * minutes' worth would arrive, and stay on the disk.
  */
 export function timeLapseOf(minutes: number): Phase {
   return {

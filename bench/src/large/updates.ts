@@ -13,7 +13,9 @@ export const MINUTE_CHANGES = 60 * RATE_PER_SECOND;
 /** How often it is looked whether a compaction is due. */
 const POLL_MS = 20;
 
-/** Lets the cluster live for `minutes`, with a compaction a minute; then disk and memory tell. */
+/**
+ * Changes the cluster for `minutes`, compacting once a minute; then disk and memory are measured.
+ */
 export function updatesFor(minutes: number): Phase {
   return {
     name: "updates",
@@ -51,7 +53,10 @@ async function runUpdates(context: PhaseContext, minutes: number): Promise<LoadR
   };
 }
 
-/** As the API server does: up to the revision of one period before. Resolves to the longest. */
+/**
+ * Compacts as the API server does: up to the revision of one period earlier. Resolves to the
+ * duration of the longest compaction.
+ */
 async function compactEachMinute({ load, objects }: PhaseContext, life: Life): Promise<number> {
   const [connection] = await connectAll(load, 1);
   const client = new RpcClient(connection!);

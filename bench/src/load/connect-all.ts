@@ -3,8 +3,8 @@ import { ClientConnection } from "../wire/connection.js";
 import type { LoadOptions } from "./load-options.js";
 
 /**
- * Connections that are being made at one time. A server gives each a few seconds for its handshake,
- * and with thousands at a time this process would need longer for its own part of them.
+ * The most connections being opened at once. A server allows a few seconds for each handshake, and
+ * with thousands at once this process would take longer than that for its side of them.
  */
 const CONNECTING_MAX = 100;
 

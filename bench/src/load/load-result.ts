@@ -8,14 +8,14 @@ export interface LoadResult {
   readonly ratePerSecond: number;
   /** Right replies (or events...) within the measured time. */
   readonly count: number;
-  /** The same with those of the warm-up: what the server's CPU time is held against. */
+  /** Like `count`, but including the warm-up: the server's CPU time is divided by this. */
   readonly total: number;
   readonly seconds: number;
   /** Writes that were answered, warm-up included; 0 where the workload does not count them. */
   readonly writes: number;
   /** Bytes of their keys and values, where these have no one size. */
   readonly putBytes?: number;
-  /** Times by what was said; a run with any is no clean run. */
+  /** How often each error message occurred; a run with any error is not clean. */
   readonly errors: Readonly<Record<string, number>>;
   readonly latency: LatencySummary;
   readonly curve: readonly CurvePoint[];

@@ -14,7 +14,7 @@ export function mergeResults(results: readonly LoadResult[]): LoadResult {
   }
   const sum = (pick: (result: LoadResult) => number): number =>
     results.reduce((total, result) => total + pick(result), 0);
-  // All began at a time, so that the longest lasted as long as all together.
+  // All began together, so the longest one gives the duration of the whole.
   const seconds = Math.max(...results.map((result) => result.seconds));
   const count = sum((result) => result.count);
   return {
@@ -32,7 +32,7 @@ export function mergeResults(results: readonly LoadResult[]): LoadResult {
   };
 }
 
-/** Of figures only rates add up; of others the largest stands. */
+/** Rates are summed; for any other figure the largest value is kept. */
 function mergeFigures(all: readonly LoadResult["figures"][]): Record<string, number> {
   const merged: Record<string, number> = {};
   for (const figures of all) {

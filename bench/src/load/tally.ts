@@ -14,8 +14,8 @@ export interface TimelinePoint {
 const ERROR_KINDS_MAX = 32;
 
 /**
- * What a load has seen: latencies of right replies, errors by what they said, a timeline. An error
- * is never an operation, and a reply outside the measured time is neither.
+ * What a load has seen: latencies of correct replies, errors by message, and a timeline. Neither an
+ * error nor a reply outside the measured time counts as an operation.
  */
 export class Tally {
   readonly latencies = new LatencyHistogram();
@@ -37,9 +37,9 @@ export class Tally {
   }
 
   /**
-   * Measures what ends from `startMs` until `endMs`, or what begins then. A load that does not wait
-   * for its server is measured by its beginnings, or a call that a stalled server answers too late
-   * would be no latency at all.
+   * Measures the calls that end (or begin, as `basis` says) between `startMs` and `endMs`. An open
+   * loop is measured by when its calls begin; otherwise a call that a stalled server answers after
+   * `endMs` would record no latency at all.
    */
   measure(startMs: number, endMs: number, basis: "ends" | "begins" = "ends"): void {
     this.#startMs = startMs;
@@ -59,7 +59,7 @@ export class Tally {
     this.#slice.record(nowMs - startedMs);
   }
 
-  /** Counts in warm-up as well: an error is never nothing. */
+  /** Errors count during the warm-up as well: none is ignored. */
   error(what: string): void {
     const known = this.errors.has(what) || this.errors.size < ERROR_KINDS_MAX;
     const key = known ? what : "other errors";

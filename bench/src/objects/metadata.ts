@@ -46,7 +46,7 @@ export function metadataOf(options: MetadataOptions): JsonObject {
   };
 }
 
-/** By what the API server tells the entries of a list apart, so that each has an owner. */
+/** The fields by which the API server tells list entries apart, so that each entry has an owner. */
 const LIST_KEYS = ["name", "type", "containerPort", "mountPath", "ip", "uid"];
 
 /** The set of fields of a part, in the form of `FieldsV1`: every name again, which is why it is long. */

@@ -26,7 +26,7 @@ export interface ObjectState {
 const FIRST_SECOND = 1_796_083_200;
 /** The creations lie within so many seconds of it. */
 const CREATION_SECONDS = 1_000_000;
-/** So long, in seconds, after the last an object's status changes again. */
+/** Seconds between two changes of an object's status. */
 const UPDATE_SECONDS = 10;
 
 /**

@@ -142,7 +142,10 @@ function pool(prng: Prng, letters: string): Buffer {
   return bytes;
 }
 
-/** What undoes a multiplication by `factor`, modulo `modulus` (Fermat has no say: it is no prime). */
+/**
+ * The inverse of `factor` modulo `modulus`. The modulus is not prime, so Fermat's little theorem
+ * does not apply.
+ */
 function inverse(factor: number, modulus: number): bigint {
   let [a, b] = [BigInt(factor), BigInt(modulus)];
   let [x, y] = [1n, 0n];

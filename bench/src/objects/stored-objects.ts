@@ -9,7 +9,7 @@ const ATTEMPTS = 100;
 /** The objects of one server, as its replies have told them: a revision and a version for each. */
 export class StoredObjects {
   readonly population: Population;
-  /** Objects that have been or are being created; their numbers are below. */
+  /** How many objects have been or are being created; every object's number is below this. */
   created = 0;
   /** Bytes of the keys and values of all these. */
   createdBytes = 0;
@@ -19,7 +19,9 @@ export class StoredObjects {
   live = 0;
   /** Bytes of their keys and values. */
   liveBytes = 0;
-  /** Objects that a call is creating, changing or deleting, or that one was when it failed. */
+  /**
+   * Objects that a call is creating, changing or deleting, or that a failed call was working on.
+   */
   inHand = 0;
   /** The newest revision that a write was given. */
   revision = 0;

@@ -13,7 +13,7 @@ export interface Figure {
   readonly format: (value: number) => string;
   /** False where more is better; less is, unless given. */
   readonly isLessBetter?: boolean;
-  /** A ratio already: that of another server says nothing about it. */
+  /** The figure is already a ratio, so comparing it with another server's says nothing. */
   readonly isShare?: true;
 }
 

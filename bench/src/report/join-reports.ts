@@ -1,9 +1,10 @@
 import type { Comparison } from "../compare/run-record.js";
 
 /**
- * Reports of the same measurement, made at different times, become one with the rounds of all: its
- * medians are over every round, its spread shows how the times differ. A round stays one round,
- * whose runs are held against each other. Other reports stay as they are, in the order given.
+ * Merges reports of the same measurement, made at different times, into one with all their rounds:
+ * its medians cover every round, and its spread shows how the reports differ. Rounds stay
+ * separate, so a run is compared only within its round. Other reports are kept unchanged, in the
+ * order given.
  */
 export function joinReports(reports: readonly Comparison[]): Comparison[] {
   const joined = new Map<string, Comparison>();
@@ -17,7 +18,10 @@ export function joinReports(reports: readonly Comparison[]): Comparison[] {
   return [...joined.values()];
 }
 
-/** What was measured of what; not how often, when and how long. */
+/**
+ * Identifies a measurement by its load and its servers; ignores how often, when and how long it
+ * ran.
+ */
 function identityOf({ kind, machine, options, targets, workloads }: Comparison): string {
   const { rounds: _, tookSeconds: __, runs: ___, ...asked } = options;
   const servers = targets.map(({ name, version, isReference }) => [name, version, isReference]);
@@ -40,7 +44,7 @@ function join(first: Comparison, second: Comparison): Comparison {
   };
 }
 
-/** What was measured: the data, on one machine; not of whom, and which phases. */
+/** Identifies a store measurement by its data and its machine; ignores the servers and phases. */
 function storeIdentityOf({ kind, machine, options }: Comparison): string {
   const { tookSeconds: _, ...asked } = options;
   return JSON.stringify([kind, machine, asked]);
@@ -62,7 +66,7 @@ function joinStores(first: Comparison, second: Comparison): Comparison {
     targets: united(first.targets, second.targets),
     workloads: united(first.workloads, second.workloads),
     runs: [...kept(first.runs), ...second.runs],
-    // That a part was cut says nothing of the whole: what nobody has measured is missing in the table.
+    // An interrupted part says nothing about the whole: the table just lacks what was not measured.
     failures: [
       ...kept(first.failures).filter(({ target }) => target !== "bench"),
       ...second.failures,

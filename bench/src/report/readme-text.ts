@@ -135,10 +135,10 @@ function markdown({ targets }: Comparison, corner: string, lines: readonly Figur
   ].join("\n");
 }
 
-/** Nearer to the reference than this part is not behind it. */
+/** A target within this fraction of the reference does not count as behind it. */
 const EVEN = 0.05;
 
-/** Where the reference is ahead of every engine, and where of some, said in so many words. */
+/** Sentences that say where the reference is ahead of every engine, and where only of some. */
 function behindText(lines: readonly FigureLine[]): string[] {
   const reference = lines[0]?.cells.find(({ isReference }) => isReference)?.target;
   const all: string[] = [];

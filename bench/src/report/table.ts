@@ -18,7 +18,7 @@ const COLUMNS: readonly (readonly [head: string, cell: (summary: Summary) => str
   ["errors", (s) => String(s.errors)],
 ];
 
-/** What a narrow terminal can do without, the first first; the other forms of the report have it. */
+/** Columns that a narrow terminal drops, in this order; the report's other formats have them. */
 const DISPENSABLE = ["client CPU s", "write x", "disk", "spread", "p50", "RSS", "CPU us each"];
 
 /**

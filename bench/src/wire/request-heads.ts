@@ -5,9 +5,7 @@ import {
   STATIC_TABLE_END,
 } from "@kvorum/grpc/http2";
 
-/**
- * The table size below which nothing is put into the server's table, so that nothing is evicted.
- */
+/** If the server's table is smaller than this, nothing is inserted, so that nothing is evicted. */
 const TABLE_BYTES_MIN = 4096;
 
 /**
@@ -37,7 +35,7 @@ export class RequestHeads {
     this.#usesTable = options.tableBytes >= TABLE_BYTES_MIN;
   }
 
-  /** The block for the next request to `path`, which must be sent, in this order. */
+  /** The header block of the next request to `path`. Every block must be sent, in this order. */
   block(path: string): Buffer {
     if (path === this.#lastPath) return this.#lastBytes;
     const known = this.#blocks.get(path);

@@ -24,7 +24,7 @@ export class SendQueue {
   frameBytesMax: number = FRAME_BYTES_MIN;
   #initialWindow = INITIAL_WINDOW_BYTES;
   #connectionWindow = INITIAL_WINDOW_BYTES;
-  /** Windows of the streams that send more than their first message; others never look back. */
+  /** Windows of the streams that send more than one message; other streams need none kept. */
   readonly #streamWindows = new Map<number, number>();
   #waiting: Waiting[] = [];
 

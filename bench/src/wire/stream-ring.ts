@@ -1,9 +1,9 @@
 import type { Call } from "./call.js";
 
 /**
- * The open calls of a connection, by stream id. Ids are odd and grow, so a ring of the power of two
- * that holds the open ones answers with one array access; it doubles when an old call is in the
- * way.
+ * The open calls of a connection, by stream id. Ids are odd and increasing, so a lookup is one
+ * array access in a ring whose size is a power of two, large enough for the open calls. The ring
+ * doubles when an old call occupies the slot of a new one.
  */
 export class StreamRing {
   #calls: (Call | undefined)[] = new Array<Call | undefined>(FIRST_CAPACITY).fill(undefined);

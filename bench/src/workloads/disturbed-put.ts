@@ -16,15 +16,15 @@ interface Disturb {
   /** Disturbs a server once; called again and again. */
   readonly once: (client: RpcClient) => Promise<void>;
   /**
-   * The pause until the next lasts as long as the last did, so that a server that stops meanwhile
-   * can do what has queued up, as it could after the one defragmentation that an operator makes.
+   * Pause after each disturbance for as long as it lasted. A server that stalled can then work off
+   * its queue, as it could after an operator's single defragmentation.
    */
   readonly restsAsLong: boolean;
 }
 
 /**
- * Puts, first undisturbed, then for as long while something else goes on. The result is that of the
- * second half; its figures hold it against the first.
+ * Puts, first undisturbed, then for the same time while something else goes on. The result covers
+ * the second half; its figures compare it with the first.
  */
 function disturbed(name: string, title: string, disturb: Disturb): Workload {
   const family = "Maintenance";

@@ -28,7 +28,7 @@ export interface LearntResponse {
 
 const SLOTS = 4096;
 const CHAIN_MAX = 8;
-/** Of all that is kept, together; then all of it is forgotten. */
+/** Limit on the total size of the kept responses; beyond it they are all forgotten. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 const RUN_MAX = 1024;
 const TAG_WATCH_ID = 0x10;
@@ -57,7 +57,10 @@ export class KnownResponses {
   #viewed: Buffer = Buffer.alloc(0);
   #view: DataView = new DataView(new ArrayBuffer(0));
 
-  /** The response that `bytes[start, end)` is, but for its `watchId`; undefined: read it yourself. */
+  /**
+   * The known response that equals `bytes[start, end)` except for its `watchId`. If there is none,
+   * the caller must parse the bytes itself.
+   */
   match(bytes: Buffer, start: number, end: number): KnownResponse | undefined {
     if (this.#revisionAt < 0) return undefined;
     const revision = varintAt(bytes, start + this.#revisionAt);
@@ -79,11 +82,11 @@ export class KnownResponses {
   }
 
   /**
-   * Takes the messages behind a response that `match` has just known, as long as they are the same
-   * but for ids of the same length, which are then in `runIds`. All are compared at once, each with
-   * the one before it, with the ids blanked.
-   * @param at where the prefix of the known response stands
-   * @returns how many; each is as long as the known one
+   * Consumes the messages after a response that `match` has just recognised, as long as they differ
+   * from it only in their ids, which must have the same length. The ids are left in `runIds`. One
+   * comparison checks every message against the one before it, with the ids blanked.
+   * @param at the offset of the known response's prefix
+   * @returns the number of messages consumed; each is as long as the known response
    */
   takeRun(bytes: Buffer, at: number, end: number, known: KnownResponse): number {
     const idLength = this.#idLength;

@@ -147,8 +147,9 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
 }
 
 /**
- * Few replies of many megabytes fit into a short run, so each that was started counts: the time
- * lasts until the last has ended, and a slow server is given longer for a number worth a median.
+ * Few replies of many megabytes fit into a short run, so every call that was started counts. The
+ * measured time lasts until the last call has ended, and a slow server gets extra time to answer
+ * enough calls for a meaningful median.
  */
 async function runWhole(load: LoadOptions, operation: Operation): Promise<LoadResult> {
   const warmUp = await runCount(load, operation, load.connections);

@@ -16,8 +16,8 @@ export interface WatchCallOptions {
   /** After each message with events: how many it held. */
   readonly onEvents: (count: number, connection: CallConnection) => void;
   /**
-   * Responses that were read already, of all calls that share it: what says the same to another
-   * watcher is then compared as bytes. Without it every response is read field by field.
+   * Responses that were already parsed, shared between calls: the same response to another watcher
+   * is then compared as bytes. Without it every response is parsed field by field.
    */
   readonly known?: KnownResponses;
   /** Each event that is read, as protobuf. */

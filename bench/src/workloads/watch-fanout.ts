@@ -30,9 +30,9 @@ const PUTS_AT_A_TIME = 20;
 const WARM_UP_SHARE = 0.5;
 
 /**
- * Many watchers of one key: every put becomes an event of each. The rate counts events that
- * arrived, from the first put's start to the last event; an event that never comes is an error. The
- * same with a share of the puts goes before, unless the load has no warm-up.
+ * Many watchers of one key: every put becomes an event for each of them. The rate counts events
+ * that arrived, from the first put's start to the last event; an event that never comes is an
+ * error. If the load has a warm-up, the same workload runs first with a fraction of the puts.
  */
 export function watchFanout(name: string, fanout: Fanout): Workload {
   const { watchers, watchStreams, puts } = fanout;
@@ -168,7 +168,7 @@ function putAll(
 class Arrivals implements Signal {
   /** Of all runs. */
   total = 0;
-  /** At the start of the run, and at its end; an event may be here before its run is begun here. */
+  /** `total` at the run's start and end; an event may arrive before this process begins its run. */
   #from = 0;
   #until = 0;
   #startMs = nodeClock.nowMs();

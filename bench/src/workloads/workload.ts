@@ -25,7 +25,7 @@ export interface StartCost {
 
 export interface Follower extends StartCost {
   readonly endpoint: string;
-  /** What copying the files of the leader's store took before, until they were on the disk. */
+  /** How long it took, beforehand, to copy the leader's store files and sync them to the disk. */
   readonly copyMs: number;
   stop(): Promise<void>;
 }
@@ -43,7 +43,7 @@ export interface WorkloadContext {
   readonly server: ServerControl | undefined;
   /** Set in a process that runs a share of the load. */
   readonly team?: Team;
-  /** Told by loads of single calls, so that these are not charged with what connecting costs. */
+  /** Loads of unary calls call this once connected, so they are not charged for connecting. */
   readonly onConnected?: (() => void) | undefined;
 }
 

@@ -12,7 +12,7 @@ type Classes = ReadonlyMap<string, string>;
 
 /**
  * The plots of one workload; "" when there is nothing to draw.
- * @param isSteady where all got the same load: then latencies have a course, and no rates
+ * @param isSteady all targets got the same load, so latency is plotted over time instead of rate
  */
 export function workloadPlots(
   summaries: readonly Summary[],
@@ -90,7 +90,7 @@ function coursePlot(summaries: readonly Summary[], classes: Classes): string {
   return figure("Latency over time", svgPlot({ lines, x: secondsAxis(lines), y }));
 }
 
-/** Fewer points of what a server used, of which there are two a second, show no course. */
+/** Server usage is sampled twice a second; fewer points than this show no trend. */
 const USAGE_POINTS_MIN = 8;
 
 /** What the servers used over time, in runs that are long enough to show it. */
