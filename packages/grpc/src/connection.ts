@@ -185,7 +185,7 @@ export class Connection implements Reader {
     this.#room.onOverflow();
   }
 
-  /** The client asks for far more than it takes in. */
+  /** The client requests far more data than it reads. */
   onStuck(): void {
     this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "replies are not read"));
   }
@@ -329,7 +329,7 @@ export class Connection implements Reader {
     this.#setTimer(this.#mayLag ? drainBehindRepliesMs : lingerMs, () => this.destroy());
   }
 
-  /** Replies may be on their way for seconds yet. */
+  /** Whether replies may still be in transit for several seconds. */
   get #mayLag(): boolean {
     return this.#socket.bytesWritten > this.context.limits.outputChunkBytes;
   }

@@ -27,7 +27,7 @@ export class DeadlineWheel {
   );
   #size = 0;
   #timer: Timer | undefined;
-  /** The last slot number (not folded) that was looked at. */
+  /** The last slot number that was checked, before wrapping around the wheel. */
   #lastTick = 0;
 
   constructor(clock: Clock, slotMs: number) {

@@ -23,7 +23,7 @@ export interface GrpcServerOptions {
   readonly keepalive?: Partial<KeepaliveOptions>;
   /** What may wait for a slow client on one stream before its call fails. Default 16 MiB. */
   readonly streamQueueBytesMax?: number;
-  /** Asked for a path that is not in `methods`, once a header block. */
+  /** Called for a path that is not in `methods`, once per header block. */
   readonly onUnknownMethod?: (path: string) => Method | undefined;
   /** A client broke the protocol or a limit and its connection is being closed. For logs. */
   readonly onError?: (peer: Peer, error: Http2Error) => void;

@@ -25,7 +25,7 @@ export interface TransportLimits {
   readonly readTurnBytesMin: number;
   /** How long one of the connections that wait is read before the next one. */
   readonly readShareMs: number;
-  /** Bytes read ahead of a connection's turn above which its socket waits; and of all connections. */
+  /** Read-ahead bytes at which a waiting socket is paused: per connection, then in total. */
   readonly backlogBytesMax: number;
   readonly backlogsBytesMax: number;
   /** HPACK table offered to the client: SETTINGS_HEADER_TABLE_SIZE, RFC 9113 6.5.2 (initial value). */
@@ -42,7 +42,7 @@ export interface TransportLimits {
   readonly headerCacheBlockBytesMax: number;
   /** Open streams of a connection. It is announced, so clients wait; more are REFUSED_STREAM. */
   readonly openStreamsMax: number;
-  /** Received bytes of unfinished or undelivered messages, a connection; more fails the call. */
+  /** Bytes of unfinished or undelivered messages per connection; exceeding it fails the call. */
   readonly heldReceiveBytesMax: number;
   /**
    * Reply bytes queued for one connection above which its `ConnectionRoom` is short, and new streams are
@@ -76,7 +76,7 @@ export interface TransportLimits {
   readonly pingStrikesMax: number;
   /** Without a stream, pings closer than this are strikes: grpc-go's defaultPingTimeout, 2 h. */
   readonly idlePingIntervalMs: number;
-  /** Pings that a client sent in its distance over this time may come at once, after a pause. */
+  /** After a pause, properly spaced pings from this long a period may arrive all at once. */
   readonly heldPingsMs: number;
   /**
    * Between two answers to the pings that measure bandwidth; see `PingAnswers`. Source: several times
@@ -91,7 +91,10 @@ export interface TransportLimits {
   readonly lingerMs: number;
   /** How long `drain` waits for the PING that proves the first GOAWAY arrived (RFC 9113 6.8). */
   readonly drainPingTimeoutMs: number;
-  /** For that and for `lingerMs` where a long reply may still be in the kernel. Source: grpc-go. */
+  /**
+   * Replaces `drainPingTimeoutMs` and `lingerMs` if a long reply may still be in the kernel.
+   * Source: grpc-go.
+   */
   readonly drainBehindRepliesMs: number;
   /** Width of one slot of the deadline wheel. */
   readonly deadlineSlotMs: number;
@@ -121,7 +124,10 @@ export interface TransportLimits {
 /** The longest reply. Source: etcd's maxSendBytes. */
 export const REPLY_BYTES_MAX = 2 ** 31 - 1;
 
-/** Times `queuedReplyHardBytesMax` at which a connection ends, even if its client reads. Own figure. */
+/**
+ * A connection is closed at this multiple of `queuedReplyHardBytesMax`, even if its client reads.
+ * Own figure.
+ */
 export const QUEUE_CEILING_FACTOR = 4;
 
 const KIB = 1024;
@@ -181,12 +187,12 @@ export const defaultLimits: TransportLimits = {
 
 /** When a stream's queue copies its pieces. Source: Node's pool and its reads have 64 KiB. */
 export const backedUp = {
-  /** So many wait as they came, and hold 1 MiB at most. */
+  /** This many pieces are queued without copying; they keep at most 1 MiB alive. */
   pieces: 16,
-  /** A piece of this length or more holds at most 16 times as much, and is not copied. */
+  /** A piece this long or longer is not copied: it keeps at most 16 times its size alive. */
   shortBytes: 4096,
   /** Nor are pieces of this length or more that follow each other in one buffer, see `SendQueue`. */
   runPieceBytes: 512,
-  /** Of the queue's own memory, taken at once. */
+  /** Size of each buffer that the queue allocates for its copies. */
   ownBytes: 16_384,
 } as const;

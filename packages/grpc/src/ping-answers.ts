@@ -49,7 +49,7 @@ export class PingAnswers {
     wake();
   }
 
-  /** Writes the answer that is owed into the output; the caller flushes. @returns whether one was */
+  /** Writes the pending answer to the output; the caller flushes. @returns whether there was one */
   release(): boolean {
     if (this.#timer === undefined) return false;
     this.close();

@@ -38,7 +38,7 @@ export class QueueRoom implements ConnectionRoom {
     this.#waiting.push(callback);
   }
 
-  /** The queues may have shrunk. @param sentBytes of them that went to the client */
+  /** The queues may have shrunk. @param sentBytes queued bytes that went to the client */
   look(sentBytes: number): void {
     if (sentBytes > 0) this.#hasSent = true;
     if ((this.#waiting.length === 0 && this.#timer === undefined) || this.isShort) return;

@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import type { TransportLimits } from "./limits.js";
 
-/** What a connection has sent faster than it is worked off, in order. */
+/** Data that a connection has sent faster than it can be processed, in order. */
 export interface Backlog {
   readonly chunks: { readonly bytes: Buffer; readonly arrivedMs: number }[];
   /** Bytes of the first chunk that are done. */
@@ -44,7 +44,7 @@ export class ReadingTurns {
   readonly #limits: TransportLimits;
   #ring: Reader[] = [];
   #heldBytes = 0;
-  /** When the turn under way has read its share; undefined between turns. */
+  /** When the current turn's time for reading runs out; undefined between turns. */
   #endMs: number | undefined;
   /** Bytes read in it. */
   #readBytes = 0;
@@ -89,7 +89,7 @@ export class ReadingTurns {
     return true;
   }
 
-  /** A process that lost its core for a while still gets through its least. */
+  /** A turn reads its minimum of bytes even if the process was descheduled for a while. */
   #isOver(nowMs: number, endMs: number): boolean {
     return nowMs >= endMs && this.#readBytes >= this.#limits.readTurnBytesMin;
   }

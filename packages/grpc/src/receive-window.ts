@@ -20,7 +20,7 @@ export class ReceiveWindow {
     return this.#available >= 0;
   }
 
-  /** Lets the client send so many bytes more for good; the caller sends the WINDOW_UPDATE. */
+  /** Enlarges the window permanently by `bytes`; the caller sends the WINDOW_UPDATE. */
   widen(bytes: number): void {
     this.#windowBytes += bytes;
     this.#available += bytes;

@@ -2,10 +2,13 @@ import type { Output } from "./http2/output.js";
 import { backedUp } from "./limits.js";
 import type { MessagePart } from "./types.js";
 
-/** Fewer pieces that are gone are not worth moving the others; half of all at least, or it adds up. */
+/**
+ * The list is compacted once this many pieces are sent, and at least half of all: otherwise moving
+ * the rest costs too much.
+ */
 const COMPACT_MIN = 256;
 
-/** How many times their own bytes pieces may keep alive. */
+/** Pieces may keep alive a buffer of up to this many times their own size. */
 const HELD_FACTOR_MAX = 16;
 
 const NO_ROOM = Buffer.alloc(0);

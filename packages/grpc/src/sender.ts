@@ -57,7 +57,7 @@ export class Sender implements StreamSender {
   #ring: Stream[] = [];
   /** What `openFrame` gives. */
   readonly #space = { bytes: NO_BYTES, start: 0, end: 0 };
-  /** Streams that were told to wait for the output alone: they have nothing queued here. */
+  /** Streams that wait only for room in the output: they have nothing queued here. */
   #waiting: Stream[] = [];
 
   constructor(host: SenderHost, { pool, limits, counters }: ServerContext) {
@@ -249,7 +249,7 @@ export class Sender implements StreamSender {
     }
   }
 
-  /** May these many bytes of DATA go out at once, ahead of nobody? */
+  /** Whether `bytes` of DATA can go out now in one frame, without overtaking queued data. */
   #fitsNow(stream: Stream, bytes: number): boolean {
     return bytes <= this.frameBytesMax && this.#windowsHold(stream, bytes);
   }

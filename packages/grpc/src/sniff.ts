@@ -16,7 +16,7 @@ const TLS_HANDSHAKE = 0x16;
 
 export interface SniffOptions {
   readonly clock: Clock;
-  /** A socket that says nothing telling for this long is destroyed. */
+  /** A socket that has not revealed its protocol within this time is destroyed. */
   readonly timeoutMs: number;
 }
 

@@ -83,7 +83,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   onDrain: (() => void) | undefined = undefined;
 
   // The receiving side's.
-  /** When its HEADERS arrived, cut to 32 bits: a fraction would be an object of its own. */
+  /** When its HEADERS arrived, truncated to 32 bits: a fraction would be heap-allocated. */
   openedMs = 0;
   /** The handler was called: its observer is told of the end. */
   begun = false;
@@ -258,7 +258,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.#host.resumed(this);
   }
 
-  /** Takes back the flow-control window of the stream, made when the first DATA asks for it. */
+  /** The stream's receive window, created when the first DATA frame needs it. */
   window(): ReceiveWindow {
     this.receiveWindow ??= new ReceiveWindow(this.#host.context.limits.streamWindowBytes);
     return this.receiveWindow;
@@ -300,7 +300,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     onCancel?.();
   }
 
-  /** A reply to a write can't be put off, as a read can; without a bound one batch could take all memory. */
+  /**
+   * Unlike a read, a write's reply can't be deferred; without a bound, one batch could use up all
+   * memory.
+   */
   #failsForRoom(length: number): boolean {
     const { sender, context } = this.#host;
     if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
@@ -315,7 +318,9 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.begun) this.head.method?.observer?.ended(this, this.statusCode);
   }
 
-  /** Applies the bound on one stream's queue after a write. It spares a handler that waits when told. */
+  /**
+   * Enforces the stream's queue limit after a write. A handler that obeys backpressure is exempt.
+   */
   #mayGoOn(hadToWait: boolean): boolean {
     const { streamQueueBytesMax } = this.#host.context;
     if (hadToWait && this.queuedBytes > streamQueueBytesMax) {

@@ -55,7 +55,7 @@ export interface ConnectionRoom {
   readonly isShort: boolean;
   /** A quarter of that is queued: what can be sent in smaller portions should be. */
   readonly isCrowded?: boolean;
-  /** While it is short: calls back once when it is no more, at the connection's end at the latest. */
+  /** Call while `isShort`: calls back once, when there is room again or the connection ends. */
   whenFree(callback: () => void): void;
 }
 
@@ -91,7 +91,9 @@ interface Call {
 export interface MessageSource {
   /** Bytes of the whole part. */
   readonly length: number;
-  /** Writes its next `count` bytes from `at` on; of all calls together `length` bytes. */
+  /**
+   * Writes the next `count` bytes to `into` at `at`. The counts of all calls add up to `length`.
+   */
   copyNext(into: Uint8Array, at: number, count: number): void;
 }
 
@@ -122,7 +124,7 @@ export interface UnaryCall extends Call {
    * @returns whether it did
    */
   refusesReply?(length: number): boolean;
-  /** Begins a reply that is made as the client takes it. Absent: the call needs it whole. */
+  /** Begins a reply that is produced as the client reads. Absent if the call needs it whole. */
   respondInPieces?(length: number): ReplyPieces;
 }
 

@@ -4,7 +4,7 @@ import { CommitOps } from "./commit-ops.js";
 import { limits } from "./limits.js";
 import type { WriteGeneration } from "./write-generation.js";
 
-/** Takes the commit of the engine, and when the slice began that completed it. */
+/** Receives the engine's commit and the start time of the last slice. */
 export type OnFed = (committed: Promise<void>, startMs: number) => void;
 
 /**
@@ -16,7 +16,7 @@ export class CommitFeeder {
   readonly #clock: Clock;
   readonly #ops: CommitOps;
 
-  /** @param usualOpsMax the objects of so many operations are used again */
+  /** @param usualOpsMax how many operation objects are kept for reuse */
   constructor(backend: FastBackend, clock: Clock, usualOpsMax: number) {
     this.#backend = backend;
     this.#clock = clock;

@@ -20,7 +20,7 @@ export class CompactionPace {
   #isBusy = false;
   #operationsSeen: number;
   #seenMs: number;
-  /** By how much longer than it should the last pause was, or several of them. */
+  /** How far the last pause, or the last few, overran the intended length. */
   #lateMs = 0;
 
   constructor(state: StoreState, revision: number) {
@@ -30,7 +30,7 @@ export class CompactionPace {
     this.#seenMs = state.clock.nowMs();
   }
 
-  /** The compaction may wait for nobody any more. */
+  /** Whether the compaction is too far behind to wait for anyone. */
   get isHurried(): boolean {
     return this.#calm() <= 0;
   }
@@ -53,7 +53,7 @@ export class CompactionPace {
     }
   }
 
-  /** After `workMs` of work in all threads. `shortestMs` will do when nobody uses the store meanwhile. */
+  /** Pauses after `workMs` of work in all threads; only for `shortestMs` if the store is idle. */
   async pause(workMs: number, { shortestMs = 0 } = {}): Promise<void> {
     this.#look();
     const calm = this.#calm();

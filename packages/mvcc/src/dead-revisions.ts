@@ -1,9 +1,9 @@
 import type { DeadRevisionSink } from "./ended-generation.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 
-/** Main revisions of a group, within which a dead revision is one number that sorts as it does. */
+/** Main revisions per group. Within a group, a revision is packed into one sortable number. */
 const GROUP_MAINS = 2 ** 12;
-/** Above twice any sub, and 1 more for a tombstone. */
+/** Multiplier of the packed main revision: above any `2 * sub`, plus 1 for a tombstone. */
 const PLACES = 2 ** 34;
 /** A part with as many is split, so that sorting one takes a fraction of a millisecond. */
 const PART_ITEMS_MAX = 2 ** 13;

@@ -24,10 +24,13 @@ export interface Hashes {
   readonly currentRevision: MainRevision;
 }
 
-/** Who waits for a hash. It reads the whole store and holds compactions up, so it ends with its caller. */
+/**
+ * The caller of a hash. Hashing reads the whole store and delays compactions, so it stops when the
+ * caller cancels.
+ */
 export interface HashCaller {
   readonly cancelled: boolean;
-  /** Told how far HashKV has come; what it throws ends that. */
+  /** Reports the progress of HashKV; throwing aborts the hash. */
   onProgress?(readBytes: number, totalBytes: number): void;
 }
 
@@ -39,7 +42,7 @@ export class Hasher {
   readonly #state: StoreState;
   /** By ascending revision. */
   #compactionHashes: RevisionHash[] = [];
-  /** Hashes under way of lower revisions end. */
+  /** Running hashes of revisions below this one are aborted. */
   #wantedFrom = 0;
 
   constructor(state: StoreState) {

@@ -14,9 +14,9 @@ export type KeyPast = number | KeyHistory;
 
 /** The older puts of a key's live generation, oldest first, and its ended generations. */
 export class KeyHistory {
-  /** `count` of them: what follows is room. */
+  /** Only the first `count` are used; the rest is spare capacity. */
   mains: number[] | undefined = undefined;
-  /** Only if one isn't 0. */
+  /** Allocated only if some sub revision isn't 0. */
   subs: number[] | undefined = undefined;
   count = 0;
   ended: EndedGeneration[] | undefined = undefined;
@@ -102,7 +102,7 @@ export class KeyHistory {
   }
 }
 
-/** Lists up to this length double; beyond it `push` does, which reserves 16 places at least. */
+/** Lists double up to this length. Longer ones grow by `push`, which reserves at least 16 slots. */
 const DOUBLED_LENGTH = 16;
 
 /** Takes over `list`, whose first `count` places are used. */

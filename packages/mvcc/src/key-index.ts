@@ -97,7 +97,9 @@ export class KeyIndex {
     return this.#past !== undefined;
   }
 
-  /** The tree holds something else of the key from now on; who still knows this one can tell. */
+  /**
+   * The tree no longer uses this object for the key; whoever still holds it can tell by `isLive`.
+   */
   detach(): void {
     this.created = NOT_LIVE;
   }

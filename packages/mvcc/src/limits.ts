@@ -52,7 +52,9 @@ export const limits = {
   latestShare: 3 / 8,
   /** The share of it for what was committed last; the rest is for what was read by revision. */
   recentShare: 1 / 8,
-  /** The share of that which is used while nobody watches: enough for a watch that follows a list. */
+  /**
+   * The part of `recentShare` used while nobody watches: enough for a watch that follows a list.
+   */
   unwatchedShare: 1 / 8,
   /** Flushed generations that the value cache keeps at most; a bound for idle stores. */
   recentGenerationsMax: 1_024,
@@ -75,13 +77,16 @@ export const limits = {
    * small keys take 1.6 times the processor time. Source: a page of 500 pods has less.
    */
   replyReadBytes: 8 * 1024 ** 2,
-  /** What is read of these at one time. Source: twice what a socket is handed in a turn. */
+  /**
+   * Bytes of the remaining records read at once.
+   * Source: twice what a socket is handed in a turn.
+   */
   unreadBatchBytes: 1024 ** 2,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers in arrays. */
   unreadRecordBytes: 16,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
-  /** Pages of listings whose rest is remembered: as many clients may list at a time. */
+  /** Pages whose count of remaining keys is cached: this many clients can list at the same time. */
   listedRestsMax: 256,
   /**
    * Records of one range behind which the others don't displace what the value cache holds. Source:
@@ -93,7 +98,10 @@ export const limits = {
    * it. Source: an estimate of ten milliseconds of sorting.
    */
   sortRunRecords: 4_096,
-  /** Their bytes. Source: twenty of the longest values, so that the merge holds a twentieth of all. */
+  /**
+   * Bytes of one such run.
+   * Source: twenty of the longest values, so that the merge holds a twentieth of all.
+   */
   sortRunBytes: 32 * 1024 ** 2,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
@@ -102,7 +110,7 @@ export const limits = {
    * its way. Source: a client that keeps reading gets a gigabyte in this time.
    */
   lentPinMs: 5_000,
-  /** Bytes of records behind which one read of the history takes no further revision. */
+  /** One read of the history takes no further revision after this many bytes of records. */
   historyBytesMax: 8 * 1024 ** 2,
   /**
    * Changes of one revision behind which a deletion gets an event only if a watcher wants it. Source: with
@@ -113,11 +121,11 @@ export const limits = {
   wholeRevisionKeyBytesMax: 2 ** 23,
   /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
-  /** Their bytes behind which it takes no further revision. Source: one response of a watch. */
+  /** Such a read takes no further revision after this many bytes. Source: one watch response. */
   indexedBytesMax: 1024 ** 2,
   /** Keys of a range up to which the index is asked. Source: an estimate of ten milliseconds. */
   indexedKeysMax: 200_000,
-  /** Keys that the index passes in the time in which a scan takes one revision. Source: an estimate. */
+  /** Keys that the index can visit while a scan reads one revision. Source: an estimate. */
   indexedKeysPerRevision: 32,
   /**
    * Revisions that a scan takes in the time in which one record is read alone. Source: leveldb unpacks
@@ -154,7 +162,7 @@ export const limits = {
    * threads. Source: the goal of 90 % of the foreground's rate.
    */
   compactionPauseFactor: 6,
-  /** What a compaction makes up for at most when its pauses were longer than they should be. */
+  /** The most time that a compaction makes up for after pauses that overran. */
   compactionLateMsMax: 100,
   /**
    * Work of all threads on a hashed slice, in terms of that on the event loop. Source: scanning was
@@ -172,7 +180,7 @@ export const limits = {
    * few times its keys.
    */
   compactionPatienceMin: 100_000,
-  /** Operations in so long a time up to which a compaction counts the store as unused. */
+  /** A compaction treats the store as idle at up to this many operations per `compactionIdleMs`. */
   compactionIdleOperations: 20,
   compactionIdleMs: 10,
   /** Compaction hashes kept for HashKV. Source: etcd's hashStorageMaxSize. */

@@ -11,7 +11,7 @@ import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 import { replyRoom } from "./unread-records.js";
 
-/** One message of a RangeStream; without records and not the last, only a turn for other work. */
+/** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {
   readonly kvs: readonly RawKeyValue[];
   /** Only the last message has a header, more and count. */

@@ -82,7 +82,10 @@ export class RecordArena {
     return copy;
   }
 
-  /** As `copy`, for one that is kept as long as the arena: in Node's pool it would hold all of that. */
+  /**
+   * As `copy`, for a record kept as long as the arena: a copy in Node's buffer pool would keep the
+   * whole pool alive.
+   */
   lastingCopy(address: number): Buffer {
     const { bytes, start, end } = this.place(address);
     const copy = this.#pool.copies.take(end - start);
@@ -121,7 +124,7 @@ export class SlabPool {
     return this.#spare.pop() ?? this.#cut();
   }
 
-  /** From memory for many slabs, which is free again when all of them are. */
+  /** Cuts a slab from a larger allocation, which is freed once all of its slabs are. */
   #cut(): Slab {
     if (this.#cutBytes === this.#memory.length) {
       this.#memory = Buffer.allocUnsafeSlow(MAPPED_BYTES);
@@ -145,7 +148,7 @@ export class SlabPool {
 
 const SLAB_BYTES = 2 ** 16;
 const HEAD_BYTES = 4;
-/** Above this a piece of its own wastes less than the rest of a slab would. */
+/** Above this size, a separate allocation wastes less than the unused end of a slab would. */
 const LARGE_BYTES = 8 * 1024;
 const EMPTY = Buffer.alloc(0);
 const NO_WORDS = new Int32Array(0);

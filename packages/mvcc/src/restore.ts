@@ -36,7 +36,10 @@ export interface RestoredStore {
   readonly compactRevision: number;
   /** A compaction that was scheduled and not finished; -1 when there is none. */
   readonly resumeCompactionAt: number;
-  /** What the index was read from, but for later records; undefined when all were read. */
+  /**
+   * The checkpoint that the index was loaded from, apart from later records; undefined if all
+   * records were read.
+   */
   readonly checkpoint: CurrentCheckpoint | undefined;
 }
 
@@ -91,7 +94,10 @@ async function scanAll({ records, signal }: RestoreOptions, view: View): Promise
   return { index: await restorer.scan(view, signal), restorer };
 }
 
-/** Goes on from the checkpoint; undefined where there is none that can be used, and removes another. */
+/**
+ * Resumes from the checkpoint. Returns undefined if it is missing or unusable, and removes an
+ * unusable one.
+ */
 async function resume(
   { records, checkpoints, log, signal }: RestoreOptions,
   view: View,

@@ -40,7 +40,7 @@ export function extendEntry(
   return index;
 }
 
-/** Whether a compaction leaves nothing of the entry's only revision, because of the key's next record. */
+/** Whether the key's next record lets the compaction remove the entry's only revision. */
 export function replaces(
   record: RestoredRecord,
   entry: IndexEntry,

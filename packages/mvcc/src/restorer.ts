@@ -23,7 +23,7 @@ import type { RevisionGap, StrayRecord } from "./types.js";
 export class Restorer {
   readonly strays: StrayRecord[] = [];
   lastMain = 1;
-  /** The newest revisions that no record has, though a later one is there. */
+  /** The newest run of revisions that have no record although a later revision has one. */
   lastGap: RevisionGap | undefined;
   readonly #reader = new KeyValueReader();
   /** Undefined before the first block. */
@@ -33,7 +33,10 @@ export class Restorer {
   #nextDeleted = 0;
   /** Records up to here are known from the checkpoint and its appendix. */
   #knownUpTo: number;
-  /** Of `#knownUpTo` itself, which stands in the engine unless a compaction has passed it. */
+  /**
+   * Whether the scan saw a record of `#knownUpTo`, which the engine holds unless a compaction has
+   * passed it.
+   */
   hasNewestKnown = false;
   #keys: string[] = [];
   #keyBytes = 0;
@@ -99,7 +102,7 @@ export class Restorer {
     this.lastMain = frame.upTo;
   }
 
-  /** Tombstones that were deleted before this revision, as if they were still stored. */
+  /** Replays the deleted tombstones that precede this revision, as if they were still stored. */
   #gatherDeleted(main: number, sub: number): void {
     while (this.#nextDeleted < this.#deletedSince.length) {
       const deleted = this.#deletedSince[this.#nextDeleted]!;

@@ -156,7 +156,7 @@ class Block {
   }
 }
 
-/** What is left of neighbours: in one block, unless revisions lie too far apart. */
+/** Merges what is left of adjacent blocks into one, unless their revisions are too far apart. */
 function joined(blocks: readonly Block[]): Block[] {
   const result: Block[] = [];
   let left = 0;

@@ -25,7 +25,7 @@ export class Slab {
     return this.#bytes.subarray(start, this.#used);
   }
 
-  /** A copy in a slab; bytes that would get a piece of their own stay where they are. */
+  /** Copies `bytes` into a slab. Bytes too large for a slab are returned as they are. */
   keep(bytes: Uint8Array): Uint8Array {
     if (bytes.length > LARGE_BYTES) return bytes;
     const copy = this.take(bytes.length);
@@ -42,5 +42,5 @@ export class Slab {
 export const MAPPED_BYTES = 1024 * 1024;
 
 const SLAB_BYTES = 64 * 1024;
-/** Above this a piece of its own wastes less than the rest of a slab would. */
+/** Above this size, a separate allocation wastes less than the unused end of a slab would. */
 const LARGE_BYTES = 8 * 1024;

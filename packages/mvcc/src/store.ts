@@ -54,9 +54,11 @@ export interface StoreOptions {
   readonly compactionSleepMs?: number;
   /** Stored bytes up to which a compaction makes its hash, for which it reads them all. */
   readonly compactionHashBytes?: number;
-  /** Where a large store keeps its index, so that a start needn't read all values; else nowhere. */
+  /**
+   * Where a large store saves its index, so that a start needn't read all values; absent: nowhere.
+   */
   readonly checkpoints?: CheckpointOptions | undefined;
-  /** Those of the store whose place this one takes, to count on; a new count when absent. */
+  /** The counters of the store that this one replaces; new ones when absent. */
   readonly counters?: StoreCounters | undefined;
   readonly timings?: StoreTimings | undefined;
   readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;

@@ -66,7 +66,9 @@ export function workAStretch(clock: Clock, read: SteppedRead<unknown>): boolean 
 
 /** How long a read keeps others waiting at one time, about. */
 const STRETCH_MS = 3;
-/** Work that is done at one time unless it stalls, even if the process lost its core meanwhile. */
+/**
+ * The least work in one stretch unless it stalls, even if the process was descheduled meanwhile.
+ */
 const STRETCH_UNITS_MIN = 1_000 * limits.rangeFetchUnits;
 /** Work between two looks at the clock until then. */
 const FIRST_STEP_UNITS = limits.rangeStallRecords * limits.rangeFetchUnits;

@@ -17,7 +17,7 @@ export class TxnLists {
     this.#heldBytesLeft = heldBytesMax;
   }
 
-  /** Whether this range is read, too. One that lists a key at most is no reason to stop. */
+  /** Whether to read this range. One that returns at most one key never causes the cut. */
   admit({ rangeEnd, countOnly }: etcdserverpb.RangeRequest): boolean {
     const isFull = this.#replyBytesLeft < 0 || this.#heldBytesLeft < 0;
     this.isCut ||= isFull && rangeEnd.length > 0 && !countOnly;

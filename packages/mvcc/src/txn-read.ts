@@ -68,7 +68,10 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
     return this.#lists.isCut ? { ...response, isCut: true } : response;
   }
 
-  /** A walk takes the whole step, one key its share. @returns whether the compares are over */
+  /**
+   * A range walk uses up the step, a single key only its share.
+   * @returns whether the compares are done
+   */
   #stepCompares(units: number): boolean {
     const state = this.#state;
     const at = this.#begun.currentRevision;

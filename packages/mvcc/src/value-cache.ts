@@ -118,7 +118,9 @@ export class ValueCache {
   }
 }
 
-/** Scans may be denied this many times the room of what was read before they get half of it. */
+/**
+ * Scans are denied up to this many times the read cache's size before they may evict half of it.
+ */
 const DENIED_FACTOR = 8;
 
 /** Sub revisions and main revisions beyond these are rare and not cached; see `cacheId`. */

@@ -29,7 +29,7 @@ export class WriteGeneration {
   /** In the arena, multiples of 4; 1 more for a tombstone. */
   readonly #addresses: number[] = [];
   readonly #arena: RecordArena;
-  /** Of a settled generation, by the places of `#addresses`: what was read of it before. */
+  /** Once settled: copies of the records that were already read, indexed like `#addresses`. */
   #copies: (Uint8Array | undefined)[] | undefined;
   /**
    * Records that a compaction deletes, two numbers each: main, then 2 * sub, and 1 more for a
@@ -239,7 +239,7 @@ export class WriteGeneration {
 
 const TOMBSTONE_BIT = 1;
 
-/** Two numbers of a list, which grows by halves. */
+/** Two numbers in an array that grows by 50 % at a time. */
 const DELETION_BYTES = 24;
 
 function changeBytes({ key, value }: BufferedChange): number {

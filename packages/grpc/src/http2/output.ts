@@ -103,7 +103,7 @@ export class Output {
   #start = 0;
   #sealed: Uint8Array[] = [];
   #sealedBytes = 0;
-  /** The chunks of the sealed pieces, once a piece. */
+  /** The chunk of each sealed piece, one entry per piece. */
   #chunks: Chunk[] = [];
   /** The chunks of each write that is not done yet, in order. */
   #writing: Chunk[][] = [];
@@ -212,7 +212,9 @@ export class Output {
     for (const chunk of chunks) this.#pool.written(chunk);
   }
 
-  /** Writes end in their order. After a failure nobody knows who still reads the memory: it is left. */
+  /**
+   * Writes complete in order. After a failure the memory may still be read, so it is not reused.
+   */
   readonly #onWritten = (error?: Error | null): void => {
     if (error !== undefined && error !== null) this.#hasFailed = true;
     if (this.#callbacksOwed > 0) {

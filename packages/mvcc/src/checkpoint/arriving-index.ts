@@ -39,7 +39,10 @@ export class ArrivingIndex {
     }
   }
 
-  /** As `add`, but a damaged record only costs the checkpoint: a start then reads all, and names it. */
+  /**
+   * As `add`, but a damaged record only loses the checkpoint: the next start then reads all records
+   * and reports the damage.
+   */
   offer(bucket: Bucket, batch: ScanBatch): void {
     try {
       if (!this.#isDamaged) this.add(bucket, batch);

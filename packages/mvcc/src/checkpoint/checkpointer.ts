@@ -42,7 +42,7 @@ export interface CurrentCheckpoint {
   readonly header: CheckpointHeader;
   /** Without the appendix. */
   readonly sizeBytes: number;
-  /** Where notes go on. */
+  /** The file position at which the next tombstone notes are written. */
   readonly tombstonesEnd: number;
   /** `RecordSizes.putBytes` at its revision. */
   readonly putBytes: number;
@@ -166,7 +166,7 @@ export class Checkpointer {
     else if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
   }
 
-  /** Ends what is under way, for which a compaction may wait. */
+  /** Ends the work in progress, which a compaction may be waiting for. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer.clear();

@@ -48,7 +48,7 @@ export function isAppendixDue(standing: Standing, sinceBytesMin: number): boolea
   return unreadOf(standing).bytes >= sinceBytesMin && hasLargeRecords(standing);
 }
 
-/** The pauses of an appendix that is being extended, in terms of its work. */
+/** Pause time per unit of work while the appendix is being extended. */
 export function appendixPauseFactor(standing: Standing): number {
   const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = standing.options;
   const isBehind = unreadOf(standing).bytes >= 2 * appendixSinceBytesMin;
@@ -70,7 +70,7 @@ export function isDueBeforeStop(standing: Standing, keys: number): boolean {
   return unreadOf(standing).bytes >= Math.max(stopSinceBytesMin, worthwhileBytes);
 }
 
-/** Deletions put hardly anything, but a start would load their keys only to forget them again. */
+/** Deletions store few bytes, but a start would load their keys only to drop them again. */
 function hasLongNotes({ notesBytes, checkpointBytes }: Standing): boolean {
   return notesBytes >= Math.max(limits.notesBytesMin, checkpointBytes * limits.notesShareMax);
 }

@@ -142,7 +142,7 @@ function writeGeneration(into: PayloadWriter, generation: Generation): void {
   }
 }
 
-/** `countAndEnd` of a life that goes on. */
+/** `countAndEnd` of a life that has one revision and has not ended. */
 const ONE_REVISION = 2;
 
 function readGenerations(from: PayloadReader, count: number): Generation[] {

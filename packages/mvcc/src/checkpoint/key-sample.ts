@@ -7,7 +7,7 @@ export class KeySample {
   #newestKey: string | undefined;
   #newestMain = -1;
 
-  /** @param reading makes the key that is being read, for who asks */
+  /** @param reading builds the key that is being read, on demand */
   constructor(reading: { readonly key: string }) {
     this.#reading = reading;
   }

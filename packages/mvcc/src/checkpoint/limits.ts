@@ -21,20 +21,29 @@ export const limits = {
    * Source: an estimated second from the disk, where SQLite has them in scattered pages.
    */
   appendixSinceBytesMin: 32 * 1024 ** 2,
-  /** Their mean size at least. Source: an estimate; a start reads smaller ones about as quickly. */
+  /**
+   * Minimum mean size of those records.
+   * Source: an estimate; a start reads smaller ones about as quickly.
+   */
   appendixRecordBytesMin: 1_000,
-  /** The size of an appendix, in terms of its checkpoint, from which on both are written anew. */
+  /** Checkpoint and appendix are rewritten once the appendix is this share of the checkpoint. */
   appendixShareMax: 1 / 4,
-  /** The same before an orderly stop, by `keyBytes`. Source: a start took some 100 ns a byte of it. */
+  /**
+   * The same before an orderly stop, with the checkpoint's size estimated from `keyBytes`.
+   * Source: a start took some 100 ns per byte of appendix.
+   */
   stopAppendixShareMax: 1 / 4,
   /**
    * The checkpoint is rewritten when its notes reach this share of its size. Source: an estimate;
    * the notes then cover a fifth of its keys, and take a start as long as all of its keys do.
    */
   notesShareMax: 1 / 2,
-  /** Notes of fewer bytes never cause one. Source: an estimated tenth of a second of a start. */
+  /** Notes smaller than this never trigger a checkpoint. Source: an estimated 0.1 s of a start. */
   notesBytesMin: 1024 ** 2,
-  /** Frames of heads that wait for it in memory. Source: those of some 100 MB of objects of 2 kB. */
+  /**
+   * Frames of heads that wait in memory for the appendix.
+   * Source: the heads of some 100 MB of 2 kB objects.
+   */
   settledFramesMax: 16,
   /**
    * A commit with more small records than this adds no heads to the appendix. Source: an estimated
@@ -50,19 +59,22 @@ export const limits = {
   appendixBehindPauseFactor: 1 / 4,
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
-  /** What writing one takes when nothing else is done. Source: as above. */
+  /** Time to write one byte of a checkpoint when nothing else runs. Source: as above. */
   msOfByte: 25e-6,
-  /** The longest that an orderly stop waits for one. Source: Docker gives it 10 s in all, others 30. */
+  /**
+   * How long an orderly stop waits for a checkpoint at most.
+   * Source: Docker allows the whole stop 10 s, others 30 s.
+   */
   stopMsMax: 8_000,
-  /** How often it is looked whether one is due. */
+  /** How often to check whether a checkpoint is due. */
   lookIntervalMs: 1_000,
   /** Keys that one synchronous stretch of writing looks at: some 2 ms. */
   sliceKeys: 4_000,
-  /** It also ends at this many bytes, as long keys or histories give. A key is never split. */
+  /** A stretch also ends at this many bytes (long keys or histories). A key is never split. */
   sliceBytes: 128 * 1024,
-  /** The length of a stretch in blocks of sizes, of up to 4,096 records each. */
+  /** Blocks of record sizes written in one stretch; each holds up to 4,096 records. */
   sliceSizeBlocks: 4,
-  /** Pauses are so many times as long as the work before them: one is never in a hurry. */
+  /** Pause time per unit of work: a checkpoint is never urgent. */
   pauseFactor: 9,
   /**
    * How many compactions may begin while a checkpoint is due. The next compaction waits for the
@@ -77,7 +89,7 @@ export const limits = {
   viewBatches: 32,
   /** Payload of a frame, which one write brings to the file. */
   frameBytes: 256 * 1024,
-  /** Written bytes after which the file is synced: the log's own syncs wait for no more. */
+  /** The file is synced after this many bytes, so the log's own syncs never wait for more. */
   syncBytes: 4 * 1024 ** 2,
   /** Bytes that a start reads at once. */
   readBytes: 4 * 1024 ** 2,

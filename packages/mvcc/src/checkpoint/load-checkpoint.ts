@@ -17,7 +17,7 @@ import { PayloadReader } from "./payload.js";
 export interface LoadedCheckpoint {
   readonly header: CheckpointHeader;
   readonly index: TreeIndex;
-  /** To look up in the engine, whether the checkpoint is its own. */
+  /** Sample keys to look up in the engine, to verify that the checkpoint belongs to it. */
   readonly someKeys: readonly string[];
   /** The engine's revision when the file was finished; 0 if the file does not say. */
   readonly engineRevision: number;
@@ -33,7 +33,7 @@ export interface LoadedCheckpoint {
 export interface LoadedAppendix {
   /** Without a gap; the first may begin before the checkpoint's revision. */
   readonly frames: readonly AppendixFrame[];
-  /** Where the last one ends in the file, and its last revision; else those of the checkpoint. */
+  /** The last frame's end in the file and its last revision; the checkpoint's if there is none. */
   readonly position: number;
   readonly revision: number;
 }

@@ -79,7 +79,7 @@ export class ExpiryQueue {
   }
 }
 
-/** An entry that the lease doesn't know of any more was overtaken by an earlier one. */
+/** An entry that no longer matches `lease.queuedMs` was superseded by one with an earlier time. */
 function isLive(timeMs: number, lease: Lease): boolean {
   return !lease.isRevoked && lease.queuedMs === timeMs;
 }

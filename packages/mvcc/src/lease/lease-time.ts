@@ -2,7 +2,7 @@ import type { Clock } from "@kvorum/base";
 
 /** Ask for the time more often than this, or it counts as a pause. */
 const PAUSE_MS = 1_000;
-/** What counts of a pause: the process may have run for some of it. */
+/** How much of a pause counts as elapsed time: the process may have run for part of it. */
 const COUNTED_MS = 500;
 
 /**

@@ -87,7 +87,7 @@ export class LeasedKeys {
   }
 }
 
-/** The id and a zero, so that a one in its place ends the lease's keys. */
+/** The lease id and a zero byte. Replacing the zero with 1 gives the end of the lease's range. */
 const HEAD_LENGTH = 9;
 
 function headOf(lease: LeaseId): string {

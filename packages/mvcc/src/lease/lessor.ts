@@ -21,7 +21,7 @@ export interface LessorOptions {
   readonly checkpointIntervalMs?: number | undefined;
   /** Whether checkpoints are written to the store: from cluster version 3.6 on. */
   readonly persistsCheckpoints?: () => boolean;
-  /** What the lessor counted whose place this one takes, to count on. */
+  /** The counters of the lessor that this one replaces, so that counting continues. */
   readonly counters?: Omit<LessorCounters, "leases"> | undefined;
 }
 
@@ -202,7 +202,7 @@ export class Lessor implements LeaseAttachments {
     return this.#keys.of(id);
   }
 
-  /** The first and the last of these, at the cost of one; undefined without any. */
+  /** The lease's first and last key, at the cost of one; undefined if it has no keys. */
   spanOf(id: LeaseId): KeySpan | undefined {
     return this.#keys.spanOf(id);
   }

@@ -12,7 +12,7 @@ export const leaseLimits = {
   checkpointsPerProposalMax: 1_000,
   /** A heap is cleared of dead entries when they are this many and half of all. Own figure. */
   deadEntriesMin: 1_000,
-  /** Keys of a lease that are strings at once while all of them are visited, in bytes. Own figure. */
+  /** Bytes of a lease's keys held as strings at one time while iterating over them. Own figure. */
   visitedKeyBytesMax: 256 * 1024,
   /** Leases that a load decodes between two pauses: some tens of milliseconds. Own figure. */
   loadedPerTurnMax: 10_000,

@@ -5,7 +5,7 @@ import type { KeyRange, KeyTree } from "./key-tree.js";
 export interface CountRequest {
   readonly range: KeyRange;
   readonly at: number;
-  /** It ends with the leaf in which it has looked at so many keys. */
+  /** Counting stops at the end of the leaf in which this many keys have been examined. */
   readonly keysMax: number;
 }
 

@@ -167,7 +167,7 @@ export class EntryTable {
     return true;
   }
 
-  /** What `find` returns. Mostly no row is read for it: these lie in no order. */
+  /** The result of `find`, usually without reading a row: rows are scattered in memory. */
   exists(handle: number, at: number): boolean {
     if (handle >= 0) return handle <= at;
     return (this.isRow(handle) && this.#newestOfRows <= at) || this.find(handle, at, this.#found);

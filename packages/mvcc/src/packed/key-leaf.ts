@@ -17,9 +17,11 @@ export class KeyLeaf {
   /** The leaf that begins at `high`. */
   next: KeyLeaf | undefined = undefined;
   count = 0;
-  /** Kept for who counts, until a key comes or goes. */
+  /** The cached count of keys, valid until a key is added or removed. */
   census: Census | undefined = undefined;
-  /** Set by who will look for some of its keys again. Whichever leaf takes keys over takes this, too. */
+  /**
+   * Set by a caller that will revisit some of its keys. A leaf that takes over keys inherits it.
+   */
   isMarked = false;
   readonly #values: Float64Array;
   /** One more than there are keys. */

@@ -67,5 +67,8 @@ export class TreeFiller {
 const FILLED_KEYS = LEAF_KEYS_MAX * ASCENDING_FILL;
 /** A leaf of long keys ends sooner, since they are held whole until then. */
 const FILLED_BYTES_MAX = 256 * 1024;
-/** Each leaf keeps keys as strings for its bounds: a start must not need more of them than the member had. */
+/**
+ * Each leaf holds its bounds as strings, and a start must not need more of those than the running
+ * member had.
+ */
 const FILLED_KEYS_MIN = 8;

@@ -36,7 +36,7 @@ export class HpackDecoder {
     this.#listBytesMax = options.listBytesMax;
   }
 
-  /** Two blocks with the same bytes mean the same if this was the same before and after the first. */
+  /** Identical blocks decode alike if the version has not changed since before the first. */
   get tableVersion(): number {
     return this.#table.version;
   }
