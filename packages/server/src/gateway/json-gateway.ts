@@ -45,7 +45,9 @@ export class JsonGateway {
   /** A separate queue: streams never wait for room, and would leave none for the reads. */
   readonly #longLines: LongJson;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
-  /** How many of them last. */
+  /** Those with a complete request that end by themselves, even if they still wait for a turn. */
+  readonly #awaited = new WeakSet<object>();
+  /** How many of the calls last. */
   #lasting = 0;
   #onDrained: (() => void) | undefined;
   #isDraining = false;
@@ -81,7 +83,9 @@ export class JsonGateway {
   drain(): Promise<void> {
     this.#isDraining = true;
     const { code, message } = refusalOf(apiError("stopped"));
-    for (const call of [...this.#calls]) if (!call.callEnd.hasBegun) call.fail(code, message);
+    for (const call of [...this.#calls]) {
+      if (!call.callEnd.hasBegun && !this.#awaited.has(call)) call.fail(code, message);
+    }
     if (this.#calls.size === 0) return Promise.resolve();
     return new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -142,6 +146,7 @@ export class JsonGateway {
       },
       onEnd: () => {
         bodyTimer.clear();
+        if (!isLasting(route)) this.#awaited.add(call);
         // Of many that came at once, some may have lost their client by the time their turn comes.
         void this.#turns.run(call, begin);
       },

@@ -1,6 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { WorkTurns } from "../work-turns.js";
 import {
   ask,
   begin,
@@ -223,4 +224,15 @@ describe("a unary call", () => {
     expect((await waiting).status).toBe(200);
     await drained;
   });
+});
+
+it("answers at a drain the complete requests that wait for their turn", async () => {
+  const gateway = await serve({ [RANGE]: { unary: echoes } });
+  const spy = vi.spyOn(WorkTurns.prototype, "run");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementationOnce((_call, work) => {
+    void gateway.drain();
+    return work();
+  });
+  expect((await ask("/v3/kv/range", "{}")).status).toBe(200);
 });

@@ -1,10 +1,11 @@
 import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer } from "@kvorum/grpc";
 import { afterEach, describe, expect, it } from "vitest";
-import type { Pages } from "../http/page.js";
+import type { PageResponse, Pages } from "../http/page.js";
 import { createSocketHttp } from "../http/socket-http.js";
 import { serverLimits } from "../limits.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
@@ -79,7 +80,7 @@ describe("a port for clients", () => {
     listener.serve({ grpc: undefined, http: (_request, response) => response.end("pages") });
     const kept = converse(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
     await new Promise((resolve) => kept.socket.once("data", resolve));
-    listener.stopAccepting();
+    await listener.drain();
     const answer = await kept.answer;
     expect(answer).toContain("Connection: keep-alive");
     // Where idle connections end by themselves, the server announces when.
@@ -226,9 +227,21 @@ describe("HTTP/2 on a port for clients", () => {
     ends.push(() => session.destroy());
     await new Promise((resolve) => session.once("remoteSettings", resolve));
     const closed = new Promise((resolve) => session.once("close", resolve));
-    listener.stopAccepting();
+    await listener.drain();
     await closed;
     expect(session.closed).toBe(true);
+  });
+
+  it("is not drained while a page is still to be answered", async () => {
+    const { listener, port } = await listenerOf(testTls());
+    const asked: PageResponse[] = [];
+    listener.serve({ grpc: undefined, http: (_request, response) => void asked.push(response) });
+    const answer = ask(`https://127.0.0.1:${port}`, { ":path": "/" });
+    await expect.poll(() => asked.length).toBe(1);
+    const drained = listener.drain().then(() => "drained");
+    expect(await Promise.race([drained, delay(20, "open")])).toBe("open");
+    asked[0]!.end("late");
+    expect([(await answer).body, await drained]).toEqual(["late", "drained"]);
   });
 });
 

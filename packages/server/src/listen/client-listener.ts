@@ -1,9 +1,10 @@
-import type { RequestListener, Server, ServerResponse } from "node:http";
+import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket, type Server as TlsServer } from "node:tls";
 import type { Clock } from "@kvorum/base";
 import { GrpcServer, type Http2Handler, sniffProtocol } from "@kvorum/grpc";
 import { createHttp2Pages } from "../http/http2-pages.js";
+import { OpenResponses } from "../http/open-responses.js";
 import type { Pages } from "../http/page.js";
 import { createSocketHttp } from "../http/socket-http.js";
 import { serverLimits } from "../limits.js";
@@ -34,8 +35,7 @@ export class ClientListener {
   readonly #handshakes: TlsServer | undefined;
   readonly #turns: AcceptTurns;
   #http: Server | undefined;
-  /** HTTP/1.1 responses that the system has not taken completely. */
-  readonly #responses = new Set<ServerResponse>();
+  #responses: OpenResponses | undefined;
   #grpc: GrpcServer | undefined;
   #http2Pages: Http2Handler | undefined;
   /** Serves HTTP/2 where no gRPC is served. */
@@ -68,7 +68,7 @@ export class ClientListener {
   serve(servers: ClientServers): void {
     this.#grpc = servers.grpc;
     if (servers.http !== undefined) {
-      this.#http = createSocketHttp(this.#tracked(servers.http), {
+      this.#http = createSocketHttp(servers.http, {
         headersTimeout: serverLimits.requestHeadTimeoutMs,
         maxHeaderSize: serverLimits.requestHeadBytesMax,
         // Clients reuse idle connections and would find them closed; etcd never closes them.
@@ -76,6 +76,7 @@ export class ClientListener {
         // A watch's request goes on for as long as its client likes. The gateway bounds the others.
         requestTimeout: 0,
       });
+      this.#responses = new OpenResponses(this.#http);
       this.#http2Pages = createHttp2Pages(servers.http, this.#clock);
       if (servers.grpc === undefined) this.#pagesOnly = createPagesServer(this.#clock);
     }
@@ -83,39 +84,21 @@ export class ClientListener {
     this.#port.serve((socket) => this.#hand(socket), closeIdle);
   }
 
-  /** Accepts no more; idle connections for pages end. Those for gRPC are its server's to drain. */
-  stopAccepting(): void {
+  /**
+   * Accepts no more, and closes the connections for pages as their responses end; resolves after
+   * the last. Connections for gRPC are its server's to drain.
+   */
+  async drain(): Promise<void> {
     this.#port.stopAccepting();
-    // Node counts a connection as idle once its response has ended, sent or not.
-    if (this.#unsent().length === 0) this.#http?.close();
-    void this.#pagesOnly?.drain();
-  }
-
-  /** Resolves when the complete HTTP/1.1 responses are sent, or their connections closed. */
-  async sent(): Promise<void> {
-    const closed = (response: ServerResponse) =>
-      new Promise((resolve) => response.once("close", resolve));
-    await Promise.all(this.#unsent().map(closed));
+    this.#http?.close();
+    await Promise.all([this.#responses?.drain(), this.#pagesOnly?.drain()]);
   }
 
   /** Ends every connection now. */
   close(): void {
-    this.stopAccepting();
-    this.#http?.close();
+    void this.drain();
     this.#pagesOnly?.close();
     this.#port.close();
-  }
-
-  #tracked(handle: RequestListener): RequestListener {
-    return (request, response) => {
-      this.#responses.add(response);
-      response.once("close", () => this.#responses.delete(response));
-      handle(request, response);
-    };
-  }
-
-  #unsent(): ServerResponse[] {
-    return [...this.#responses].filter(({ writableEnded }) => writableEnded);
   }
 
   #hand(socket: Socket): void {

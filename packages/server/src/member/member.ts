@@ -171,9 +171,12 @@ export class Member {
     this.#log.opened(parts);
   }
 
-  /** Graceful: what is under way is answered or fails with "server stopped"; idempotent. */
-  stop(): Promise<void> {
-    this.#stopping ??= this.#stop();
+  /**
+   * Graceful: what is under way is answered or fails with "server stopped"; idempotent.
+   * @param drained the member stays open until then, for requests that its host serves
+   */
+  stop(drained?: Promise<unknown>): Promise<void> {
+    this.#stopping ??= this.#stop(drained);
     return this.#stopping;
   }
 
@@ -237,7 +240,7 @@ export class Member {
     this.consensus.refuse();
   }
 
-  async #stop(): Promise<void> {
+  async #stop(drained: Promise<unknown> | undefined): Promise<void> {
     const { publisher, versions, changes, downgrades } = this.#membership;
     this.#log.closing();
     this.#reminder?.clear();
@@ -249,7 +252,7 @@ export class Member {
     this.#duties.stop();
     this.maintenance.stop();
     this.#openStreams.stop();
-    await Promise.all([this.grpc.drain(), this.gateway.drain()]);
+    await Promise.all([this.grpc.drain(), this.gateway.drain(), drained]);
     this.#passwords.close();
     this.#leases.stop();
     await this.#transfer.handOver();

@@ -167,7 +167,7 @@ function running(
       .filter(({ serves }) => serves.startsWith("grpc"))
       .map(({ listener }) => listener.address),
     async stop() {
-      for (const { listener } of listening) listener.stopAccepting();
+      const pagesDrained = Promise.all(listening.map(({ listener }) => listener.drain()));
       const closeClients = () => {
         for (const { listener } of listening) listener.close();
       };
@@ -178,8 +178,7 @@ function running(
       try {
         v2?.stop();
         ui?.stop();
-        await member.stop();
-        await Promise.all(listening.map(({ listener }) => listener.sent()));
+        await member.stop(pagesDrained);
       } finally {
         for (const timer of timers) timer.clear();
         close();

@@ -2,8 +2,9 @@ import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "../embed.js";
+import { Fairness } from "../v2/fairness.js";
 
 test("a member that stops sends the rest of a JSON answer first", async () => {
   const node = await startEmbedded({ backend: "memory" });
@@ -20,4 +21,18 @@ test("a member that stops sends the rest of a JSON answer first", async () => {
   await Promise.race([stopped, delay(200)]);
   expect(await json(unread)).toMatchObject({ count: "14" });
   await stopped;
+});
+
+test("a member that stops answers the v2 change that it has begun", async () => {
+  const node = await startEmbedded({ backend: "memory", flags: { "enable-v2": "true" } });
+  onTestFinished(() => node.stop());
+  const { added } = Fairness.prototype;
+  const spy = vi.spyOn(Fairness.prototype, "added");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementationOnce(function (this: Fairness, ...given) {
+    queueMicrotask(() => void node.stop());
+    return added.apply(this, given);
+  });
+  const put = await fetch(`http://${node.endpoints[0]}/v2/keys/k?value=v`, { method: "PUT" });
+  expect(put.status).toBe(201);
 });
