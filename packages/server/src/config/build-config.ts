@@ -150,7 +150,9 @@ function storeParts(values: FlagValues) {
 
 function serviceParts(values: FlagValues) {
   const cost = values.number("bcrypt-cost");
-  const listIfGiven = (name: FlagName) => (values.differs(name) ? values.list(name) : undefined);
+  // An empty list allows everything.
+  const listIfGiven = (name: FlagName) =>
+    values.differs(name) ? values.list(name) : values.isGiven(name) ? ["*"] : undefined;
   const costFits = cost >= configLimits.bcryptCostMin && cost <= configLimits.bcryptCostMax;
   return {
     clientTls: {

@@ -51,6 +51,10 @@ test("progress notifications are at least 100 ms apart, as in etcd", () => {
 });
 
 test.each([{ flags: "--cors= --host-whitelist=" }, { file: 'cors: ""\nhost-whitelist: ""' }])(
-  "an empty list, as templates leave it, does not allow every site: %j",
-  (given) => expect(parse(given).config.http).toEqual(parse({}).config.http),
+  "an empty list allows every site, as in the release, with a warning: %j",
+  (given) => {
+    const { config, fields } = parse(given);
+    expect(config.http).toMatchObject({ corsOrigins: ["*"], hostWhitelist: ["*"] });
+    expect(fields).toMatchObject([{ flag: "cors" }, { flag: "host-whitelist" }]);
+  },
 );

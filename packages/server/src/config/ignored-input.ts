@@ -52,6 +52,11 @@ function replacedValues(values: FlagValues): Notice[] {
   const { bcryptCostMin, bcryptCostMax, bcryptCostDefault, watchProgressNotifyMsMin } =
     configLimits;
   const notices: Notice[] = [];
+  for (const flag of ["cors", "host-whitelist"] as const) {
+    if (!values.isGiven(flag) || values.differs(flag)) continue;
+    const remedy = "leave the flag out to keep the pages of other sites away";
+    notices.push(ignoredInput("an empty list allows everything, like *", { flag, remedy }));
+  }
   const cost = values.number("bcrypt-cost");
   if (cost < bcryptCostMin || cost > bcryptCostMax) {
     notices.push(
