@@ -43,8 +43,8 @@ export function readEnvironment(
   return values;
 }
 
-/** Variables that stand for no global flag: `watch` reads two, and API chose etcdctl's version. */
-const OTHER_NAMES = ["api", "watch-key", "watch-range-end"];
+/** Variables that stand for no global flag: API chose etcdctl's version, and verbs read the rest. */
+const OTHER_NAMES = ["api", "cluster", "watch-key", "watch-range-end"];
 
 /** A sentence for each variable that has no effect. Values are left out: they may be passwords. */
 export function ignoredVariables(

@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { goDuration } from "@kvorum/base";
+import { goDuration, parseGoBool } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
 import { CtlError, errorText, failure } from "../cli/ctl-error.js";
@@ -16,7 +16,7 @@ const health = ctlVerb({
   flags: clusterFlag,
   argsUsed: 0,
   async run(context, { flags }) {
-    const endpoints = await clusterEndpoints(context, flags);
+    const endpoints = await askedEndpoints(context, flags);
     const list = await Promise.all(endpoints.map((endpoint) => healthOf(context, endpoint)));
     context.display.show("endpointHealth", list);
     if (list.some((one) => one.error !== "")) throw new CtlError("error", "unhealthy cluster");
@@ -72,7 +72,7 @@ The items in the lists are endpoint, ID, version, storage version, db size, in u
   async run(context, { flags }) {
     const list: EndpointStatus[] = [];
     let failed: unknown;
-    for (const endpoint of await clusterEndpoints(context, flags)) {
+    for (const endpoint of await askedEndpoints(context, flags)) {
       const { maintenance } = await context.client([endpoint]);
       try {
         const response = await maintenance.status({ timeoutMs: context.timeoutMs });
@@ -102,7 +102,7 @@ const hashKv = ctlVerb({
   async run(context, { flags }) {
     const list: EndpointHash[] = [];
     let failed: unknown;
-    for (const endpoint of await clusterEndpoints(context, flags)) {
+    for (const endpoint of await askedEndpoints(context, flags)) {
       const { maintenance } = await context.client([endpoint]);
       try {
         const response = await maintenance.hashKv(flags.rev, { timeoutMs: context.timeoutMs });
@@ -124,3 +124,10 @@ export const endpoint: Group<CtlContext> = {
   summary: "Endpoint related commands",
   verbs: [health, status, hashKv],
 };
+
+/** For etcdctl --cluster is a flag of this whole group, and so it has a variable. */
+function askedEndpoints(context: CtlContext, flags: { readonly cluster: boolean }) {
+  const { ETCDCTL_CLUSTER, KVORUMCTL_CLUSTER } = context.io.env;
+  const cluster = flags.cluster || parseGoBool(ETCDCTL_CLUSTER || KVORUMCTL_CLUSTER || "") === true;
+  return clusterEndpoints(context, { cluster });
+}

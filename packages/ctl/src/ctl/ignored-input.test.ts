@@ -47,3 +47,10 @@ test("an empty new password is refused, since it would lock the user out", async
   const ran = await ctl("user passwd c --interactive=false", { stdin: "\n" });
   expect(ran).toMatchObject({ code: 128, err: "Error: empty password\n" });
 });
+
+test("the verbs of endpoint take --cluster from its variable, as in etcdctl", async () => {
+  const { out } = await ctl("endpoint hashkv --cluster");
+  expect(out).not.toBe((await ctl("endpoint hashkv")).out);
+  const env = { ETCDCTL_CLUSTER: "true" };
+  expect(await ctl("endpoint hashkv", { env })).toMatchObject({ out, err: "" });
+});
