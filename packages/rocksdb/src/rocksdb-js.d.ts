@@ -80,9 +80,10 @@ declare module "@harperfast/rocksdb-js" {
     getDBIntProperty(name: string): number | undefined;
     /** The same for a text. */
     getDBProperty(name: string): string | undefined;
-    /** The last error of the database's threads, also when it is over. */
+    /** Closes every handle of the path, even after a failed write, and deletes the directory. */
     destroy(): void;
     isOpen(): boolean;
+    /** The last error of the database's threads, also when it is over. */
     getLastError(): { readonly writesDisabled: boolean } | null;
     setLastError(error: null): void;
     /** @throws as long as the reason of the error is there */
