@@ -222,21 +222,31 @@ export class CatchUp {
     let previous: HubStream | undefined;
     for (const watcher of watchers) {
       const { stream } = watcher;
-      const isWithin = slice.from <= watcher.next && watcher.next < slice.next;
-      if (watcher.state !== "lagging" || !isWithin || !stream.canCatchUp) continue;
-      if (watcher.next < source.compactRevision) continue;
-      // What one stream was given may crowd the connection of the next.
+      // What one stream was given may crowd the connection of the next, or even end it.
       if (stream !== previous) previous?.flush();
       previous = stream;
-      const portion = reader.portion(watcher.kind, watcher.next, stream.isCrowded);
-      if (portion === undefined) continue;
-      stream.advance(watcher, portion.batch, portion.next);
-      streams.add(stream);
+      while (this.#advance(watcher, reader)) {
+        streams.add(stream);
+        // Short responses bound what a stream holds, not what it gets: writes would outrun it.
+        if (!stream.isCrowded) break;
+        stream.flush();
+      }
     }
     for (const stream of streams) {
       stream.flush();
       if (this.#ready.delete(stream)) this.#ready.add(stream);
     }
+  }
+
+  /** @returns whether the watcher was given a portion of the reader's slice */
+  #advance(watcher: Watcher, reader: SliceReader): boolean {
+    const { stream, kind, next } = watcher;
+    const isWithin = reader.slice.from <= next && next < reader.slice.next;
+    if (watcher.state !== "lagging" || !isWithin || !stream.canCatchUp) return false;
+    if (next < this.#core.source.compactRevision) return false;
+    const portion = reader.portion(kind, next, stream.isCrowded);
+    if (portion !== undefined) stream.advance(watcher, portion.batch, portion.next);
+    return portion !== undefined;
   }
 }
 

@@ -45,3 +45,21 @@ test("once a connection is crowded, its other streams get short responses", asyn
     expect(revisions).toEqual(Array.from({ length: 200 }, (_, i) => 2 + i));
   }
 });
+
+test("on a crowded connection a stream that takes its responses gets many in a turn", () => {
+  const harness = harnessWith(200, ({ store }) => store.put("k", "v".repeat(4_000)));
+  const output = Object.assign(new FakeOutput(), { isCrowded: true });
+  harness.open(output).create(createRequest("k", { startRevision: 2 }));
+  harness.clock.runSoon();
+  expect(eventsOf(output)).toHaveLength(200);
+});
+
+test("a stream that ends with the write to another one is served no more", async () => {
+  const harness = harnessWith(3, ({ store }) => store.put("k", "v"));
+  const outputs = [new FakeOutput(), new FakeOutput()];
+  const streams = outputs.map((output) => harness.open(output));
+  for (const stream of streams) stream.create(createRequest("k", { startRevision: 2 }));
+  outputs[0]!.onResponse = () => streams[1]!.close();
+  await harness.settle();
+  expect(harness.hub.counters).toMatchObject({ slowWatchers: 0, pendingEvents: 0 });
+});
