@@ -124,3 +124,20 @@ test("a client's short work does not take turns with longer work piece by piece"
   expect(order).toHaveLength(40);
   expect(order.lastIndexOf("quick")).toBeLessThan(30);
 });
+
+test("among clients with short work a newcomer waits for about one piece of each", async () => {
+  const { clock, reads } = serve(0);
+  const order: string[] = [];
+  const add = (call: ReturnType<typeof caller>, name: string) =>
+    reads.runShortFirst(call, () => {
+      order.push(name);
+      clock.stall(0.25);
+    });
+  for (const busy of Array.from({ length: 20 }, () => caller())) {
+    for (let i = 0; i < 30; i++) void add(busy, "busy");
+  }
+  void add(caller(), "new");
+  const before = order.length;
+  await clock.run(1_000);
+  expect(order.indexOf("new") - before).toBeLessThanOrEqual(2 * 20);
+});

@@ -25,8 +25,10 @@ const UNDER_WAY_MAX = 16;
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
 
-/** A client keeps its turn for this long while its work is short: one stretch of a long read. */
-const SHARE_MS = 3;
+/** The longest that a client keeps its turn for short work: one stretch of a long read. */
+const SHARE_MS_MAX = 3;
+/** The share shrinks by this factor from client to client, until a longer piece of work comes. */
+const SHARE_DECAY = 0.8;
 
 /** Trials get about as much of a turn as the work under way takes, or they would pile up, too. */
 const TRIALS_MS = 50;
@@ -43,6 +45,7 @@ export class WorkTurns {
   readonly #untried: Lines = new FairQueue(({ call }) => call.cancelled);
   #underWay = 0;
   #spentMs = 0;
+  #shareMs = 0;
   #isScheduled = false;
 
   constructor(clock: Clock) {
@@ -146,15 +149,21 @@ export class WorkTurns {
     });
   }
 
-  /** If clients took turns by count, each short read would wait for a longer one of every other. */
+  /**
+   * A client keeps its turn for as long as one piece of work of those before it took. If they took
+   * turns by count, each short read would wait for a longer one of every other client.
+   */
   #beginShare(): void {
-    const endMs = this.#spentMs + SHARE_MS;
+    const startMs = this.#spentMs;
+    const shareMs = this.#shareMs;
     const underWay = this.#underWay;
-    let next = this.#take(this.#untried);
-    while (next !== undefined) {
+    this.#shareMs *= SHARE_DECAY;
+    for (let next = this.#take(this.#untried); next !== undefined; ) {
+      const beforeMs = this.#spentMs;
       next.begin(false);
-      const wasShort = this.#underWay === underWay && this.#spentMs < endMs;
-      if (!wasShort || !this.#mayBegin || next.client.isShort) return;
+      this.#shareMs = Math.min(Math.max(this.#shareMs, this.#spentMs - beforeMs), SHARE_MS_MAX);
+      const hasTime = this.#underWay === underWay && this.#spentMs - startMs < shareMs;
+      if (!hasTime || !this.#mayBegin || next.client.isShort) return;
       next = this.#untried.takeOf(next.client);
     }
   }
