@@ -31,10 +31,16 @@ const paneText = () => page.locator(".pane").innerText();
 const nextFrame = () =>
   page.evaluate("new Promise((go) => requestAnimationFrame(() => setTimeout(go)))");
 
+/** The browser begins to intercept calls a moment after the first route is set, so one is early. */
+async function newTab(): Promise<void> {
+  page = await browser.newPage();
+  await page.route("**/v3/**", (route) => route.fallback());
+}
+
 /** Opens a new tab at a key whose value is "first". */
 async function openAt(key: string): Promise<void> {
   await put(cluster, key, "first");
-  page = await browser.newPage();
+  await newTab();
   await cluster.open(page, `/keys/${key}`);
   await Promise.all([button("Edit").waitFor(), row(key).waitFor()]);
 }
@@ -82,7 +88,7 @@ inBrowser("a delete leaves the draft that was begun meanwhile", async () => {
 
 inBrowser("a delete of a user says that it is under way", async () => {
   await cluster.call("auth/user/add", { name: "ana", password: "a" });
-  page = await browser.newPage();
+  await newTab();
   await cluster.open(page, "/users");
   const release = await hold("auth/user/delete");
   await button("Delete …").click();
