@@ -52,12 +52,12 @@ export class LeasedKeys {
     }
   }
 
-  /** Undefined for a lease without keys. */
-  spanOf(lease: LeaseId): KeySpan | undefined {
-    const range = this.#rangeOf(lease);
-    const [first] = this.#portion(range, 1);
+  /** Of the lease's keys from `from` on; undefined if there are none. */
+  spanOf(lease: LeaseId, from = ""): KeySpan | undefined {
+    const { start, end } = this.#rangeOf(lease);
+    const [first] = this.#portion({ start: start + from, end }, 1);
     if (first === undefined) return undefined;
-    const last = this.#tree.lastBelow(range.end)!;
+    const last = this.#tree.lastBelow(end)!;
     return { first: first.slice(HEAD_LENGTH), last: last.slice(HEAD_LENGTH) };
   }
 

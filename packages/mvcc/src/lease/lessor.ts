@@ -194,17 +194,12 @@ export class Lessor implements LeaseAttachments {
 
   /** The attached keys in byte order, one character a byte; none of an unknown lease. */
   keysOf(id: LeaseId): string[] {
-    return [...this.eachKeyOf(id)];
+    return [...this.#keys.of(id)];
   }
 
-  /** The same, without holding all at once. */
-  eachKeyOf(id: LeaseId): Iterable<string> {
-    return this.#keys.of(id);
-  }
-
-  /** The lease's first and last key, at the cost of one; undefined if it has no keys. */
-  spanOf(id: LeaseId): KeySpan | undefined {
-    return this.#keys.spanOf(id);
+  /** The lease's first key from `from` on, and its last; undefined if there is no such key. */
+  spanOf(id: LeaseId, from?: string): KeySpan | undefined {
+    return this.#keys.spanOf(id, from);
   }
 
   /** All leases, those that expire first first. */

@@ -83,11 +83,10 @@ test("a new store begins at revision 1, and each change moves it", () => {
   expect(auth.revision).toBe(8);
 });
 
-test("a lease's keys are looked at only if a right is missing between its first and last", () => {
+test("of a lease's keys only the first in each granted range is looked at", () => {
   enable();
   apply(grant("reader", "k", "l"), root());
   const lessor = new Lessor({ store: buffered, clock, minTtlSeconds: 1 });
-  const keysOf = vi.spyOn(lessor, "keysOf");
   const refusals = new RequestRefusals(auth, () => lessor);
   const refusalWith = (key: string) => {
     lessor.attach({ key, lease: 1n, previous: 0n });
@@ -95,10 +94,16 @@ test("a lease's keys are looked at only if a right is missing between its first 
   };
   lessor.grant(1n, 60);
   expect(["k", "k\xff"].map(refusalWith)).toEqual([undefined, undefined]);
-  expect(keysOf).not.toHaveBeenCalled();
   expect(refusalWith("l")).toBe("permissionDenied");
   lessor.detach({ key: "l", lease: 1n });
-  expect(["a", "b"].map(refusalWith)).toEqual([undefined, "permissionDenied"]);
+  for (let i = 0; i < 100; i++) refusalWith(`k${i}`);
+  const checks = vi.spyOn(auth, "accessRefusal");
+  expect(refusalWith("a")).toBeUndefined();
+  expect(checks).toHaveBeenCalledTimes(2);
+  for (const key of ["0", "a\0", "b", "j\xff", "l", "z"]) {
+    expect(refusalWith(key), key).toBe("permissionDenied");
+    lessor.detach({ key, lease: 1n });
+  }
 });
 
 test("the records are etcd's, and are read again", async () => {

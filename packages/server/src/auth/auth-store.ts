@@ -129,6 +129,14 @@ export class AuthStore {
     return permissions.allows(access, range.key, range.rangeEnd) ? undefined : "permissionDenied";
   }
 
+  /**
+   * For a key that `accessRefusal` allows a user without the root role: the next key that it
+   * refuses, if there is one.
+   */
+  grantedEnd({ username }: AuthInfo, access: Access, key: Uint8Array): Uint8Array | undefined {
+    return this.#permissionsOf(username, this.#records.user(username)!).endOf(access, key);
+  }
+
   /** Refuses the result of a read for `who` if users or roles changed during the read. */
   staleRefusal(who: AuthInfo): ApiErrorName | undefined {
     const isStale = who.revision !== 0 && who.revision !== this.revision;

@@ -35,6 +35,11 @@ export class RangePermissions {
   allows(access: Access, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     return (access === "read" ? this.#read : this.#write).hold(key, rangeEnd);
   }
+
+  /** Where the granted range around an allowed key ends; undefined if it has no end. */
+  endOf(access: Access, key: Uint8Array): Uint8Array | undefined {
+    return (access === "read" ? this.#read : this.#write).intervalOf(key)!.end;
+  }
 }
 
 /** Whether a role may be granted these keys. Source: etcd's isValidPermissionRange. */
@@ -55,7 +60,7 @@ class GrantedRanges {
   }
 
   hold(key: Uint8Array, rangeEnd: Uint8Array): boolean {
-    const interval = this.#intervalOf(key);
+    const interval = this.intervalOf(key);
     if (interval === undefined) return false;
     if (rangeEnd.length === 0) return true;
     if (isOpenEnd(rangeEnd)) return interval.end === undefined;
@@ -67,7 +72,7 @@ class GrantedRanges {
   }
 
   /** The interval that `key` lies in. */
-  #intervalOf(key: Uint8Array): KeyInterval | undefined {
+  intervalOf(key: Uint8Array): KeyInterval | undefined {
     const intervals = this.#merged;
     let low = 0;
     let high = intervals.length;

@@ -1,5 +1,5 @@
 import type { ApiErrorName, etcdserverpb } from "@kvorum/api";
-import { type LeaseId, latin1ToBytes } from "@kvorum/base";
+import { bytesToLatin1, type LeaseId, latin1ToBytes } from "@kvorum/base";
 import type { Lessor } from "@kvorum/mvcc";
 import type { AuthInfo } from "./auth-info.js";
 import type { AuthStore } from "./auth-store.js";
@@ -55,18 +55,19 @@ export class RequestRefusals {
 
   /**
    * Checks access to all keys of a lease; a missing lease has none. Every put with a lease calls
-   * this, so keys are checked one by one only if the user lacks access to their whole span.
+   * this, so only the first key in each granted range is looked at.
    */
   leaseKeys(who: AuthInfo, access: Access, lease: LeaseId): Refusal {
     if (this.#auth.adminRefusal(who) === undefined) return undefined;
-    const span = lease === 0n ? undefined : this.#lessor().spanOf(lease);
-    if (span === undefined) return undefined;
-    const all = { key: latin1ToBytes(span.first), rangeEnd: latin1ToBytes(`${span.last}\0`) };
-    if (this.#auth.accessRefusal(who, access, all) === undefined) return undefined;
-    for (const key of this.#lessor().eachKeyOf(lease)) {
-      const one = { key: latin1ToBytes(key), rangeEnd: NO_BYTES };
-      const refusal = this.#auth.accessRefusal(who, access, one);
+    let span = lease === 0n ? undefined : this.#lessor().spanOf(lease);
+    while (span !== undefined) {
+      const key = latin1ToBytes(span.first);
+      const refusal = this.#auth.accessRefusal(who, access, { key, rangeEnd: NO_BYTES });
       if (refusal !== undefined) return refusal;
+      const end = this.#auth.grantedEnd(who, access, key);
+      const from = end && bytesToLatin1(end);
+      if (from === undefined || span.last < from) break;
+      span = this.#lessor().spanOf(lease, from);
     }
     return undefined;
   }

@@ -187,7 +187,7 @@ describe("a watch", () => {
 describe("a lease", () => {
   /** A method of the service, over a lease that has this key alone. */
   function methodOver(key: string, name: string, atLeader?: object): Method {
-    const lessor = { spanOf: () => ({ first: key, last: key }), eachKeyOf: () => [key] };
+    const lessor = { spanOf: () => ({ first: key, last: key }) };
     const refusals = new RequestRefusals(opened.auth, () => lessor as never);
     const authority = {
       renew: () => heard.push("renewed"),
