@@ -3,6 +3,8 @@ import type { Cohort, ResponseKind, Watcher } from "./watcher.js";
 /** The cohorts of one stream. Joining and leaving take constant time. */
 export class CohortSet {
   readonly #byKind = new Map<ResponseKind, Cohort[]>();
+  /** Watchers in all of them. */
+  size = 0;
 
   join(watcher: Watcher): void {
     const { kind } = watcher;
@@ -29,6 +31,7 @@ export class CohortSet {
     }
     cohort.recipients = undefined;
     watcher.cohort = cohort;
+    this.size++;
     watcher.slot = cohort.watchers.length;
     cohort.watchers.push(watcher);
     const end = cohort.watchers.length * cohort.idLength;
@@ -40,6 +43,7 @@ export class CohortSet {
   leave(watcher: Watcher): void {
     const { cohort } = watcher;
     if (cohort === undefined) return;
+    this.size--;
     watcher.cohort = undefined;
     cohort.recipients = undefined;
     const last = cohort.watchers.pop()!;
@@ -67,6 +71,7 @@ export class CohortSet {
       }
     }
     this.#byKind.clear();
+    this.size = 0;
     return watchers;
   }
 

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { watchLimits } from "./limits.js";
 import { FakeOutput } from "./testing/fake-output.js";
 import { createRequest } from "./testing/requests.js";
@@ -62,4 +62,20 @@ test("a stream that ends with the write to another one is served no more", async
   outputs[0]!.onResponse = () => streams[1]!.close();
   await harness.settle();
   expect(harness.hub.counters).toMatchObject({ slowWatchers: 0, pendingEvents: 0 });
+});
+
+test("progress requests do not look at every watcher", async () => {
+  const harness = harnessWith(1, ({ store }) => store.put("k", "v"));
+  const far = harness.create("k", { startRevision: 1_000 })!.watchId;
+  for (let i = 0; i < 100; i++) harness.create(`k${i}`);
+  harness.stream.requestProgress();
+  expect(harness.output.take()).toEqual([]);
+  harness.stream.cancel(far);
+  harness.output.take();
+  const { currentRevision } = harness.store;
+  const asked = vi.fn(() => currentRevision);
+  Object.defineProperty(harness.store, "currentRevision", { get: asked });
+  for (let i = 0; i < 100; i++) harness.stream.requestProgress();
+  expect(harness.output.take()).toHaveLength(100);
+  expect(asked.mock.calls.length).toBeLessThan(1_000);
 });

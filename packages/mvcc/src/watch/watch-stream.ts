@@ -45,6 +45,8 @@ export class WatchStream implements HubStream {
   readonly group: object;
   isDirty = false;
   #nextId = 0n;
+  /** No watcher starts later; the one that did may be gone. */
+  #startRevisionMax = 0;
   #isBlocked = false;
   #isClosed = false;
   #awaitsSettling = false;
@@ -106,10 +108,7 @@ export class WatchStream implements HubStream {
     this.flush();
     this.#owesProgress = !this.#queue.isEmpty;
     if (this.#watchers.size === 0 || this.#owesProgress) return;
-    for (const watcher of this.#watchers.values()) {
-      if (!this.#isCurrent(watcher)) return;
-    }
-    this.#respond({ idField: INVALID_ID_FIELD });
+    if (this.#areAllCurrent()) this.#respond({ idField: INVALID_ID_FIELD });
   }
 
   /**
@@ -276,6 +275,7 @@ export class WatchStream implements HubStream {
       quiet: true,
     };
     this.#watchers.set(id, watcher);
+    this.#startRevisionMax = Math.max(this.#startRevisionMax, watcher.startRevision);
     core.counters.watchers++;
     if (watcher.progressNotify) this.#startProgressTimer();
     return watcher;
@@ -321,6 +321,18 @@ export class WatchStream implements HubStream {
     if (this.#queue.extend(watcher, batch)) return;
     if (this.#queue.isEmpty && !this.#isBlocked) this.#core.flushSoon(this);
     this.#queue.push(singleRecipient(watcher), batch);
+  }
+
+  /** Each of thousands of watchers may ask for progress, so this rarely looks at them. */
+  #areAllCurrent(): boolean {
+    if (this.#cohorts.size < this.#watchers.size) return false;
+    const current = this.#core.source.currentRevision;
+    if (this.#startRevisionMax <= current) return true;
+    this.#startRevisionMax = 0;
+    for (const { startRevision } of this.#watchers.values()) {
+      this.#startRevisionMax = Math.max(this.#startRevisionMax, startRevision);
+    }
+    return this.#startRevisionMax <= current;
   }
 
   #isCurrent(watcher: Watcher): boolean {
