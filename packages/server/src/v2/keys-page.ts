@@ -1,6 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
-import { lastingCopy, utf8 } from "@kvorum/base";
+import { type Clock, lastingCopy, utf8 } from "@kvorum/base";
 import { writeApart } from "../http/write-apart.js";
+import { WorkTurns } from "../work-turns.js";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
 import type { V2Event } from "./event.js";
@@ -18,20 +19,24 @@ export interface KeysPageOptions {
   readonly replica: Replica;
   readonly changes: Changes;
   readonly figures: StoreFigures;
+  readonly clock: Clock;
 }
 
 export const KEYS_PATH = "/v2/keys";
+const READS = ["GET", "HEAD"];
 const FORM = /^\s*application\/x-www-form-urlencoded\s*(;|$)/i;
 
 /** Serves /v2/keys: reads from the replica, changes by transactions, watches of the replica. */
 export class KeysPage {
   readonly #options: KeysPageOptions;
+  readonly #turns: WorkTurns;
   /** Ends each watch that is open. */
   readonly #watching = new Set<() => void>();
   #told: { readonly event: V2Event; readonly line: Buffer } | undefined;
 
   constructor(options: KeysPageOptions) {
     this.#options = options;
+    this.#turns = new WorkTurns(options.clock);
   }
 
   stop(): void {
@@ -40,7 +45,7 @@ export class KeysPage {
 
   async serve(exchange: Exchange): Promise<void> {
     if (!admitMethods(exchange, ["HEAD", "GET", "PUT", "POST", "DELETE"])) return;
-    const { access, replica, figures } = this.#options;
+    const { access, replica, changes, figures } = this.#options;
     exchange.response.setHeader("X-Etcd-Cluster-ID", access.clusterId);
     const giveUp = new AbortController();
     if (exchange.method !== "GET") {
@@ -53,7 +58,8 @@ export class KeysPage {
       await replica.loaded();
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
-      else this.#answer(exchange, request, await this.#do(request, giveUp));
+      else if (READS.includes(request.method)) await this.#get(exchange, request);
+      else this.#answer(exchange, request, await changes.make(request, giveUp));
     } catch (error) {
       if (request !== undefined) figures.failed(request);
       refuse(exchange, error);
@@ -69,12 +75,18 @@ export class KeysPage {
     return readKeyRequest({ method, path: key }, form, this.#options.replica.basis.nowMs);
   }
 
-  async #do(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
-    const { replica, changes } = this.#options;
-    const { method, quorum } = request;
-    if (method !== "GET" && method !== "HEAD") return changes.make(request, giveUp);
-    if (method === "GET" && quorum) await replica.confirm(replica.basis.index);
-    return readKey(replica.basis, request);
+  /** Reads take turns: when a shared watch fires, all its clients may list the same directory. */
+  async #get(exchange: Exchange, request: KeyRequest): Promise<void> {
+    const { replica } = this.#options;
+    if (request.method === "GET" && request.quorum) await replica.confirm(replica.basis.index);
+    const call = {
+      peer: exchange.request.socket,
+      get cancelled() {
+        return exchange.response.destroyed;
+      },
+    };
+    const answer = () => this.#answer(exchange, request, readKey(replica.basis, request));
+    await this.#turns.run(call, answer);
   }
 
   #answer(exchange: Exchange, request: KeyRequest, event: V2Event): void {

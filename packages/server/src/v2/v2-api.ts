@@ -46,7 +46,7 @@ export class V2Api {
     const figures = new StoreFigures();
     this.#replica = replica;
     this.#changes = changes;
-    this.#keys = new KeysPage({ access, replica, changes, figures });
+    this.#keys = new KeysPage({ access, replica, changes, figures, clock });
     const store = () =>
       figures.json({ expired: changes.expired, watchers: replica.watchers.count });
     this.#stats = new StatsPage({ access, clock, store });

@@ -58,9 +58,11 @@ export class Watchers {
         const reason = `the requested history has been cleared [${start}/${since}]`;
         throw new V2Error(401, reason, index);
       }
-      const past = this.#history.slice(since - start).filter((event) => wasSeen(event, request));
-      for (const event of stream ? past : past.slice(0, 1)) take(event);
-      if (!stream && past.length > 0) return () => {};
+      for (const event of this.#history.slice(since - start)) {
+        if (!wasSeen(event, request)) continue;
+        take(event);
+        if (!stream) return () => {};
+      }
     }
     const watcher = { ...request, take };
     const others = this.#waiting.get(path) ?? new Set();
