@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
@@ -114,4 +114,11 @@ test("a copy that lacks records is refused", async () => {
   expect(() => copy.finish()).toThrow('the copy of "lease" has 1 records of 2');
   copy.close();
   await source.root.close();
+});
+
+test("a copy that can't read its source opens nothing that would stay open", () => {
+  const source = { file: join(directory, "missing.mdb") } as Environment;
+  const file = join(directory, "unbegun.mdb");
+  expect(() => new StoreCopy(source, file)).toThrow("ENOENT");
+  expect(existsSync(file)).toBe(false);
 });

@@ -44,8 +44,13 @@ export class StoreCopy {
     this.#source = source;
     this.#stepBytes = options.stepBytes ?? LMDB_COPY_STEP_BYTES;
     this.#readAhead = options.readAhead;
-    this.#copy = openUnsyncedEnvironment(path);
     this.#descriptor = openSync(source.file, "r");
+    try {
+      this.#copy = openUnsyncedEnvironment(path);
+    } catch (error) {
+      closeSync(this.#descriptor);
+      throw error;
+    }
   }
 
   /** Bytes of all records copied so far. */
