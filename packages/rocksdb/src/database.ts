@@ -1,4 +1,5 @@
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, realpathSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
@@ -24,6 +25,8 @@ const RETRY_MS = 100;
  * committed is in its log.
  */
 const failed = new Map<string, Database>();
+/** Where each database was when it was opened; a link to it may change later. */
+const realPaths = new WeakMap<Database, string>();
 
 export async function openDatabase(
   { RocksDatabase }: Library,
@@ -47,7 +50,9 @@ export async function openDatabase(
     for (const name of BUCKETS) {
       families.set(name, RocksDatabase.open(directory, { ...options, ...FIXED_OPTIONS, name }));
     }
-    return Object.fromEntries(families) as Database;
+    const database = Object.fromEntries(families) as Database;
+    realPaths.set(database, realpathSync(directory));
+    return database;
   } catch (error) {
     for (const family of families.values()) family.close();
     const message = (error as Error).message;
@@ -72,20 +77,29 @@ export function closeDatabase(
   if (!registryStatus().some(({ path }) => path === directory)) writeMark(directory);
 }
 
-/** A failed database whose files are gone can't recover, and would hold their space for good. */
+/**
+ * A failed database whose directory was removed can't recover, and would hold its space for good.
+ * Only `destroy` closes it, which deletes whatever is at its real path: so nothing may be there.
+ */
 function releaseRemoved(): void {
   for (const [directory, database] of failed) {
-    const isThere = existsSync(directory);
-    if (isThere && readdirSync(directory).length > 0) continue;
+    const path = realPaths.get(database)!;
+    // Without the parent the library fails, and then refuses that path for good.
+    const isThere = namesIn(dirname(path))?.includes(basename(path));
+    if (isThere === undefined || (isThere && namesIn(path)?.length !== 0)) continue;
     failed.delete(directory);
-    try {
-      database.key.destroy();
-    } catch (error) {
-      // The library closes it first, and then fails to make its lock file if the parent is gone.
-      if (!/No such file or directory/.test((error as Error).message)) throw error;
-    }
+    database.key.destroy();
     // It was made anew, for the next store of that name.
-    if (isThere) mkdirSync(directory, { recursive: true });
+    if (isThere) mkdirSync(path, { recursive: true });
+  }
+}
+
+/** Undefined if the directory can't be read; that is no error of the store being opened. */
+function namesIn(directory: string): string[] | undefined {
+  try {
+    return readdirSync(directory);
+  } catch {
+    return undefined;
   }
 }
 

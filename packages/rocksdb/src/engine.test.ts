@@ -6,6 +6,8 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -106,32 +108,33 @@ test.skipIf(missing !== undefined)("a store opens with another compression", asy
   }
 });
 
-test.skipIf(missing !== undefined)("a failed store is let go once it is removed", async () => {
+test.skipIf(missing !== undefined)("a failed store is let go only once it is removed", async () => {
   const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
+  const at = (path: string) => join(parent, path);
   const library = loadLibrary();
-  const [first, next] = [join(parent, "member", "first"), join(parent, "next")];
   const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
-  const isOpenBesideNext = async () => {
-    closeDatabase(library, next, await openDatabase(library, next, options));
-    return library.registryStatus().some(({ path }) => path === first);
+  const open = async (path: string, { fails = false } = {}) => {
+    mkdirSync(at(path), { recursive: true });
+    const database = await openDatabase(library, at(path), options);
+    if (fails) database.key.getLastError = () => ({ writesDisabled: true });
+    closeDatabase(library, at(path), database);
+    return database.key;
   };
-  for (const directory of [first, next]) mkdirSync(directory, { recursive: true });
-  const openAndFail = async () => {
-    const failed = await openDatabase(library, first, options);
-    failed.key.getLastError = () => ({ writesDisabled: true });
-    closeDatabase(library, first, failed);
-    return failed;
-  };
-  const earlier = await openAndFail();
-  expect(await isOpenBesideNext()).toBe(true);
-  rmSync(first, { recursive: true });
-  mkdirSync(first);
-  const failed = await openAndFail();
-  expect(failed === earlier, "the next store of that name").toBe(false);
-  rmSync(join(parent, "member"), { recursive: true });
-  await isOpenBesideNext();
-  expect(failed.key.isOpen()).toBe(false);
+  mkdirSync(at("real"));
+  symlinkSync(at("real"), at("link"));
+  const linked = await open("link/db", { fails: true });
+  unlinkSync(at("link"));
+  await open("other");
+  expect(readdirSync(at("real/db"))).toContain("CURRENT");
+  rmSync(at("real/db"), { recursive: true });
+  await open("other");
+  expect(linked.isOpen()).toBe(false);
+  const first = await open("member/db", { fails: true });
+  rmSync(at("member"), { recursive: true });
+  await open("other");
+  await open("member/db");
+  expect(first.isOpen()).toBe(false);
 });
 
 test.skipIf(missing !== undefined)(
