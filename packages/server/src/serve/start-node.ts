@@ -55,6 +55,11 @@ export interface NodeOptions {
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
 const DRAIN_MAX_MS = 5_000;
 /**
+ * How long of that the member stays open for pages. Then a probe that waits for a lost quorum fails,
+ * in time to be told so.
+ */
+const PAGES_MAX_MS = 1_000;
+/**
  * The same for the other members; a leader still needs them after that, to hand over leadership.
  */
 const PEERS_MAX_MS = 15_000;
@@ -175,10 +180,14 @@ function running(
         nodeClock.after(DRAIN_MAX_MS, closeClients),
         nodeClock.after(PEERS_MAX_MS, close),
       ];
+      const patience = new Promise<void>((over) =>
+        timers.push(nodeClock.after(PAGES_MAX_MS, over)),
+      );
       try {
         v2?.stop();
         ui?.stop();
-        await member.stop(pagesDrained);
+        await member.stop(Promise.race([pagesDrained, patience]));
+        await pagesDrained;
       } finally {
         for (const timer of timers) timer.clear();
         close();

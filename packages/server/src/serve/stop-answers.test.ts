@@ -1,8 +1,10 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
+import { type AddressInfo, createServer } from "node:net";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { ReadIndexQueue } from "../consensus/read-index.js";
 import { startEmbedded } from "../embed.js";
 import { Fairness } from "../v2/fairness.js";
 
@@ -35,4 +37,22 @@ test("a member that stops answers the v2 change that it has begun", async () => 
   });
   const put = await fetch(`http://${node.endpoints[0]}/v2/keys/k?value=v`, { method: "PUT" });
   expect(put.status).toBe(201);
+});
+
+test("a probe that waits for a quorum is told of the stop", async () => {
+  const node = await startEmbedded({ backend: "memory" });
+  onTestFinished(() => node.stop());
+  const url = `http://${node.endpoints[0]}`;
+  const absentVoter = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  onTestFinished(() => void absentVoter.close());
+  await once(absentVoter, "listening");
+  const { port } = absentVoter.address() as AddressInfo;
+  const body = JSON.stringify({ peerURLs: [`http://127.0.0.1:${port}`] });
+  expect((await fetch(`${url}/v3/cluster/member/add`, { method: "POST", body })).status).toBe(200);
+  const waits = vi.spyOn(ReadIndexQueue.prototype, "wait");
+  onTestFinished(() => waits.mockRestore());
+  const probe = fetch(`${url}/readyz`);
+  await expect.poll(() => waits.mock.calls.length).toBeGreaterThan(0);
+  await node.stop();
+  expect(await (await probe).text()).toContain("server stopped");
 });
