@@ -11,6 +11,7 @@ export class SliceCache {
   readonly #clock: Clock;
   /** The one used last at the end. */
   #slices: LogSlice[] = [];
+  readonly #bytes = new WeakMap<LogSlice, number>();
   /** The compaction they know of: a later one takes previous values away. */
   #compactRevision: MainRevision = 0;
   #timer: Timer | undefined;
@@ -38,7 +39,8 @@ export class SliceCache {
   }
 
   add(slice: LogSlice): void {
-    if (this.#slices.push(slice) > watchLimits.slicesMax) this.#slices.shift();
+    this.#slices.push(slice);
+    while (this.#isOverfull) this.#slices.shift();
     this.#wasUsed = true;
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
   }
@@ -47,6 +49,28 @@ export class SliceCache {
     this.#slices = [];
     this.#timer?.clear();
     this.#timer = undefined;
+  }
+
+  get #isOverfull(): boolean {
+    const { length } = this.#slices;
+    if (length <= watchLimits.slicesMax) return false;
+    const bytes = this.#slices.reduce((sum, slice) => sum + this.#bytesOf(slice), 0);
+    return length > watchLimits.shortSlicesMax || bytes > watchLimits.shortSlicesBytesMax;
+  }
+
+  #bytesOf(slice: LogSlice): number {
+    let bytes = this.#bytes.get(slice);
+    if (bytes !== undefined) return bytes;
+    bytes = 0;
+    for (const { events } of slice.revisions) {
+      for (const { event } of events) {
+        // All that makes a deletion long is its old value, which may yet be read.
+        const ofValue = event.type === "put" ? event.kv.length : watchLimits.keptPreviousBytesMax;
+        bytes += ofValue + watchLimits.sliceEventBytes;
+      }
+    }
+    this.#bytes.set(slice, bytes);
+    return bytes;
   }
 
   readonly #expire = (): void => {
