@@ -2,9 +2,10 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
+import nodeTls from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { readMetrics } from "../../packages/client/src/relay/read-metrics.js";
 import { testAuthority, tlsFile } from "../../packages/server/src/tls/testing/test-tls.js";
 
@@ -52,3 +53,18 @@ test.for([
     expect(await visit(host, name)).toMatchObject({ call: refusal, page: refusal });
   },
 );
+
+test("a socket that the server refuses for want of a certificate is closed", async () => {
+  const [cert, key] = ["server.pem", "server.key"].map((name) => readFileSync(tlsFile(name)));
+  const ca = testAuthority();
+  const server = createSecureServer({ cert, key, ca, requestCert: true }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const dials = vi.spyOn(nodeTls, "connect");
+  onTestFinished(() => dials.mockRestore());
+  const endpoints = [`https://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const client = new Client({ endpoints, tls: { ca }, dialTimeoutMs: 300 });
+  await expect(client.kv.get("a")).rejects.toMatchObject({ code: "UNAVAILABLE" });
+  client.close();
+  await expect.poll(() => dials.mock.results[0]?.value.destroyed).toBe(true);
+});

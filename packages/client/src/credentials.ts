@@ -13,7 +13,7 @@ export function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): Ch
   const [ca, key, cert] = [pemOf(tls, "ca"), pemOf(tls, "key"), pemOf(tls, "cert")];
   try {
     const rejectUnauthorized = !skipsVerification(tls);
-    return namingNoAddress(ChannelCredentials.createSsl(ca, key, cert, { rejectUnauthorized }));
+    return withMendedConnector(ChannelCredentials.createSsl(ca, key, cert, { rejectUnauthorized }));
   } catch (cause) {
     const reason = messageOf(cause);
     throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
@@ -29,14 +29,21 @@ function skipsVerification(tls: TlsOptions | undefined): boolean {
 /**
  * grpc-js sends the host as the server's name (SNI), also an IP address. RFC 6066 forbids that, and
  * Node refuses it from 25 on. grpc-js has no option for it, so the name is taken out of its connector.
- * The certificate is still checked against the address.
+ * The certificate is still checked against the address. The connector also closes a failed socket.
  */
-function namingNoAddress(secure: ChannelCredentials): ChannelCredentials {
+function withMendedConnector(secure: ChannelCredentials): ChannelCredentials {
   const create = secure._createSecureConnector.bind(secure);
   secure._createSecureConnector = (...parameters) => {
     const connector = create(...parameters);
     const { connectionOptions } = connector as unknown as GrpcConnector;
     if (isIP(connectionOptions.servername ?? "") !== 0) delete connectionOptions.servername;
+    const connect = connector.connect.bind(connector);
+    connector.connect = async (plain) => {
+      const result = await connect(plain);
+      // TLS 1.3 refuses a client after the handshake, and grpc-js leaves that socket open.
+      result.socket.once("error", () => result.socket.destroy());
+      return result;
+    };
     return connector;
   };
   return secure;
