@@ -2,10 +2,13 @@ import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { setTimeout } from "node:timers/promises";
 import { rootCertificates } from "node:tls";
+import { connectivityState } from "@grpc/grpc-js";
 import { describe, expect, test } from "vitest";
 import type { TlsOptions } from "./client-options.js";
 import { Connections } from "./connections.js";
+import { deadEndpoint } from "./test-support.js";
 
 const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
 const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
@@ -52,4 +55,13 @@ test("a server may send megabytes ahead, of one call and of all", async () => {
     connections.close();
     server.close();
   }
+});
+
+test("a channel that is closed right after its first use does not come back to life", async () => {
+  const connections = new Connections({ endpoints: [await deadEndpoint()] });
+  const channel = connections.pick(undefined).getChannel();
+  channel.getConnectivityState(true);
+  connections.close();
+  await setTimeout(50);
+  expect(channel.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
 });

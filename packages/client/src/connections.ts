@@ -109,8 +109,17 @@ export class Connections {
     this.#isClosed = true;
     for (const connection of this.#connections) {
       clearDialTimer(connection);
-      connection.channel?.close();
+      if (connection.channel !== undefined) this.#closeChannel(connection.channel);
     }
+  }
+
+  /**
+   * grpc-js resolves an IP address in the turn after a channel's first call. A channel that was
+   * closed in between comes back to life, and dials for ever.
+   */
+  #closeChannel(channel: GrpcClient): void {
+    if (stateOf(channel) === READY) channel.close();
+    else this.#clock.soon(() => channel.close());
   }
 
   /**
@@ -128,7 +137,7 @@ export class Connections {
       if (state === READY) connection.dialMs = limits.connectTimeoutMs;
       if (state === READY || state === IDLE) return;
       connection.dialMs = Math.min(2 * connection.dialMs, limits.connectTimeoutMsMax);
-      connection.channel!.close();
+      this.#closeChannel(connection.channel!);
       connection.channel = this.#open(connection.endpoint, { isApart: true });
     });
   }
