@@ -1,5 +1,5 @@
-import { mkdirSync, readdirSync, realpathSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { mkdirSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
@@ -25,8 +25,11 @@ const RETRY_MS = 100;
  * committed is in its log.
  */
 const failed = new Map<string, Database>();
-/** Where each database was when it was opened; a link to it may change later. */
-const realPaths = new WeakMap<Database, string>();
+/** Where each database was when it was opened: links may change, and files be replaced. */
+const places = new WeakMap<
+  Database,
+  { readonly path: string; readonly lock: string | undefined }
+>();
 
 export async function openDatabase(
   { RocksDatabase }: Library,
@@ -36,6 +39,11 @@ export async function openDatabase(
   releaseRemoved();
   const waiting = failed.get(directory);
   if (waiting !== undefined) {
+    // It would write its own files over those of the other store.
+    if (lockIn(directory) !== places.get(waiting)!.lock) {
+      const text = `${directory} was replaced while a store that failed there is still open`;
+      throw new BackendError("LOCKED", `${text}: start this process again`);
+    }
     await recover(waiting.key);
     failed.delete(directory);
     return waiting;
@@ -51,7 +59,7 @@ export async function openDatabase(
       families.set(name, RocksDatabase.open(directory, { ...options, ...FIXED_OPTIONS, name }));
     }
     const database = Object.fromEntries(families) as Database;
-    realPaths.set(database, realpathSync(directory));
+    places.set(database, { path: realpathSync(directory), lock: lockIn(directory) });
     return database;
   } catch (error) {
     for (const family of families.values()) family.close();
@@ -83,7 +91,7 @@ export function closeDatabase(
  */
 function releaseRemoved(): void {
   for (const [directory, database] of failed) {
-    const path = realPaths.get(database)!;
+    const { path } = places.get(database)!;
     // Without the parent the library fails, and then refuses that path for good.
     const isThere = namesIn(dirname(path))?.includes(basename(path));
     if (isThere === undefined || (isThere && namesIn(path)?.length !== 0)) continue;
@@ -92,6 +100,12 @@ function releaseRemoved(): void {
     // It was made anew, for the next store of that name.
     if (isThere) mkdirSync(path, { recursive: true });
   }
+}
+
+/** Identifies a store by its lock file, whose number is not reused while the store is open. */
+function lockIn(directory: string): string | undefined {
+  const found = statSync(join(directory, "LOCK"), { bigint: true, throwIfNoEntry: false });
+  return found && `${found.dev} ${found.ino}`;
 }
 
 /** Undefined if the directory can't be read; that is no error of the store being opened. */

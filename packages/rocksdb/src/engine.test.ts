@@ -5,6 +5,7 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  renameSync,
   rmSync,
   symlinkSync,
   unlinkSync,
@@ -135,6 +136,10 @@ test.skipIf(missing !== undefined)("a failed store is let go only once it is rem
   await open("other");
   await open("member/db");
   expect(first.isOpen()).toBe(false);
+  await open("member/db", { fails: true });
+  renameSync(at("member/db"), at("member/failed"));
+  renameSync(at("other"), at("member/db"));
+  await expect(open("member/db"), "a restored one").rejects.toThrow("start this process again");
 });
 
 test.skipIf(missing !== undefined)(
