@@ -5,7 +5,8 @@ import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { rootCertificates } from "node:tls";
 import { connectivityState } from "@grpc/grpc-js";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Client } from "./client.js";
 import type { TlsOptions } from "./client-options.js";
 import { Connections } from "./connections.js";
 import { deadEndpoint } from "./test-support.js";
@@ -64,4 +65,25 @@ test("a channel that is closed right after its first use does not come back to l
   connections.close();
   await setTimeout(50);
   expect(channel.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
+});
+
+test.each<[string, (client: Client) => Promise<unknown>]>([
+  ["get", ({ kv }) => kv.get("k")],
+  ["getStream", ({ kv }) => kv.getStream("k")[Symbol.asyncIterator]().next()],
+  ["watch", (client) => client.watch("k")[Symbol.asyncIterator]().next()],
+])("%s does not revive a client, whenever that is closed", async (_, begin) => {
+  const endpoints = [await deadEndpoint()];
+  const pick = vi.spyOn(Connections.prototype, "pick");
+  onTestFinished(() => pick.mockRestore());
+  for (let steps = 0; steps < 12; steps++) {
+    const client = new Client({ endpoints });
+    const ended = begin(client).catch(() => {});
+    for (let i = 0; i < steps; i++) await undefined;
+    client.close();
+    await ended;
+  }
+  await setTimeout(50);
+  const channels = pick.mock.results.flatMap(({ type, value }) => (type === "return" ? value : []));
+  const states = channels.map((one) => one.getChannel().getConnectivityState(false));
+  expect(new Set(states)).toEqual(new Set([connectivityState.SHUTDOWN]));
 });

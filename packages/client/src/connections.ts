@@ -109,17 +109,8 @@ export class Connections {
     this.#isClosed = true;
     for (const connection of this.#connections) {
       clearDialTimer(connection);
-      if (connection.channel !== undefined) this.#closeChannel(connection.channel);
+      if (connection.channel !== undefined) closeChannel(connection.channel);
     }
-  }
-
-  /**
-   * grpc-js resolves an IP address in the turn after a channel's first call. A channel that was
-   * closed in between comes back to life, and dials for ever.
-   */
-  #closeChannel(channel: GrpcClient): void {
-    if (stateOf(channel) === READY) channel.close();
-    else this.#clock.soon(() => channel.close());
   }
 
   /**
@@ -137,7 +128,7 @@ export class Connections {
       if (state === READY) connection.dialMs = limits.connectTimeoutMs;
       if (state === READY || state === IDLE) return;
       connection.dialMs = Math.min(2 * connection.dialMs, limits.connectTimeoutMsMax);
-      this.#closeChannel(connection.channel!);
+      closeChannel(connection.channel!);
       connection.channel = this.#open(connection.endpoint, { isApart: true });
     });
   }
@@ -218,4 +209,13 @@ export class Connections {
 function clearDialTimer(connection: Connection): void {
   connection.dialTimer?.clear();
   connection.dialTimer = undefined;
+}
+
+/**
+ * grpc-js resolves an IP address in the turn after a channel's first call, whatever the client's
+ * clock. A channel that was closed in between comes back to life, and dials for ever.
+ */
+function closeChannel(channel: GrpcClient): void {
+  if (stateOf(channel) === READY) channel.close();
+  else nodeClock.soon(() => channel.close());
 }

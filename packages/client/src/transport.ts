@@ -179,6 +179,7 @@ export class Transport {
   ): Promise<ClientReadableStream<Response>> {
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
+    if (this.#isClosed) throw closedError();
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
     // At its only endpoint a call waits for a connection until its deadline, if it has one.
     metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && !this.#hasChoice(call) });
@@ -216,6 +217,7 @@ export class Transport {
     do {
       if (channel !== undefined) this.#connections.goOnBehind(channel);
       channel = await this.#channel(call, "stream");
+      if (this.#isClosed) throw closedError();
     } while (--left > 0 && hasRefused(channel));
     const { path, serialize, deserialize } = method;
     const stream = channel.makeBidiStreamRequest(path, serialize, deserialize, metadata);
@@ -313,6 +315,7 @@ export class Transport {
     { metadata, call }: { readonly metadata: Metadata; readonly call: Call },
   ): Promise<Response> {
     const channel = await this.#channel(call, "call");
+    if (this.#isClosed) throw closedError();
     // The caller may have given up while a token, a connection or another attempt was waited for.
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
     return await new Promise((resolve, reject) => {
