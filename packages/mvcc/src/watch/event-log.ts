@@ -17,6 +17,13 @@ export class LoggedEvent {
     this.event = event;
   }
 
+  /** Its record, and the wire bytes that it keeps. */
+  get heldBytes(): number {
+    const kept = this.#withPrevious;
+    const withPrevious = kept instanceof WeakRef || kept === this.#plain ? 0 : (kept?.length ?? 0);
+    return kvBytesOf(this.event) + (this.#plain?.length ?? 0) + withPrevious;
+  }
+
   /** The element of `WatchResponse.events` without prev_kv. */
   plain(): Uint8Array {
     this.#plain ??= encodeEventField(this.event, undefined);

@@ -62,11 +62,13 @@ export const watchLimits = {
   keptPreviousBytesMax: 16 * 1024,
   /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */
   slicesMax: 3,
-  /** More are kept while they are short: this many, with this many bytes in all. */
+  /** More are kept while they are short: this many, with this many bytes in all, encodings included. */
   shortSlicesMax: 64,
-  shortSlicesBytesMax: 24 << 20,
+  shortSlicesBytesMax: 48 << 20,
   /** What an event of a kept read takes beside its record. Source: an estimate of its objects. */
   sliceEventBytes: 400,
+  /** The kept reads are weighed again after this many uses. */
+  sliceFindsPerTrim: 16,
   /** They go when none was asked for in this time, or at most twice that. */
   sliceIdleMs: 1_000,
   /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */

@@ -11,7 +11,7 @@ export class SliceCache {
   readonly #clock: Clock;
   /** The one used last at the end. */
   #slices: LogSlice[] = [];
-  readonly #bytes = new WeakMap<LogSlice, number>();
+  #findsSinceTrim = 0;
   /** The compaction they know of: a later one takes previous values away. */
   #compactRevision: MainRevision = 0;
   #timer: Timer | undefined;
@@ -34,13 +34,19 @@ export class SliceCache {
     );
     if (at < 0) return undefined;
     const [slice] = this.#slices.splice(at, 1);
-    this.add(slice!);
+    this.#use(slice!);
+    // Slices grow as their events are encoded, but weighing them costs more than a short response.
+    if (++this.#findsSinceTrim === watchLimits.sliceFindsPerTrim) this.#trim();
     return slice;
   }
 
   add(slice: LogSlice): void {
+    this.#use(slice);
+    this.#trim();
+  }
+
+  #use(slice: LogSlice): void {
     this.#slices.push(slice);
-    while (this.#isOverfull) this.#slices.shift();
     this.#wasUsed = true;
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
   }
@@ -51,26 +57,16 @@ export class SliceCache {
     this.#timer = undefined;
   }
 
-  get #isOverfull(): boolean {
-    const { length } = this.#slices;
-    if (length <= watchLimits.slicesMax) return false;
-    const bytes = this.#slices.reduce((sum, slice) => sum + this.#bytesOf(slice), 0);
-    return length > watchLimits.shortSlicesMax || bytes > watchLimits.shortSlicesBytesMax;
-  }
-
-  #bytesOf(slice: LogSlice): number {
-    let bytes = this.#bytes.get(slice);
-    if (bytes !== undefined) return bytes;
-    bytes = 0;
-    for (const { events } of slice.revisions) {
-      for (const { event } of events) {
-        // All that makes a deletion long is its old value, which may yet be read.
-        const ofValue = event.type === "put" ? event.kv.length : watchLimits.keptPreviousBytesMax;
-        bytes += ofValue + watchLimits.sliceEventBytes;
-      }
-    }
-    this.#bytes.set(slice, bytes);
-    return bytes;
+  #trim(): void {
+    const { slicesMax, shortSlicesMax, shortSlicesBytesMax } = watchLimits;
+    this.#findsSinceTrim = 0;
+    if (this.#slices.length <= slicesMax) return;
+    let bytes = 0;
+    const kept = this.#slices.toReversed().filter((slice, i) => {
+      bytes += bytesOf(slice);
+      return i < slicesMax || (i < shortSlicesMax && bytes <= shortSlicesBytesMax);
+    });
+    this.#slices = kept.reverse();
   }
 
   readonly #expire = (): void => {
@@ -78,4 +74,12 @@ export class SliceCache {
     else this.clear();
     this.#wasUsed = false;
   };
+}
+
+function bytesOf({ revisions }: LogSlice): number {
+  let bytes = 0;
+  for (const { events } of revisions) {
+    for (const { heldBytes } of events) bytes += heldBytes + watchLimits.sliceEventBytes;
+  }
+  return bytes;
 }
