@@ -42,7 +42,7 @@ export async function openDatabase(
     // It would write its own files over those of the other store.
     if (lockIn(directory) !== places.get(waiting)!.lock) {
       const text = `${directory} was replaced while a store that failed there is still open`;
-      throw new BackendError("LOCKED", `${text}: start this process again`);
+      throw new BackendError("LOCKED", `${text}: restart this process`);
     }
     await recover(waiting.key);
     failed.delete(directory);

@@ -139,7 +139,7 @@ test.skipIf(missing !== undefined)("a failed store is let go only once it is rem
   await open("member/db", { fails: true });
   renameSync(at("member/db"), at("member/failed"));
   renameSync(at("other"), at("member/db"));
-  await expect(open("member/db"), "a restored one").rejects.toThrow("start this process again");
+  await expect(open("member/db"), "a restored one").rejects.toThrow("restart this process");
 });
 
 test.skipIf(missing !== undefined)(

@@ -58,13 +58,13 @@ export function ignoredVariables(
     for (const variable of variables) known.add(variable);
     const [used = "", ...others] = variables.filter((variable) => env[variable]);
     for (const other of others) {
-      if (env[other] !== env[used]) texts.push(`${other} is ignored, since ${used} is set, too`);
+      if (env[other] !== env[used]) texts.push(`${other} is ignored because ${used} is also set`);
     }
   }
   for (const [variable, text] of Object.entries(env)) {
     const isOurs = prefixes.some((prefix) => variable.startsWith(`${prefix}_`));
     if (!isOurs || !text || known.has(variable)) continue;
-    texts.push(`${variable} is ignored: it names none of the flags that "options" lists`);
+    texts.push(`${variable} is ignored: it matches no global flag`);
   }
   return texts;
 }

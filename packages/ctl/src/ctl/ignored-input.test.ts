@@ -23,13 +23,13 @@ test.each<[string, RunOptions, string]>([
   ["role grant-permission r read a z y", {}, 'grant-permission ignores "y"'],
   ["txn", { stdin: "\nput k two words\n\n\n" }, 'put ignores "words"'],
   ["txn", { stdin: '\nput k "two\n\n\n' }, 'put k "two: a quotation mark is not closed'],
-  ["user add a --interactive=false", { stdin: "two words\n" }, "the password ends at its first"],
+  ["user add a --interactive=false", { stdin: "two words\n" }, "the password was cut at its first"],
   ["user add b --interactive=false", { stdin: "" }, "the password is empty"],
   ["get k", { env: { ETCDCTL_USERNAME: "ann" } }, "ETCDCTL_USERNAME is ignored"],
   [
     "get k",
     { env: { ETCDCTL_HEX: "true", KVORUMCTL_HEX: "false" } },
-    "KVORUMCTL_HEX is ignored, since ETCDCTL_HEX is set, too",
+    "KVORUMCTL_HEX is ignored because ETCDCTL_HEX is also set",
   ],
 ])("%s with %j works as in etcdctl, and warns", async (line, options, text) => {
   const err = expect.stringContaining(`Warning: ${text}`);

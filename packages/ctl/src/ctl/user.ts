@@ -59,7 +59,7 @@ async function readPassword(name: string, io: Io, isInteractive: boolean): Promi
 async function readFirstWord(io: Io): Promise<string> {
   const text = inputText(await (io.takeLine?.() ?? readAll(io.stdin)));
   const [, word = "", further] = /^[^\S\n]*(\S*)[^\S\n]*(\S?)/.exec(text)!;
-  if (further) warn(io, "the password ends at its first space; only the prompt keeps spaces");
+  if (further) warn(io, "the password was cut at its first space; use the prompt to keep spaces");
   return word;
 }
 

@@ -54,7 +54,7 @@ function replacedValues(values: FlagValues): Notice[] {
   const notices: Notice[] = [];
   for (const flag of ["cors", "host-whitelist"] as const) {
     if (!values.isGiven(flag) || values.differs(flag)) continue;
-    const remedy = "leave the flag out to keep the pages of other sites away";
+    const remedy = "omit the flag to block pages from other sites";
     notices.push(ignoredInput("an empty list allows everything, like *", { flag, remedy }));
   }
   const cost = values.number("bcrypt-cost");
