@@ -1,5 +1,5 @@
 import { type Timer, waitForSign } from "@kvorum/base";
-import { QUEUE_CEILING_FACTOR } from "./limits.js";
+import { CROWDED_SHARE, QUEUE_CEILING_FACTOR } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 import type { ConnectionRoom } from "./types.js";
 
@@ -31,7 +31,7 @@ export class QueueRoom implements ConnectionRoom {
 
   get isCrowded(): boolean {
     const { sender, context } = this.#host;
-    return sender.queuedBytes > context.limits.queuedReplySoftBytesMax / 4;
+    return sender.queuedBytes > CROWDED_SHARE * context.limits.queuedReplySoftBytesMax;
   }
 
   whenFree(callback: () => void): void {
