@@ -5,10 +5,11 @@ export interface Waiter {
   readonly cancelled: boolean;
 }
 
-export function waiterOf(signal: AbortSignal): Waiter {
+/** A waiter that is cancelled once `signal` aborts; never without one. */
+export function waiterOf(signal: AbortSignal | undefined): Waiter {
   return {
     get cancelled() {
-      return signal.aborted;
+      return signal?.aborted === true;
     },
   };
 }

@@ -3,6 +3,7 @@ import type { Cluster } from "../cluster/cluster.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { requestTimeoutMsOf } from "../timing.js";
+import { waiterOf } from "../waiting-room.js";
 import { checkInitially } from "./initial-check.js";
 import { askPeerHashes } from "./peer-hashes.js";
 
@@ -20,11 +21,7 @@ export async function checkBeforeServing(
   const timeoutMs = requestTimeoutMsOf(options);
   const members = () => cluster.members();
   const { currentRevision, compactRevision } = opened.store.stat();
-  const caller = {
-    get cancelled() {
-      return options.signal?.aborted === true;
-    },
-  };
+  const caller = waiterOf(options.signal);
   await checkInitially({
     id,
     revision: currentRevision,
