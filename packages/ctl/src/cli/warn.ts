@@ -7,6 +7,7 @@ export function warn(io: Io, text: string): void {
   io.stderr.write(`Warning: ${text}\n`);
 }
 
+/** Names the first argument that the verb will ignore, if there is one. */
 export function warnOfSurplus(
   io: Io,
   { name, argsUsed }: Pick<Verb<unknown>, "name" | "argsUsed">,

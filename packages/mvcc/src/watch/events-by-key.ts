@@ -17,6 +17,7 @@ export class EventsByKey<Logged extends { readonly event: { readonly key: string
     this.#order = isSorted ? undefined : Uint32Array.from(events.keys()).sort(byKey);
   }
 
+  /** How many events `of` would return, without collecting them. */
   count(range: KeyRange): number {
     return this.#endOf(range) - this.#firstFrom(range.start);
   }

@@ -55,14 +55,14 @@ export interface NodeOptions {
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
 const DRAIN_MAX_MS = 5_000;
 /**
- * How long of that the member stays open for pages. Then a probe that waits for a lost quorum fails,
- * in time to be told so.
- */
-const PAGES_MAX_MS = 1_000;
-/**
  * The same for the other members; a leader still needs them after that, to hand over leadership.
  */
 const PEERS_MAX_MS = 15_000;
+/**
+ * How long a stopping member stays open for HTTP requests. It is shorter than `DRAIN_MAX_MS`, so a
+ * probe that waits for a lost quorum gets its error before it is cut off.
+ */
+const PAGES_MAX_MS = 1_000;
 
 /**
  * Binds the listeners, starts the member, and serves.
