@@ -17,9 +17,10 @@ export interface StoreCounters {
   puts: number;
   /** Bytes of the keys and values put. */
   putBytes: number;
+  /** Requests to delete, whatever they found, and the keys of revoked leases. */
   deletes: number;
   ranges: number;
-  /** Transactions of more than one operation, comparisons counted. */
+  /** Transactions of more than one operation. Comparisons count as in etcd. */
   txns: number;
   /** Changes of keys told to the watch sink. */
   events: number;

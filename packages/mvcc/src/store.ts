@@ -169,8 +169,15 @@ export class Store implements WatchSource {
   ): RawRangeResponse | Promise<RawRangeResponse> {
     const { currentRevision, counters } = this.#state;
     const at = readableRevision(this.#state, request.revision, currentRevision);
-    counters.ranges++;
-    return rangeInChunks(this.#state, request, { at, headerRevision: currentRevision }, reader);
+    const read = rangeInChunks(
+      this.#state,
+      request,
+      { at, headerRevision: currentRevision },
+      reader,
+    );
+    // A read that is given up may be made again.
+    if (!(read instanceof Promise && reader?.cancelled)) counters.ranges++;
+    return read;
   }
 
   /**

@@ -52,12 +52,15 @@ export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): vo
   }
 }
 
-/** Whether more than one key or range is looked at or changed; a nested transaction counts as many. */
+/**
+ * Whether a writing transaction is one for the metrics: etcd takes its compares and its operations
+ * apart, so one of each is none. A nested transaction counts as many operations.
+ */
 export function hasManyOperations(
   { compare }: etcdserverpb.TxnRequest,
-  { requests, nested }: Omit<ChosenTxn, "succeeded">,
+  { requests, nested }: ChosenTxn,
 ): boolean {
-  return nested.length > 0 || compare.length + requests.length > 1;
+  return nested.length > 0 || compare.length > 1 || requests.length > 1;
 }
 
 /**

@@ -4,7 +4,7 @@ import { limits } from "./limits.js";
 import { RangeRead, rangeNow } from "./range.js";
 import type { StoreState } from "./store-state.js";
 import type { SteppedRead } from "./stretches.js";
-import { checkRangeRevision, hasManyOperations } from "./txn-apply.js";
+import { checkRangeRevision } from "./txn-apply.js";
 import { CompareRead, holds } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 import { replyRoom } from "./unread-records.js";
@@ -55,7 +55,12 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       if (!this.#stepCompares(units)) return false;
       this.#ranges = this.#chooseRanges();
     }
-    return this.#stepRanges(this.#ranges, units);
+    if (!this.#stepRanges(this.#ranges, units)) return false;
+    // Counted at the end: a read that is given up may be made again.
+    const { counters } = this.#state;
+    counters.ranges += this.#responses.length;
+    if (this.#request.compare.length + this.#ranges.length > 1) counters.txns++;
+    return true;
   }
 
   response(): RawTxnResponse {
@@ -95,13 +100,11 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
 
   #chooseRanges(): etcdserverpb.RangeRequest[] {
     const requests = this.#succeeded ? this.#request.success : this.#request.failure;
-    const ranges = requests.map(({ request }) => {
+    return requests.map(({ request }) => {
       if (request?.$case !== "requestRange") throw apiError("keyNotFound");
       checkRangeRevision(this.#begun, request.value.revision);
       return request.value;
     });
-    if (hasManyOperations(this.#request, { requests, nested: [] })) this.#state.counters.txns++;
-    return ranges;
   }
 
   /** As `#stepCompares`. */
@@ -120,7 +123,6 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       left -= this.#range === undefined ? limits.rangeFetchUnits : units;
       const response = this.#range?.response() ?? rangeNow(state, request, when, this.#room);
       this.#range = undefined;
-      state.counters.ranges++;
       this.#lists.add(request, response);
       this.#responses.push(response);
     }

@@ -95,6 +95,17 @@ describe("a transaction that only reads", () => {
     await opened.store.readTxn(txnOf([], { compare }), { cancelled: true });
     expect(read.mock.calls.length).toBeLessThan(KEYS);
   });
+
+  test("is not counted if it is given up, nor is a range: they may be made again", async () => {
+    const { store } = opened;
+    const before = { ...store.counters };
+    const request = txnOf([op.range(rangeOf({ key: LAST })), op.range(rangeOf(ALL))]);
+    for (const reader of [{ cancelled: true }, WAITING]) {
+      await store.readTxn(request, reader);
+      await store.range(rangeOf(ALL), reader);
+    }
+    expect(store.counters).toMatchObject({ ranges: before.ranges + 3, txns: before.txns + 1 });
+  });
 });
 
 describe("the lists of one transaction", () => {

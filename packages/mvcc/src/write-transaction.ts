@@ -75,7 +75,8 @@ export class WriteTransaction implements ReplyRoom {
   }
 
   deleteRange(request: etcdserverpb.DeleteRangeRequest): RawDeleteRangeResponse {
-    const { index } = this.#state;
+    const { index, counters } = this.#state;
+    counters.deletes++;
     const previous: Revision[] = [];
     const subBefore = this.#sub;
     const notePrevious = (): void => {
@@ -85,7 +86,7 @@ export class WriteTransaction implements ReplyRoom {
       const key = bytesToLatin1(request.key);
       if (index.find(key, this.revision, found)) {
         notePrevious();
-        this.delete(key);
+        this.#deleted(key, index.tombstone(key, this.#main, this.#sub));
       }
     } else {
       const range = toKeyRange(request.key, request.rangeEnd);
@@ -103,6 +104,7 @@ export class WriteTransaction implements ReplyRoom {
 
   /** Deletes a key that exists. */
   delete(key: string): void {
+    this.#state.counters.deletes++;
     this.#deleted(key, this.#state.index.tombstone(key, this.#main, this.#sub));
   }
 
@@ -121,14 +123,13 @@ export class WriteTransaction implements ReplyRoom {
 
   /** What is left to do once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, counters, watchSink } = this.#state;
+    const { records, reader, leases, watchSink } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
-    counters.deletes++;
     if (!this.#isWatched) return;
     this.#deletedKeyBytes += key.length;
     const isShort =

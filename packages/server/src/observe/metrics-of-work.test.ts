@@ -144,3 +144,33 @@ test("the page shows an alarm as long as it is raised", async () => {
   await ask("maintenance/alarm", { action: "DEACTIVATE", memberID: "255", alarm: "NOSPACE" });
   expect((await page()).get(line)).toBe(0);
 });
+
+async function countedBy(name: string, work: () => Promise<unknown>): Promise<number> {
+  const before = await page();
+  await work();
+  return ((await page()).get(name) ?? 0) - (before.get(name) ?? 0);
+}
+
+test("a deletion counts once, however many keys it finds", async () => {
+  for (const key of ["d1", "d2", "d3"]) await ask("kv/put", { key: base64(key) });
+  const deleteAll = () => ask("kv/deleterange", { key: base64("d"), rangeEnd: base64("e") });
+  expect(await countedBy("etcd_mvcc_delete_total", deleteAll)).toBe(1);
+  expect(await countedBy("etcd_mvcc_delete_total", deleteAll)).toBe(1);
+});
+
+test("a put under one condition is no transaction of several operations, as in etcd", async () => {
+  const key = base64("new");
+  const request = { compare: [{ key, target: "MOD" }], success: [{ requestPut: { key } }] };
+  expect(await countedBy("etcd_mvcc_txn_total", () => ask("kv/txn", request))).toBe(0);
+});
+
+test.each([
+  ["3.5", "3.5"],
+  ["v".repeat(65), "other"],
+])("the client version %s is counted as %s", async (version, label) => {
+  const name = `etcd_server_client_requests_total{client_api_version="${label}",type="unary"}`;
+  const headers = { "grpc-metadata-client-api-version": version };
+  const url = `http://${server.endpoints[0]}/v3/maintenance/status`;
+  const askStatus = async () => (await fetch(url, { method: "POST", body: "{}", headers })).text();
+  expect(await countedBy(name, askStatus)).toBe(1);
+});

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { CallObserver, Method, StatusCode, StreamCall, UnaryCall } from "@kvorum/grpc";
@@ -22,6 +23,10 @@ type Kind = Method["kind"];
 
 /** Different client versions that get a line of their own in the metrics: clients choose the text. */
 const CLIENT_VERSIONS_MAX = 64;
+const CLIENT_VERSION_BYTES_MAX = 64;
+
+/** Stands for the versions beyond those bounds. */
+const OTHER_VERSION = "other";
 
 /** Stands for the version of a client that does not tell it. */
 const UNKNOWN_VERSION = "unknown";
@@ -78,10 +83,13 @@ export class CallFigures {
     const cells = this.#versions[kind];
     let cell = cells.get(version);
     if (cell === undefined) {
-      if (!isUtf8(version)) throw apiError("invalidClientApiVersion");
-      if (cells.size >= CLIENT_VERSIONS_MAX) return;
-      cell = this.#options.metrics.labelled.clientRequests.cell(version, kind);
-      cells.set(version, cell);
+      // Metadata have one character a byte.
+      const bytes = Buffer.from(version, "latin1");
+      if (!isUtf8(bytes)) throw apiError("invalidClientApiVersion");
+      const isOwn = cells.size < CLIENT_VERSIONS_MAX && bytes.length <= CLIENT_VERSION_BYTES_MAX;
+      const label = isOwn ? bytes.toString() : OTHER_VERSION;
+      cell = this.#options.metrics.labelled.clientRequests.cell(label, kind);
+      if (isOwn) cells.set(version, cell);
     }
     cell.value++;
   }
@@ -115,10 +123,4 @@ const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
 
 function named(service: string): (name: string) => [string, string] {
   return (name) => [`/etcdserverpb.${service}/${name}`, name];
-}
-
-/** @param text one character a byte, as metadata are */
-function isUtf8(text: string): boolean {
-  const bytes = Buffer.from(text, "latin1");
-  return bytes.equals(Buffer.from(bytes.toString("utf8"), "utf8"));
 }

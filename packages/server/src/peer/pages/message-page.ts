@@ -4,7 +4,7 @@ import { respondError } from "../../http/respond.js";
 import { readBody } from "../http-call.js";
 import { peerLimits } from "../limits.js";
 import { decodeMessage } from "../message-codec.js";
-import { headerOf } from "../peer-headers.js";
+import { headerOf, parseHexId } from "../peer-headers.js";
 import type { Exchange, PeerPages } from "./exchange.js";
 import {
   findMessageRefusal,
@@ -45,8 +45,8 @@ async function readMessage(
   { request, response }: Exchange,
 ): Promise<{ readonly message: Message; readonly bytes: number } | undefined> {
   const refuse = (failure: string, answer: string, error: unknown) => {
-    const from = headerOf(request.headers, "x-server-from");
-    metrics.labelled.peerReceiveFailures.cell(from).value++;
+    const from = parseHexId(headerOf(request.headers, "x-server-from"));
+    metrics.labelled.peerReceiveFailures.cell(from === undefined ? "" : hexId(from)).value++;
     logger.warn(failure, { "local-member-id": hexId(local.memberId), error: messageOf(error) });
     respondError(response, 400, answer);
   };
