@@ -15,18 +15,18 @@ export class OpenResponses {
   constructor(server: Server) {
     server.on("connection", (socket) => socket.once("close", () => this.#forget(socket)));
     server.prependListener("request", this.#add);
-    server.closeIdleConnections = this.#closeIdle;
+    server.closeIdleConnections = this.closeIdle;
   }
 
   /** Closes each connection as soon as it is idle. Resolves when no response is open. */
   drain(): Promise<void> {
-    this.#closeIdle();
+    this.closeIdle();
     const waiting = this.#onDrained ?? [];
     this.#onDrained = waiting;
     return this.#busy.size === 0 ? Promise.resolve() : new Promise((done) => waiting.push(done));
   }
 
-  readonly #closeIdle = (): void => {
+  readonly closeIdle = (): void => {
     for (const socket of this.#idle) socket.destroy();
   };
 

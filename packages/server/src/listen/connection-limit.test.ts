@@ -1,4 +1,6 @@
-import { connect, type Socket } from "node:net";
+import { once } from "node:events";
+import { connect, Socket } from "node:net";
+import { text } from "node:stream/consumers";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
 import { serverLimits } from "../limits.js";
@@ -9,6 +11,7 @@ import { ClientListener } from "./client-listener.js";
 import { type Caller, ConnectionLimit } from "./connection-limit.js";
 import { readFileLimit } from "./file-limit.js";
 import { HeldPort } from "./held-port.js";
+import { PeerListener } from "./peer-listener.js";
 import { testPort } from "./testing/test-port.js";
 
 const ends: (() => void)[] = [];
@@ -97,6 +100,21 @@ describe("the limit of connections", () => {
     };
     expect(await ask()).toContain("page");
     expect(await ask()).toContain("page");
+  });
+
+  it("spares a member's connection whose answer is being sent", async () => {
+    const connectionLimit = new ConnectionLimit(descriptorsKept + 1);
+    const listener = new PeerListener(testPort({ connectionLimit }));
+    ends.push(() => listener.close());
+    await listener.listen();
+    // More than the system takes for a client that does not read.
+    const answer = "x".repeat(32 * 1024 * 1024);
+    listener.serve((_, response) => response.end(answer));
+    const socket = connect(Number(listener.address.split(":")[1]), "127.0.0.1");
+    socket.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+    await once(socket, "readable");
+    for (let i = 0; i < 2; i++) connectionLimit.admit(new Socket(), "client", () => {});
+    expect((await text(socket)).length).toBeGreaterThan(answer.length);
   });
 
   it("stops the start when it leaves none for clients", () => {

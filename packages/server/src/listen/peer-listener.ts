@@ -1,6 +1,7 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import { type Timer, waitForSign } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
+import { OpenResponses } from "../http/open-responses.js";
 import { createSocketHttp } from "../http/socket-http.js";
 import { peerLimits } from "../peer/limits.js";
 import { HeldPort, type HeldPortOptions } from "./held-port.js";
@@ -57,7 +58,7 @@ export class PeerListener {
     );
     http.timeout = peerLimits.connectionIdleTimeoutMs;
     this.#http = http;
-    const closeIdle = () => http.closeIdleConnections();
+    const { closeIdle } = new OpenResponses(http);
     this.#port.serve((socket) => http.emit("connection", socket), closeIdle);
   }
 
