@@ -197,8 +197,13 @@ export const backedUp = {
   ownBytes: 16_384,
 } as const;
 
-/**
- * The share of `queuedReplySoftBytesMax` above which a connection is crowded. Source: at a quarter,
- * 200 watches of Go's client with a stream each took a fifth longer.
- */
-export const CROWDED_SHARE = 7 / 8;
+/** When a connection is crowded, so that its watches get short responses. */
+export const crowding = {
+  /**
+   * When less than this for each stream is left of `queuedReplySoftBytesMax`: two short responses.
+   * With a fixed share of a quarter, 200 watches of Go's client took a fifth longer.
+   */
+  streamBytes: 64 * 1024,
+  /** Never below this share of that limit, however many streams are open. */
+  shareMin: 1 / 4,
+} as const;

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { FrameType, Setting } from "./http2/frame.js";
 import { ErrorCode } from "./http2/http2-error.js";
 import { defaultLimits } from "./limits.js";
+import { QueueRoom } from "./queue-room.js";
 import { FakeClock, type Harness, startHarness } from "./testing/harness.js";
 import { RawClient, unaryRequest, windowUpdate } from "./testing/raw-client.js";
 import type { Method, UnaryCall } from "./types.js";
@@ -49,4 +50,18 @@ test("beyond the hard limit a long reply fails alone, and a client that reads st
 test("one that takes nothing for long is closed", async () => {
   await outwait();
   expect(await client.goAway()).toMatchObject({ errorCode: ErrorCode.ENHANCE_YOUR_CALM });
+});
+
+test.each([
+  { streams: 200, queuedMiB: 230, isCrowded: false },
+  { streams: 2_500, queuedMiB: 110, isCrowded: true },
+  { streams: 50_000, queuedMiB: 60, isCrowded: false },
+])("$streams streams with $queuedMiB MiB queued: crowded $isCrowded", (given) => {
+  const room = new QueueRoom({
+    sender: { queuedBytes: given.queuedMiB << 20 },
+    streams: { size: given.streams },
+    context: { clock, limits: defaultLimits },
+    onStuck: () => {},
+  });
+  expect(room.isCrowded).toBe(given.isCrowded);
 });

@@ -1,10 +1,11 @@
 import { type Timer, waitForSign } from "@kvorum/base";
-import { CROWDED_SHARE, QUEUE_CEILING_FACTOR } from "./limits.js";
+import { crowding, QUEUE_CEILING_FACTOR } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 import type { ConnectionRoom } from "./types.js";
 
 interface QueueRoomHost {
   readonly sender: { readonly queuedBytes: number };
+  readonly streams: { readonly size: number };
   readonly context: Pick<ServerContext, "clock" | "limits">;
   onStuck(): void;
 }
@@ -30,8 +31,10 @@ export class QueueRoom implements ConnectionRoom {
   }
 
   get isCrowded(): boolean {
-    const { sender, context } = this.#host;
-    return sender.queuedBytes > CROWDED_SHARE * context.limits.queuedReplySoftBytesMax;
+    const { sender, streams, context } = this.#host;
+    const bytesMax = context.limits.queuedReplySoftBytesMax;
+    const keptFree = streams.size * crowding.streamBytes;
+    return sender.queuedBytes > Math.max(bytesMax - keptFree, crowding.shareMin * bytesMax);
   }
 
   whenFree(callback: () => void): void {

@@ -53,7 +53,7 @@ export interface Peer {
 export interface ConnectionRoom {
   /** More than `queuedReplySoftBytesMax` is queued. */
   readonly isShort: boolean;
-  /** Nearly that much is queued: what can be sent in smaller portions should be. */
+  /** Little of that is left for each stream: what can be sent in smaller portions should be. */
   readonly isCrowded?: boolean;
   /** Call while `isShort`: calls back once, when there is room again or the connection ends. */
   whenFree(callback: () => void): void;
