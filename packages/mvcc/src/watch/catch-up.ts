@@ -1,5 +1,5 @@
 import { type MainRevision, rethrowInvariant } from "@kvorum/base";
-import { type LogSlice, loggedRevision } from "./event-log.js";
+import type { LogSlice } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 import { rangeOf } from "./selector.js";
 import { SliceCache } from "./slice-cache.js";
@@ -160,11 +160,7 @@ export class CatchUp {
     if (kept !== undefined) return kept;
     try {
       const read = source.historyOf(rangeOf(selector), from);
-      if (read === undefined) return undefined;
-      const revisions = read.revisions.map(loggedRevision);
-      const slice = { keys: selector, from, next: read.next, revisions };
-      this.#indexedSlices.add(slice);
-      return slice;
+      return read && this.#indexedSlices.add({ ...read, from }, selector);
     } catch (error) {
       rethrowInvariant(error);
       this.#onError(error);
@@ -194,10 +190,7 @@ export class CatchUp {
         this.#retry();
         return;
       }
-      const revisions = read.revisions.map(loggedRevision);
-      const slice = { from, next: read.next, revisions };
-      this.#slices.add(slice);
-      this.#serve(chosen, this.#completed(slice));
+      this.#serve(chosen, this.#completed(this.#slices.add({ ...read, from })));
     }
     clock.soon(this.#turn);
   }

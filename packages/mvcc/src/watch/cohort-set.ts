@@ -55,6 +55,13 @@ export class CohortSet {
     if (cohort.watchers.length === 0) this.#remove(cohort);
   }
 
+  /** Takes a cohort out, unchanged, so that undelivered events still reach its watchers. */
+  takeOut(cohort: Cohort): void {
+    this.#remove(cohort);
+    this.size -= cohort.watchers.length;
+    for (const watcher of cohort.watchers) watcher.cohort = undefined;
+  }
+
   /**
    * Empties the set; returns the watchers that were in it. The cohorts themselves stay as they
    * are, so that undelivered events still reach their watchers.

@@ -5,28 +5,36 @@ import type { EventsByKey } from "./events-by-key.js";
 import { watchLimits } from "./limits.js";
 import { encodeEventField } from "./wire.js";
 
+/** Counts the wire bytes that a group of events keeps. */
+export interface KeptBytes {
+  bytes: number;
+}
+
 /** An event and its wire bytes, each made once, at first use. */
 export class LoggedEvent {
   readonly event: StoreEvent;
   /** Its previous value was read, or asked of the disk. */
   isPreviousFetched = false;
+  readonly #kept: KeptBytes | undefined;
   #plain: Uint8Array | undefined;
   #withPrevious: Uint8Array | WeakRef<Uint8Array> | undefined;
 
-  constructor(event: StoreEvent) {
+  /** @param kept of the group that it is kept in; a live event has none */
+  constructor(event: StoreEvent, kept?: KeptBytes) {
     this.event = event;
+    this.#kept = kept;
   }
 
-  /** Its record, and the wire bytes that it keeps. */
-  get heldBytes(): number {
-    const kept = this.#withPrevious;
-    const withPrevious = kept instanceof WeakRef || kept === this.#plain ? 0 : (kept?.length ?? 0);
-    return kvBytesOf(this.event) + (this.#plain?.length ?? 0) + withPrevious;
+  /** What it has added to its group's count. */
+  get keptBytes(): number {
+    const made = this.#withPrevious;
+    const withPrevious = made instanceof WeakRef || made === this.#plain ? 0 : (made?.length ?? 0);
+    return (this.#plain?.length ?? 0) + withPrevious;
   }
 
   /** The element of `WatchResponse.events` without prev_kv. */
   plain(): Uint8Array {
-    this.#plain ??= encodeEventField(this.event, undefined);
+    this.#plain ??= this.#counted(encodeEventField(this.event, undefined));
     return this.#plain;
   }
 
@@ -40,9 +48,20 @@ export class LoggedEvent {
     const previous = event.isCreate
       ? undefined
       : source.keyValueAt(event.key, event.revision.main - 1);
-    const bytes = previous === undefined ? this.plain() : encodeEventField(event, previous);
-    const isLong = previous !== undefined && previous.length > watchLimits.keptPreviousBytesMax;
-    this.#withPrevious = isLong ? new WeakRef(bytes) : bytes;
+    if (previous === undefined) {
+      this.#withPrevious = this.plain();
+      return this.#withPrevious;
+    }
+    const bytes = encodeEventField(event, previous);
+    const hasRoom =
+      previous.length <= watchLimits.keptPreviousBytesMax &&
+      (this.#kept?.bytes ?? 0) < watchLimits.keptWireBytesMax;
+    this.#withPrevious = hasRoom ? this.#counted(bytes) : new WeakRef(bytes);
+    return bytes;
+  }
+
+  #counted(bytes: Uint8Array): Uint8Array {
+    if (this.#kept !== undefined) this.#kept.bytes += bytes.length;
     return bytes;
   }
 }
@@ -56,8 +75,8 @@ export interface LoggedRevision {
   byKey?: EventsByKey<LoggedEvent>;
 }
 
-export function loggedRevision(revision: RevisionEvents): LoggedRevision {
-  const events = revision.events.map((event) => new LoggedEvent(event));
+export function loggedRevision(revision: RevisionEvents, kept?: KeptBytes): LoggedRevision {
+  const events = revision.events.map((event) => new LoggedEvent(event, kept));
   return { main: revision.main, events };
 }
 
@@ -66,8 +85,6 @@ export type StorePosition = Pick<WatchSource, "currentRevision" | "compactRevisi
 
 /** All revisions with events in [from, next), in order. */
 export interface LogSlice {
-  /** With one, it has the events of these keys alone. */
-  readonly keys?: object | undefined;
   readonly from: MainRevision;
   readonly next: MainRevision;
   readonly revisions: readonly LoggedRevision[];
@@ -87,6 +104,7 @@ export class EventLog {
   readonly #revisions: (RevisionEvents | undefined)[] = [];
   /** By the same places, those that were asked for, with the wire bytes made since. */
   readonly #asked: (LoggedRevision | undefined)[] = [];
+  #kept: KeptBytes = { bytes: 0 };
   /** The compaction they know of: one after it takes previous values away. */
   #compactRevision: MainRevision = 0;
   /** Counts that only grow; a revision's place is its count modulo the ring's size. */
@@ -128,7 +146,7 @@ export class EventLog {
     const revisions: LoggedRevision[] = [];
     for (let i = start; i < this.#end; i++) {
       const place = i % SIZE;
-      this.#asked[place] ??= loggedRevision(this.#revisions[place]!);
+      this.#asked[place] ??= loggedRevision(this.#revisions[place]!, this.#kept);
       revisions.push(this.#asked[place]);
     }
     return { from, next: current + 1, revisions };
@@ -137,14 +155,18 @@ export class EventLog {
   /** Nobody is behind any more. */
   forgetBytes(): void {
     this.#asked.length = 0;
+    this.#kept = { bytes: 0 };
   }
 
   #evict(): void {
     const place = this.#first % SIZE;
     this.#bytes -= revisionBytes(this.#revisions[place]!);
     this.#revisions[place] = undefined;
-    if (this.#asked.length > 0) this.#asked[place] = undefined;
     this.#first++;
+    const asked = this.#asked.length > 0 ? this.#asked[place] : undefined;
+    if (asked === undefined) return;
+    for (const { keptBytes } of asked.events) this.#kept.bytes -= keptBytes;
+    this.#asked[place] = undefined;
   }
 }
 
@@ -167,7 +189,7 @@ export function lowerBound(
 }
 
 /** KeyValue bytes of a revision. */
-function revisionBytes(revision: RevisionEvents): number {
+export function revisionBytes(revision: RevisionEvents): number {
   let bytes = 0;
   for (const event of revision.events) bytes += kvBytesOf(event);
   return bytes;

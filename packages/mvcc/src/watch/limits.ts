@@ -19,6 +19,7 @@ export const watchLimits = {
   crowdedResponseBytesMax: 32 * 1024,
   /**
    * Events, and bytes of them, after which a turn of the catch-up builds no further response.
+   * The bytes also bound the old values that are read when a long revision is applied.
    * Source: an estimate of ten milliseconds of work.
    */
   turnEventsMax: 50_000,
@@ -60,6 +61,11 @@ export const watchLimits = {
    * deletion long.
    */
   keptPreviousBytesMax: 16 * 1024,
+  /**
+   * The same for any old value once a read, or the recent revisions, keep this much encoded.
+   * Source: a read of 8 MiB of updates, encoded with and without old values of the same size.
+   */
+  keptWireBytesMax: 24 << 20,
   /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */
   slicesMax: 3,
   /** More are kept while they are short: this many, with this many bytes in all, encodings included. */
@@ -67,8 +73,6 @@ export const watchLimits = {
   shortSlicesBytesMax: 48 << 20,
   /** What an event of a kept read takes beside its record. Source: an estimate of its objects. */
   sliceEventBytes: 400,
-  /** The kept reads are weighed again after this many uses. */
-  sliceFindsPerTrim: 16,
   /** They go when none was asked for in this time, or at most twice that. */
   sliceIdleMs: 1_000,
   /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */

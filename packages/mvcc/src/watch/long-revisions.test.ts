@@ -71,3 +71,29 @@ test.each([
   expect(logged.withPrevious(store).length).toBeGreaterThan(bytes);
   expect(reads).toHaveBeenCalledTimes(times);
 });
+
+test("the old values for hundreds of prefixes are read over several turns", async () => {
+  const harness = new StreamHarness();
+  const { store, output } = harness;
+  const value = "v".repeat(64 * 1024);
+  const keys = KEYS.slice(0, (3 * watchLimits.turnEventBytesMax) / value.length);
+  for (const key of keys) store.put(key, value);
+  for (const key of keys) harness.create(key, { rangeEnd: `${key}0`, prevKv: true });
+  const last = keys.at(-1)!;
+  const plain = harness.create(last)!.watchId;
+  store.put(last, value);
+  const reads = vi.spyOn(store, "keyValueAt");
+  store.apply(keys.map((key) => ({ type: "delete", key })));
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(keys.length / 3);
+  store.put(last, "again");
+  await harness.settle();
+  const got = new Map<bigint, (number | undefined)[]>();
+  for (const { watchId, events } of output.take()) {
+    got.set(watchId, [...(got.get(watchId) ?? []), ...events.map((e) => e.prevKv?.value.length)]);
+  }
+  const expected = new Map(keys.map((_, id) => [BigInt(id), [value.length]] as [bigint, unknown]));
+  expected.set(plain - 1n, [value.length, value.length, undefined]);
+  expected.set(plain, [undefined, undefined, undefined]);
+  expect(got).toEqual(expected);
+  expect(harness.hub.counters).toMatchObject({ slowWatchers: 0, pendingEvents: 0 });
+});

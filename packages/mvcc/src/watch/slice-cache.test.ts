@@ -1,12 +1,23 @@
 import { expect, test } from "vitest";
 import type { StoreEvent, WatchSource } from "../types.js";
-import { loggedRevision } from "./event-log.js";
+import { EventLog, type LogSlice } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 import { SliceCache } from "./slice-cache.js";
 import { ManualClock } from "./testing/manual-clock.js";
 
 const putOf = (bytes: number) =>
   ({ type: "put", key: "k", kv: Buffer.alloc(bytes), revision: {} }) as unknown as StoreEvent;
+
+const UPDATES = Array.from({ length: 1_000 }, () => putOf(10));
+const OLD_VALUE = Buffer.alloc(16_000);
+
+/** Encodes all events with their old values. @returns how much of that they keep */
+function encodeAll({ revisions }: LogSlice): number {
+  const source = { keyValueAt: () => OLD_VALUE } as unknown as WatchSource;
+  const all = revisions.flatMap(({ events }) => events);
+  for (const logged of all) logged.withPrevious(source);
+  return all.reduce((sum, { keptBytes }) => sum + keptBytes, 0);
+}
 
 test.each([
   { bytes: 100, kept: watchLimits.shortSlicesMax },
@@ -17,7 +28,7 @@ test.each([
   const events = [putOf(bytes)];
   const mains = Array.from({ length: 100 }, (_, i) => i + 1);
   for (const main of mains) {
-    cache.add({ from: main, next: main + 1, revisions: [loggedRevision({ main, events })] });
+    cache.add({ from: main, next: main + 1, revisions: [{ main, events }] });
   }
   const found = mains.filter((main) => cache.find(main, { compactRevision: 0 }) !== undefined);
   expect(found).toEqual(mains.slice(-kept));
@@ -26,12 +37,30 @@ test.each([
 test("reads go when the old values of their events have made them long", () => {
   const cache = new SliceCache(new ManualClock());
   const store = { compactRevision: 0 };
-  const source = { keyValueAt: () => Buffer.alloc(16_000) } as unknown as WatchSource;
-  const events = Array.from({ length: 1_000 }, () => putOf(10));
-  const revisions = [1, 2, 3, 4].map((main) => loggedRevision({ main, events }));
-  for (const one of revisions) cache.add({ from: one.main, next: one.main + 1, revisions: [one] });
-  for (const logged of revisions.flatMap(({ events }) => events)) logged.withPrevious(source);
-  for (let i = 0; i < watchLimits.sliceFindsPerTrim; i++) cache.find(4, store);
+  const slices = [1, 2, 3, 4].map((main) =>
+    cache.add({ from: main, next: main + 1, revisions: [{ main, events: UPDATES }] }),
+  );
+  slices.forEach(encodeAll);
+  cache.find(4, store);
   expect(cache.find(1, store)).toBeUndefined();
   expect(cache.find(2, store)).toBeDefined();
+});
+
+const KEPT_BYTES_MAX = watchLimits.keptWireBytesMax + 2 * OLD_VALUE.length;
+
+test("one read keeps a bounded part of its old values", () => {
+  const revisions = [1, 2, 3].map((main) => ({ main, events: UPDATES }));
+  const slice = new SliceCache(new ManualClock()).add({ from: 1, next: 4, revisions });
+  expect(encodeAll(slice)).toBeLessThan(KEPT_BYTES_MAX);
+});
+
+test("so do the recent revisions, and those that go make room", () => {
+  const log = new EventLog();
+  for (const from of [1, 4]) {
+    for (let main = from; main < from + 3; main++) log.append({ main, events: UPDATES });
+    const kept = encodeAll(log.since(from, { currentRevision: from + 2, compactRevision: 0 })!);
+    expect(kept).toBeGreaterThanOrEqual(watchLimits.keptWireBytesMax);
+    expect(kept).toBeLessThan(KEPT_BYTES_MAX);
+    log.clear();
+  }
 });

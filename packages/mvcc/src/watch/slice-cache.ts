@@ -1,6 +1,22 @@
 import type { Clock, MainRevision, Timer } from "@kvorum/base";
-import type { LogSlice } from "./event-log.js";
+import type { RevisionEvents } from "../types.js";
+import { type KeptBytes, type LogSlice, loggedRevision, revisionBytes } from "./event-log.js";
 import { watchLimits } from "./limits.js";
+
+/** All revisions with events in [from, next), as the store has read them. */
+export interface HistoryRead {
+  readonly from: MainRevision;
+  readonly next: MainRevision;
+  readonly revisions: readonly RevisionEvents[];
+}
+
+interface CachedSlice extends LogSlice {
+  /** With one, it has the events of these keys alone. */
+  readonly keys: object | undefined;
+  /** Its records, and the objects of its events. */
+  readonly readBytes: number;
+  readonly kept: KeptBytes;
+}
 
 /**
  * The last reads of the history, with the wire bytes that were made of them. A read holds several
@@ -10,8 +26,7 @@ import { watchLimits } from "./limits.js";
 export class SliceCache {
   readonly #clock: Clock;
   /** The one used last at the end. */
-  #slices: LogSlice[] = [];
-  #findsSinceTrim = 0;
+  #slices: CachedSlice[] = [];
   /** The compaction they know of: a later one takes previous values away. */
   #compactRevision: MainRevision = 0;
   #timer: Timer | undefined;
@@ -25,7 +40,7 @@ export class SliceCache {
   find(
     main: MainRevision,
     store: { readonly compactRevision: MainRevision },
-    keys?: LogSlice["keys"],
+    keys?: object,
   ): LogSlice | undefined {
     if (store.compactRevision !== this.#compactRevision) this.clear();
     this.#compactRevision = store.compactRevision;
@@ -35,18 +50,26 @@ export class SliceCache {
     if (at < 0) return undefined;
     const [slice] = this.#slices.splice(at, 1);
     this.#use(slice!);
-    // Slices grow as their events are encoded, but weighing them costs more than a short response.
-    if (++this.#findsSinceTrim === watchLimits.sliceFindsPerTrim) this.#trim();
     return slice;
   }
 
-  add(slice: LogSlice): void {
+  /** @param keys what `find` must be given, if the read has the events of some keys alone */
+  add({ from, next, revisions }: HistoryRead, keys?: object): LogSlice {
+    let readBytes = 0;
+    for (const revision of revisions) {
+      readBytes += revisionBytes(revision) + revision.events.length * watchLimits.sliceEventBytes;
+    }
+    const kept = { bytes: 0 };
+    const logged = revisions.map((revision) => loggedRevision(revision, kept));
+    const slice = { keys, from, next, revisions: logged, readBytes, kept };
     this.#use(slice);
-    this.#trim();
+    return slice;
   }
 
-  #use(slice: LogSlice): void {
+  /** Slices grow as their events are encoded, so each use may displace one. */
+  #use(slice: CachedSlice): void {
     this.#slices.push(slice);
+    this.#trim();
     this.#wasUsed = true;
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
   }
@@ -59,11 +82,10 @@ export class SliceCache {
 
   #trim(): void {
     const { slicesMax, shortSlicesMax, shortSlicesBytesMax } = watchLimits;
-    this.#findsSinceTrim = 0;
     if (this.#slices.length <= slicesMax) return;
     let bytes = 0;
     const kept = this.#slices.toReversed().filter((slice, i) => {
-      bytes += bytesOf(slice);
+      bytes += slice.readBytes + slice.kept.bytes;
       return i < slicesMax || (i < shortSlicesMax && bytes <= shortSlicesBytesMax);
     });
     this.#slices = kept.reverse();
@@ -74,12 +96,4 @@ export class SliceCache {
     else this.clear();
     this.#wasUsed = false;
   };
-}
-
-function bytesOf({ revisions }: LogSlice): number {
-  let bytes = 0;
-  for (const { events } of revisions) {
-    for (const { heldBytes } of events) bytes += heldBytes + watchLimits.sliceEventBytes;
-  }
-  return bytes;
 }

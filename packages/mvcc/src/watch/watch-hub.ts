@@ -124,7 +124,7 @@ export class WatchHub implements WatchSink {
     else this.#log.append(events);
     for (const watcher of this.#future.takeDue(events.main)) watcher.stream.join(watcher);
     this.#match(events);
-    if (this.#touched.length > 0) this.#dispatch(events.main);
+    if (this.#touched.length > 0) this.#dispatch(events);
     while (this.#overfull.length > 0) this.#overfull.pop()!.settle();
   }
 
@@ -178,12 +178,20 @@ export class WatchHub implements WatchSink {
     }
   }
 
-  #dispatch(main: MainRevision): void {
+  /** A long revision reads one turn's worth of old values; who wants others has to catch up. */
+  #dispatch({ main, events }: RevisionEvents): void {
+    const isLong = events.length > watchLimits.fetchedEventsMax;
+    let bytesWithPrevious = 0;
     let head: Uint8Array | undefined;
     for (const selector of this.#touched) {
       for (const kind of selector.kinds) {
         if (kind.cohorts.length === 0) continue;
+        if (isLong && kind.prevKv && bytesWithPrevious >= watchLimits.turnEventBytesMax) {
+          for (const cohort of [...kind.cohorts]) cohort.stream.postpone(cohort, main);
+          continue;
+        }
         const encoded = encodeEvents(kind, selector.matched, this.#source);
+        if (kind.prevKv) bytesWithPrevious += encoded.bytes;
         if (encoded.events.length === 0) continue;
         head ??= encodeHead(this.#header(main));
         const { cohorts } = kind;

@@ -167,6 +167,12 @@ export class WatchStream implements HubStream {
     }
   }
 
+  postpone(cohort: Cohort, main: MainRevision): void {
+    this.#cohorts.takeOut(cohort);
+    for (const watcher of cohort.watchers) this.#lag(watcher, main);
+    if (this.canCatchUp) this.#core.catchUpSoon(this);
+  }
+
   settle(): void {
     this.#awaitsSettling = false;
     this.flush();

@@ -130,6 +130,8 @@ export interface HubStream {
   readonly lagging: Iterable<Watcher>;
   /** Queues the events of a revision; the hub then hands over or lets the stream fall behind. */
   deliver(cohort: Cohort, batch: Batch): void;
+  /** Instead of `deliver`: the cohort's watchers fall behind, and get `main` from the catch-up. */
+  postpone(cohort: Cohort, main: MainRevision): void;
   /** After a dispatch: the queue is brought within its bound. */
   settle(): void;
   /** The memory is wanted: with a full queue its watchers fall behind. */
