@@ -23,7 +23,7 @@ const renewed = (ttlSeconds: number) => ({ kind: "renewed", ttlSeconds });
 /** A leader whose leases have their ids for a TTL. */
 async function startLeader(before: (serve: RequestListener) => RequestListener = (serve) => serve) {
   const { host, transport } = await cluster.start({ id: 1n });
-  host.renewLeases = (ids) => ids.map(Number);
+  host.renewLeases = async (ids) => ids.map(Number);
   host.leaseKeepAlive = async (id) => ({ kind: "renewed", ttlSeconds: Number(id) });
   const seen = { connections: 0, paths: [] as (string | undefined)[] };
   const server = createServer(before(transport.handle))
@@ -56,7 +56,7 @@ test("renewals that come together share requests, and these a connection", async
 test("a lease for which the leader has to wait holds up no other", async () => {
   const { host, url } = await startLeader();
   let revoke: (() => void) | undefined;
-  host.renewLeases = (ids) => ids.map((id) => (id === 2n ? 0 : Number(id)));
+  host.renewLeases = async (ids) => ids.map((id) => (id === 2n ? 0 : Number(id)));
   host.leaseKeepAlive = () =>
     new Promise((resolve) => {
       revoke = () => resolve({ kind: "not-found" });

@@ -132,6 +132,29 @@ test("nothing is renewed at once that has expired, has a checkpoint, or follows 
   expect(leases.renewAtOnce(3n)).toBe(0);
 });
 
+test.each(["has paused", "is new"])(
+  "a leader that %s confirms a whole batch at once",
+  async (why) => {
+    for (const id of [1n, 2n]) opened.lessor.grant(id, 10);
+    if (why === "is new") opened.lessor.demote();
+    else clock.stall(PAUSE_MS);
+    const ttls = leases.renewBatch([1n, 2n, 3n]);
+    if (why === "is new") opened.lessor.promote(0);
+    await confirmReads();
+    expect(await ttls).toEqual([10, 10, 0]);
+    expect(await leases.renewBatch([2n])).toEqual([10]);
+  },
+);
+
+test("a batch is not renewed by a leader that lost its place during a pause", async () => {
+  opened.lessor.grant(1n, 10);
+  clock.stall(PAUSE_MS);
+  const ttls = leases.renewBatch([1n]);
+  node.isLeader = false;
+  await confirmReads();
+  expect(await ttls).toEqual([0]);
+});
+
 test("a leader that hears from no quorum after a pause renews nothing", async () => {
   opened.lessor.grant(1n, 10);
   clock.stall(PAUSE_MS);

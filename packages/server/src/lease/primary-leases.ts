@@ -40,6 +40,18 @@ export class PrimaryLeases {
     return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
   }
 
+  /**
+   * Renews a follower's batch. A leader that is new, or has paused, first asks a quorum, once for
+   * all: the follower would otherwise send each renewal again by itself.
+   * @returns as `renewAtOnce`, for each lease
+   */
+  async renewBatch(ids: readonly LeaseId[]): Promise<number[]> {
+    const { opened, consensus } = this.#options;
+    const isSure = opened.lessor.isPrimary && opened.leaseTime.pauses === this.#pausesOutlived;
+    if (!isSure && consensus.node.isLeader) await this.#isConfirmed();
+    return ids.map((id) => this.renewAtOnce(id));
+  }
+
   /** Renews only if that needs no waiting. @returns the TTL in seconds; 0 if not renewed */
   renewAtOnce(id: LeaseId): number {
     const { lessor, leaseTime } = this.#options.opened;
@@ -72,11 +84,16 @@ export class PrimaryLeases {
    * @param catchesUp wait until all committed entries are applied
    */
   #isPrimary({ catchesUp }: { readonly catchesUp: boolean }): boolean | Promise<boolean> {
+    const { lessor, leaseTime } = this.#options.opened;
+    if (!lessor.isPrimary) return false;
+    return (leaseTime.pauses === this.#pausesOutlived && !catchesUp) || this.#isConfirmed();
+  }
+
+  /** Whether this member leads, once a quorum has answered and all that it committed is applied. */
+  #isConfirmed(): Promise<boolean> {
     const { opened, consensus } = this.#options;
-    if (!opened.lessor.isPrimary) return false;
     const { node } = consensus;
     const { pauses } = opened.leaseTime;
-    if (pauses === this.#pausesOutlived && !catchesUp) return true;
     return new Promise((resolve) => {
       consensus.reads.wait({
         ready: () => {

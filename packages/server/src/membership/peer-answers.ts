@@ -94,8 +94,8 @@ export class PeerAnswers implements PeerQueries {
     }
   }
 
-  renewLeases(ids: readonly LeaseId[]): number[] {
-    return ids.map((id) => this.#leases.renewAtOnce(id));
+  renewLeases(ids: readonly LeaseId[]): Promise<number[]> {
+    return this.#leases.renewBatch(ids);
   }
 
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer> {

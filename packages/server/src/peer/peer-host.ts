@@ -37,8 +37,8 @@ export interface PeerQueries {
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
   hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
-  /** Renews those that need no waiting. @returns the TTL of each in seconds, 0 for the others */
-  renewLeases(ids: readonly LeaseId[]): number[];
+  /** Renews those that need no wait of their own. @returns the TTL of each in seconds, 0 for the others */
+  renewLeases(ids: readonly LeaseId[]): Promise<number[]>;
   /** Waits until committed entries are applied before it reports a lease as not found. */
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer>;

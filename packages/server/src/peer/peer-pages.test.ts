@@ -321,7 +321,7 @@ describe("other pages", () => {
   it("renew many leases at once", async () => {
     const renew = (hex: string) =>
       ask(`${one.url}/leases/renewals`, { method: "POST", body: Buffer.from(hex, "hex") });
-    one.host.renewLeases = (ids) => ids.map((id) => (id === -2n ? 9_000_000_000 : 0));
+    one.host.renewLeases = async (ids) => ids.map((id) => (id === -2n ? 9_000_000_000 : 0));
     const { bytes } = await renew("fffffffffffffffe0000000000000007");
     expect(bytes.toString("hex")).toBe("0000000218711a000000000000000000");
     expect(await renew("07")).toMatchObject({ status: 400, body: "error unmarshalling request\n" });

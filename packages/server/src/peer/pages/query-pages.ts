@@ -177,7 +177,7 @@ async function serveRenewals({ host }: PeerPages, exchange: Exchange): Promise<v
   const body = await readLeaseRequest(exchange);
   if (body === undefined) return;
   const ids = decoded(() => decodeNumbers(body), exchange);
-  if (ids !== undefined) respondBytes(exchange, encodeNumbers(host.renewLeases(ids)));
+  if (ids !== undefined) respondBytes(exchange, encodeNumbers(await host.renewLeases(ids)));
 }
 
 async function serveLeaseTimeToLive({ host }: PeerPages, exchange: Exchange): Promise<void> {

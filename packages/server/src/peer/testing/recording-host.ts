@@ -21,7 +21,7 @@ export class RecordingHost implements PeerHost {
   memberList: readonly ClusterMember[] = [];
   promote: PeerHost["promote"] = async () => ({ kind: "promoted", members: this.memberList });
   hashKv: PeerHost["hashKv"] = async () => ({ kind: "compacted" });
-  renewLeases: PeerHost["renewLeases"] = (ids) => ids.map(() => 0);
+  renewLeases: PeerHost["renewLeases"] = async (ids) => ids.map(() => 0);
   leaseKeepAlive: PeerHost["leaseKeepAlive"] = async () => ({ kind: "not-found" });
   leaseTimeToLive: PeerHost["leaseTimeToLive"] = async () => ({ kind: "not-found" });
   downgradeEnabled: PeerHost["downgradeEnabled"] = async () => ({ kind: "known", enabled: false });
