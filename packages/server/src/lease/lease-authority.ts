@@ -22,6 +22,11 @@ export interface LeaseAuthorityParts {
 
 /** Pause before the leader is asked again. Source: etcd LeaseRenew. */
 const RETRY_MS = 50;
+/**
+ * The same without a leader, unless one is announced first; one that was lost only for a moment may
+ * not be. Source: etcd's waitLeader, at the default election time-out.
+ */
+const LEADERLESS_RETRY_MS = 1_000;
 
 /**
  * Leases live on the leader. This class asks the leader, local or remote, until it answers or the
@@ -33,6 +38,8 @@ export class LeaseAuthority {
   readonly #forwarder: LeaseForwarder;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
+  /** Wakes the requests that wait for a leader. */
+  readonly #leaderless = new Set<() => void>();
   #isStopped = false;
 
   constructor({ options, opened, cluster }: LeaseAuthorityParts, consensus: Consensus) {
@@ -70,21 +77,20 @@ export class LeaseAuthority {
       if (caller?.cancelled) throw apiError("canceled");
       const failure = this.#failureAt(deadlineMs);
       if (failure !== undefined) throw failure;
-      await new Promise<void>((resolve) => {
-        this.#clock.after(RETRY_MS, resolve);
-      });
+      await new Promise<void>((resolve) => this.#retry(deadlineMs, resolve));
     }
   }
 
   /** The leader has changed: requests waiting for the previous leader are sent again. */
   leaderChanged(): void {
     this.#forwarder.hangUp();
+    for (const wake of this.#leaderless) wake();
   }
 
   /** What waits for the leader fails with "server stopped". */
   stop(): void {
     this.#isStopped = true;
-    this.#forwarder.hangUp();
+    this.leaderChanged();
   }
 
   #renewUntil(id: LeaseId, deadlineMs: number, done: RenewalDone): void {
@@ -101,7 +107,23 @@ export class LeaseAuthority {
     if (answer?.kind === "not-found") return done(0);
     const failure = this.#failureAt(deadlineMs);
     if (failure !== undefined) return done(failure);
-    this.#clock.after(RETRY_MS, () => this.#renewUntil(id, deadlineMs, done));
+    this.#retry(deadlineMs, () => this.#renewUntil(id, deadlineMs, done));
+  }
+
+  /** Without a leader a request sleeps until there is one: thousands that poll delay the election. */
+  #retry(deadlineMs: number, again: () => void): void {
+    if (this.#node.leader !== 0n) {
+      this.#clock.after(RETRY_MS, again);
+      return;
+    }
+    const wake = (): void => {
+      timer.clear();
+      this.#leaderless.delete(wake);
+      this.#clock.soon(again);
+    };
+    const leftMs = Math.ceil(deadlineMs - this.#clock.nowMs());
+    const timer = this.#clock.after(Math.min(leftMs, LEADERLESS_RETRY_MS), wake);
+    this.#leaderless.add(wake);
   }
 
   /** The error that ends the retries; undefined to try again. */
