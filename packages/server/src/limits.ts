@@ -90,8 +90,11 @@ export const serverLimits = {
   raftCommittedBytesMax: 4 * 1024 * 1024,
   /** How often expired leases are looked for. Source: etcd lessor. */
   leaseExpiryCheckMs: 500,
-  /** Lease revocations proposed and not yet applied. Source: etcd maxPendingRevokes. */
-  leaseRevokesPendingMax: 16,
+  /**
+   * Lease revocations proposed and not yet applied. Source: etcd's 1,000 a second, with commits of
+   * 128 ms. Its maxPendingRevokes of 16 holds for each pass, and the passes overlap.
+   */
+  leaseRevokesPendingMax: 128,
   /**
    * Questions about single leases that a follower has under way to the leader, a connection each.
    * After an election all clients wait, and a handshake for each would hold up the new leader.

@@ -86,3 +86,17 @@ test.each(["appliedIndex", "term"] as const)(
     expect(proposedAfter(1)).toBe(2);
   },
 );
+
+test("with commits of 100 ms a thousand leases expire in a second, as in etcd", () => {
+  const clock = new SimulatedClock();
+  let next = 0n;
+  const lessor = { expired: (most: number) => Array.from({ length: most }, () => next++) };
+  const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;
+  const propose: Proposer["propose"] = (_field, _request, owner) => {
+    clock.after(100, () => owner.applied(undefined as never));
+  };
+  const proposer = { propose } as Proposer;
+  const expirer = new LeaseExpirer({ opened, proposer, clock, node: new FakeNode() });
+  clock.advance(serverLimits.leaseExpiryCheckMs + 1_000);
+  expect(expirer.expired).toBeGreaterThanOrEqual(1_000);
+});
