@@ -21,6 +21,8 @@ export function memorySink(isTerminal = false): MemorySink {
 
 export interface RunOptions {
   readonly stdin?: string | Buffer;
+  /** Standard input does not end behind `stdin`. */
+  readonly openInput?: "pipe" | "terminal";
   readonly env?: Readonly<Record<string, string>>;
   readonly isTerminal?: boolean;
   readonly interrupted?: AbortSignal;
@@ -49,7 +51,9 @@ export async function run<Context>(
     stderr,
     stdin: (async function* () {
       yield Buffer.from((options.stdin ?? "") as string);
+      if (options.openInput !== undefined) await new Promise(() => {});
     })(),
+    isInputTerminal: options.openInput === "terminal",
     env: options.env ?? {},
     askSecret: async () => "",
     interrupted: options.interrupted ?? new AbortController().signal,

@@ -1,6 +1,6 @@
 import { decodeText } from "@kvorum/base";
 import { badArguments } from "./ctl-error.js";
-import { inUtf8 } from "./in-utf8.js";
+import { LineReader } from "./line-reader.js";
 
 /** Where bytes go; a write may wait until the reader has caught up. */
 export interface Sink {
@@ -16,6 +16,8 @@ export interface Io {
   readonly stdout: Sink;
   readonly stderr: Sink;
   readonly stdin: AsyncIterable<Uint8Array>;
+  /** True where somebody types `stdin`. */
+  readonly isInputTerminal?: boolean;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Prints `prompt` and reads a line without showing it. @throws CtlError when the input ends */
   askSecret(prompt: string): Promise<string>;
@@ -44,21 +46,10 @@ export function inputText(bytes: Uint8Array): string {
   throw badArguments(`standard input ${decoded.message}`);
 }
 
-/**
- * Yields lines without their endings. An unterminated last line is dropped (Go's ReadString reports
- * it as an error). Bytes that are not UTF-8 stay as they are, except for a byte order mark and the
- * UTF-16 that it announces.
- */
+/** Yields the lines of a `LineReader`. */
 export async function* readLines(
   stdin: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<string, void, undefined> {
-  let rest = Buffer.alloc(0);
-  for await (const chunk of inUtf8(stdin)) {
-    rest = Buffer.concat([rest, chunk]);
-    for (let end = rest.indexOf(0x0a); end >= 0; end = rest.indexOf(0x0a)) {
-      // Latin-1 keeps bytes that are not UTF-8; each character stands for one byte.
-      yield rest.toString("latin1", 0, end);
-      rest = rest.subarray(end + 1);
-    }
-  }
+  const reader = new LineReader(stdin);
+  for (let line = await reader.line(); line !== undefined; line = await reader.line()) yield line;
 }

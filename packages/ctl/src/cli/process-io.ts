@@ -23,6 +23,7 @@ export function processIo(): Io & { leaveInput(): void } {
       input = process.stdin;
       return input;
     },
+    isInputTerminal: isatty(0),
     leaveInput: () => void input?.unref?.(),
     env: process.env,
     get interrupted() {

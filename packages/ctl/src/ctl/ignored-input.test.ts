@@ -23,6 +23,9 @@ test.each<[string, RunOptions, string]>([
   ["role grant-permission r read a z y", {}, 'grant-permission ignores "y"'],
   ["txn", { stdin: "\nput k two words\n\n\n" }, 'put ignores "words"'],
   ["txn", { stdin: '\nput k "two\n\n\n' }, 'put k "two: a quotation mark is not closed'],
+  ["txn", { stdin: "\n\n\n \r\nput k ü\r\nget k\n" }, 'txn ignores "put k ü" and what follows'],
+  ["txn", { stdin: "\n\n\nput k v" }, 'txn ignores "put k v"'],
+  ["txn", { stdin: "\n\n\nput k v", openInput: "pipe" }, 'txn ignores "put k v"'],
   ["user add a --interactive=false", { stdin: "two words\n" }, "the password was cut at its first"],
   ["user add b --interactive=false", { stdin: "" }, "the password is empty"],
   ["get k", { env: { ETCDCTL_USERNAME: "ann" } }, "ETCDCTL_USERNAME is ignored"],
@@ -40,6 +43,14 @@ test("what people often set, and quotation marks within a word, get no warning",
   const env = { ETCDCTL_API: "3", ETCDCTL_HEX: "true", KVORUMCTL_HEX: "true", ETCDCTL_X: "" };
   const stdin = `\nput k it's\nput j '"'\nput i a"\n\n\n`;
   expect(await ctl("txn", { env, stdin })).toMatchObject({ code: 0, err: "" });
+});
+
+test.each<RunOptions>([
+  { stdin: "\n\n\n\n \t\r\n " },
+  { stdin: "\n\n\n", openInput: "pipe" },
+  { stdin: "\n\n\nls\n", openInput: "terminal" },
+])("txn with %j ends without a warning", async (options) => {
+  expect(await ctl("txn", options)).toMatchObject({ code: 0, out: "SUCCESS\n", err: "" });
 });
 
 test("an empty new password is refused, since it would lock the user out", async () => {

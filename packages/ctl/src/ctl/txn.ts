@@ -1,10 +1,12 @@
 import { isUtf8 } from "node:buffer";
+import { goQuote } from "@kvorum/base";
 import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
 import { badArguments, CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { hasLoneQuote, splitWords } from "../cli/go-words.js";
 import { readable, refusePastedQuotes } from "../cli/input-line.js";
-import { type Io, readLines } from "../cli/io.js";
+import type { Io } from "../cli/io.js";
+import { LineReader } from "../cli/line-reader.js";
 import { readFlags } from "../cli/read-flags.js";
 import { scanArguments } from "../cli/scan-arguments.js";
 import { warn, warnOfSurplus } from "../cli/warn.js";
@@ -49,7 +51,7 @@ put key2 "some extra key"
       if (flags.interactive) io.stdout.write(`${text}\n`);
     };
     const { kv } = await context.client();
-    const lines = readLines(io.stdin);
+    const lines = new LineReader(io.stdin);
     prompt("compares:");
     const compare: Comparison[] = [];
     for await (const line of readBlock(lines, io)) compare.push(parseCompare(line));
@@ -57,20 +59,29 @@ put key2 "some extra key"
     const success = await readOps(lines, io);
     prompt("failure requests (get, put, del):");
     const failureOps = await readOps(lines, io);
-    context.display.show("txn", await kv.txn({ compare, success, failure: failureOps }));
+    const sent = kv.txn({ compare, success, failure: failureOps });
+    // What is typed next at a terminal is meant for the shell.
+    if (!io.isInputTerminal) await warnOfRest(lines, io, sent);
+    context.display.show("txn", await sent);
   },
 });
 
+/** Warns of text behind the third part. A pipe may stay open, so it reads only until `sent` ends. */
+async function warnOfRest(lines: LineReader, io: Io, sent: Promise<unknown>): Promise<void> {
+  const nothing = () => undefined;
+  const text = await Promise.race([lines.peekText().catch(nothing), sent.then(nothing, nothing)]);
+  if (text === undefined) return;
+  const reason = "each empty line ends a part, and the third ends the transaction";
+  warn(io, `txn ignores ${goQuote(readable(text))} and what follows: ${reason}`);
+}
+
 /** Lines up to an empty one. @throws CtlError "invalidInput" when the input ends before */
-async function* readBlock(
-  lines: AsyncIterator<string>,
-  io: Io,
-): AsyncGenerator<string, void, undefined> {
+async function* readBlock(lines: LineReader, io: Io): AsyncGenerator<string, void, undefined> {
   for (;;) {
-    const step = await lines.next();
-    if (step.done === true) throw new CtlError("invalidInput", ENDS_EARLY);
+    const raw = await lines.line();
+    if (raw === undefined) throw new CtlError("invalidInput", ENDS_EARLY);
     // Not `trim`: it takes the last byte of "à" for a space.
-    const line = step.value.replaceAll(SPACES_AROUND, "");
+    const line = raw.replaceAll(SPACES_AROUND, "");
     if (line === "") return;
     refusePastedQuotes(line);
     if (!isUtf8(Buffer.from(line, "latin1"))) warn(io, `${readable(line)}${RAW}`);
@@ -82,7 +93,7 @@ const SPACES_AROUND = /^[\t\v\f\r ]+|(?<![\t\v\f\r ])[\t\v\f\r ]+$/g;
 const ENDS_EARLY = "EOF: each of the three parts ends with an empty line, the last one as well";
 const RAW = ": this is not UTF-8, and its bytes are taken as they are; save a text as UTF-8";
 
-async function readOps(lines: AsyncIterator<string>, io: Io): Promise<Op[]> {
+async function readOps(lines: LineReader, io: Io): Promise<Op[]> {
   const ops: Op[] = [];
   for await (const line of readBlock(lines, io)) ops.push(await readOp(line, io));
   return ops;
