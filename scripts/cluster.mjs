@@ -15,6 +15,7 @@ const READY_WITHIN_MS = 60_000;
 const PORT_MAX = 65_535;
 const USAGE = `Usage: npm run cluster -- [options] [flags of kvorum for every member]
   --backends A,B,…  storage engines: one for all, or one for each member (default lmdb)
+  --backend A       one engine for all; it overrides --backends
   --size N          members: ${SIZES.join(", ")} (default 3)
   --data-dir DIR    one directory a member is made in it (default kvorum-cluster.etcd)
   --base-port N     ports N, N+1, …, two a member; 0 takes free ones (default 2379, 2380,
@@ -24,7 +25,7 @@ const USAGE = `Usage: npm run cluster -- [options] [flags of kvorum for every me
 /** Splits the command line into this script's options and what the members get. */
 function readArguments(args) {
   const options = {
-    backends: { type: "string", default: "lmdb" },
+    backends: { type: "string" },
     backend: { type: "string" },
     size: { type: "string", default: "3" },
     "data-dir": { type: "string", default: "kvorum-cluster.etcd" },
@@ -57,7 +58,11 @@ function readSettings() {
   }
   const size = Number(values.size);
   if (!SIZES.includes(size)) fail(`--size must be one of ${SIZES.join(", ")}, not ${values.size}`);
-  const named = values.backend ? [values.backend] : values.backends.split(",").filter(Boolean);
+  const { backend, backends } = values;
+  if (backend && backends !== undefined && backends !== backend) {
+    process.stderr.write("warning: --backends is ignored because --backend is also given\n");
+  }
+  const named = backend ? [backend] : (backends ?? "lmdb").split(",").filter(Boolean);
   if (named.length !== 1 && named.length !== size) {
     fail(`--backends names ${named.length} engines for ${size} members`);
   }

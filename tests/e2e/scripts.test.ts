@@ -21,6 +21,21 @@ test.each([
   expect(stderr.split("\n")[0]).toBe(message);
 });
 
+test.each([
+  [["--backend", "lmdb", "--backends", "lmdb,leveldb,sqlite"], true],
+  [["--backends=sqlite", "--backend=lmdb"], true],
+  [["--backends", "lmdb", "--backend", "lmdb"], false],
+  [["--backend", "sqlite"], false],
+  [["--backends", "sqlite"], false],
+])("npm run cluster with %j warns that --backends is lost: %s", (args, isWarned) => {
+  // The port is refused after the engines are read, so nothing starts.
+  const { stderr } = spawnSync(process.execPath, [cluster, ...args, "--base-port", "x"], {
+    encoding: "utf8",
+  });
+  const warning = "warning: --backends is ignored because --backend is also given\n";
+  expect(stderr.slice(0, stderr.indexOf("--base-port must"))).toBe(isWarned ? warning : "");
+});
+
 test.each(["faults", "kill-rounds"])("%s.mjs says how it is used", (name) => {
   const script = fileURLToPath(new URL(`../../scripts/${name}.mjs`, import.meta.url));
   const run = (...args: string[]) =>
