@@ -16,10 +16,10 @@ import {
 import type { Workload } from "../workloads/workload.js";
 import { loadOptions, type OpenEnded, roundsOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
+import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { catchInterruption } from "./interruption.js";
 import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { createProgress } from "./progress.js";
-import { warn } from "./warn.js";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare({ flags, text }: CommandLine): Promise<number> {
@@ -28,7 +28,7 @@ export async function compare({ flags, text }: CommandLine): Promise<number> {
   const members = parseMembers(flags.members ?? "1");
   const chosen = (count: number): Workload[] => workloadsOf(flags, count);
   const settings = members.flatMap((count) => settingsOf([count], chosen(count)));
-  warnOfRate(flags, members.flatMap(chosen));
+  warnOfIgnoredFlags(flags, members.flatMap(chosen));
   const comparison = await withProgress(runComparison, {
     ...{ kind: "compare", command: text, load, settings },
     targets: await targetsOf(flags),
@@ -83,11 +83,4 @@ export function workloadsOf(flags: Flags, members = 1): Workload[] {
   const all = WORKLOADS.map((workload) => workload.name);
   const usual = flags.quick ? QUICK_WORKLOADS : members === 1 ? all : CLUSTER_WORKLOADS;
   return findWorkloads(flags.workloads?.split(",") ?? usual);
-}
-
-/** Names the workloads that set their own pace, if the flags ask for a rate. */
-export function warnOfRate(flags: Flags, workloads: readonly Workload[]): void {
-  const names = new Set(workloads.filter(({ takesRate }) => !takesRate).map(({ name }) => name));
-  if (flags.rate === undefined || names.size === 0) return;
-  warn(`--rate has no effect on ${[...names].join(", ")}`);
 }

@@ -8,9 +8,10 @@ import { fill } from "../workloads/kv-workloads.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { runWorkload } from "../workloads/run-workload.js";
 import type { Workload } from "../workloads/workload.js";
-import { warnOfRate, workloadsOf } from "./compare.js";
+import { workloadsOf } from "./compare.js";
 import { loadOptions, tlsOptions } from "./flag-values.js";
 import type { CommandLine } from "./flags.js";
+import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { writableFile } from "./output-paths.js";
 
 /** Against servers that somebody else runs; returns the exit code. @throws BenchError */
@@ -23,7 +24,7 @@ export async function load({ flags }: CommandLine): Promise<number> {
   const chosen = workloadsOf(flags);
   const isSpared = flags.workloads === undefined && (await holdsKeys(options));
   const workloads = chosen.filter((workload) => whyLeftOut(workload, isSpared) === undefined);
-  warnOfRate(flags, workloads);
+  warnOfIgnoredFlags(flags, workloads);
   let errors = 0;
   const note = (name: string, found: Readonly<Record<string, number>>): void => {
     for (const [what, times] of Object.entries(found)) {

@@ -97,6 +97,39 @@ it("names the workloads of a comparison that ignore --rate", async () => {
   expect(stderr).toBe(`warning: --rate has no effect on ${ignoring.join(", ")}`);
 });
 
+it.each([
+  [
+    "--streams 5",
+    "--streams has no effect on put-alone, range-alone, range-10, range-100k, range-stream, " +
+      "range-keys-only, range-count, watch-1k, watch-10k, watch-latency, lease-keepalive, " +
+      "lock-contention, kubernetes, snapshot-save, snapshot-restore, restart, start",
+  ],
+  ["--streams 5 --rate 9 --workloads put,range", "--streams has no effect on put, range"],
+  [
+    "--connections 4",
+    "--connections has no effect on range-keys-only, range-count, snapshot-save, " +
+      "snapshot-restore, restart, start",
+    "--connections has no effect above 1 on put-alone, range-alone",
+  ],
+  [
+    "--connections 500 --workloads put,range-10,watch-1k,watch-10k,lock-contention,kubernetes",
+    "--connections has no effect above 4 on range-10",
+    "--connections has no effect above 100 on watch-1k",
+    "--connections has no effect above 10 on watch-10k",
+    "--connections has no effect above 64 on lock-contention",
+    "--connections has no effect above 200 on kubernetes",
+  ],
+  [
+    "--processes 2 --workloads put,put-alone,watch-1k,kubernetes",
+    "--processes has no effect on put-alone, kubernetes",
+  ],
+  ["--processes 1 --connections 1 --workloads put-alone"],
+  ["--streams 5 --connections 500 --workloads put,watch-slow,put-compacting"],
+])("names the workloads that keep their shape with %s", async (flags, ...warnings) => {
+  const { stderr } = await run(`compare ${NO_SERVERS} ${flags}`);
+  expect(stderr).toBe(warnings.map((warning) => `warning: ${warning}`).join("\n"));
+});
+
 it("runs a workload that ignores --rate, with a warning", async () => {
   const server = await startServer(await kvorumTarget("memory"), { dataDir: join(scratch(), "d") });
   onTestFinished(() => server.stop());
@@ -106,6 +139,9 @@ it("runs a workload that ignores --rate, with a warning", async () => {
   const { stdout, stderr } = await run(`${load} --workloads put,put-alone --rate 100`);
   expect(stderr).toBe("warning: --rate has no effect on put-alone");
   expect(stdout).toMatch(/^put-alone: \d/m);
+  expect((await run(`${load} --workloads put-alone --streams 2`)).stderr).toBe(
+    "warning: --streams has no effect on put-alone",
+  );
 });
 
 it.each(["utf8", "utf16le"] as const)(

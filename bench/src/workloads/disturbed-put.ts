@@ -30,6 +30,7 @@ function disturbed(name: string, title: string, disturb: Disturb): Workload {
   const family = "Maintenance";
   return {
     ...{ name, title, family, needsFill: true, touchesWholeStore: true, takesRate: true },
+    takesStreams: true,
     run: ({ load }) => runDisturbed(load, disturb),
   };
 }

@@ -30,6 +30,7 @@ export const KUBERNETES: Workload = {
   name: "kubernetes",
   title: `Kubernetes-like: ${NODES} nodes, ${OBJECTS} objects, ${WATCHERS} watches`,
   needsFill: false,
+  connectionsMax: NODES,
   run: ({ load }) => runKubernetes(load),
 };
 

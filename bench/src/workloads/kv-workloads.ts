@@ -54,6 +54,7 @@ function single(
     needsFill,
     canSplit: true,
     takesRate: true,
+    takesStreams: true,
     run({ load, onConnected }) {
       const chosen = operation(createSource(load), load);
       return runLoad(load, () => chosen, { onConnected });
@@ -69,6 +70,8 @@ function alone(workload: Workload, name: string, title: string): Workload {
     title,
     canSplit: false,
     takesRate: false,
+    takesStreams: false,
+    connectionsMax: 1,
     run: ({ load, server }) =>
       workload.run({
         server,
@@ -81,6 +84,8 @@ function alone(workload: Workload, name: string, title: string): Workload {
 function narrow(workload: Workload): Workload {
   return {
     ...workload,
+    takesStreams: false,
+    hasFixedConnections: true,
     run: ({ load, server, team }) =>
       workload.run({ server, load: { ...load, connections: wideConnections(team), streams: 1 } }),
   };
@@ -99,6 +104,7 @@ function mixed(
     needsFill: true,
     canSplit: true,
     takesRate: true,
+    takesStreams: true,
     run({ load, onConnected }) {
       const source = createSource(load);
       const writes = write(source);
@@ -133,6 +139,7 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
     needsFill: true,
     canSplit: true,
     takesRate: streams > 1,
+    connectionsMax: WIDE_CONNECTIONS,
     run({ load, team }) {
       const { keys, prng } = createSource(load);
       const operation = (isStream ? rangeStreamOperation : rangeOperation)({

@@ -21,6 +21,7 @@ export const RESTART: Workload = {
   title: "restart with all keys, to the first linearizable answer",
   needsFill: true,
   needsControl: true,
+  hasFixedConnections: true,
   run: runRestart,
 };
 
@@ -44,6 +45,7 @@ export const SNAPSHOT_SAVE: Workload = {
   name: "snapshot-save",
   title: "snapshot save: the whole store as etcd's file",
   needsFill: true,
+  hasFixedConnections: true,
   run: runSnapshot,
 };
 
@@ -73,6 +75,7 @@ export const SNAPSHOT_RESTORE: Workload = {
   title: "snapshot restore: etcd's file into a data directory",
   needsFill: true,
   needsControl: true,
+  hasFixedConnections: true,
   run: runRestore,
 };
 

@@ -12,6 +12,7 @@ export const START: Workload = {
   title: "start on an empty directory, to the first linearizable answer",
   needsFill: false,
   needsControl: true,
+  hasFixedConnections: true,
   run: runStarts,
 };
 

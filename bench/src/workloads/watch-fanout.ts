@@ -42,6 +42,7 @@ export function watchFanout(name: string, fanout: Fanout): Workload {
     title: `watch: ${show(watchers)} watchers on ${show(watchStreams)} streams, ${show(puts)} puts`,
     needsFill: false,
     canSplit: true,
+    connectionsMax: watchStreams,
     run: ({ load, team }) => runFanout(load, fanout, team ?? ALONE),
   };
 }

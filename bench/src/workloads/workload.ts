@@ -73,5 +73,11 @@ export interface Workload {
   readonly canSplit?: boolean;
   /** True where a load with a rate makes it an open loop; the others set their own pace. */
   readonly takesRate?: boolean;
+  /** True where its closed loop has the load's streams; the others set their own. */
+  readonly takesStreams?: boolean;
+  /** True where it opens the same connections whatever the load says. */
+  readonly hasFixedConnections?: boolean;
+  /** The most of the load's connections that it uses; undefined means all. */
+  readonly connectionsMax?: number;
   run(context: WorkloadContext): Promise<LoadResult>;
 }
