@@ -68,6 +68,7 @@ put key2 "some extra key"
 
 /** Warns of text behind the third part. A pipe may stay open, so it reads only until `sent` ends. */
 async function warnOfRest(lines: LineReader, io: Io, sent: Promise<unknown>): Promise<void> {
+  // The caller reports a failure of `sent`. Input that fails now is no part of the transaction.
   const nothing = () => undefined;
   const text = await Promise.race([lines.peekText().catch(nothing), sent.then(nothing, nothing)]);
   if (text === undefined) return;
