@@ -2,6 +2,7 @@ import * as files from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackendError, loadEngine, type Op } from "@kvorum/backends";
+import { hex16 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { MemberOptions } from "../member-options.js";
@@ -101,6 +102,23 @@ describe("a store that engine.json does not name", () => {
     fill(OTHER);
     const open: typeof engine.open = async (place) => {
       if (files.existsSync(at(OTHER))) throw new BackendError("NO_SPACE", "full");
+      return engine.open(place);
+    };
+    expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);
+  });
+
+  test.each(["store", "database"])("goes then as a whole %s that the log lacks", async (form) => {
+    const receive = (index: number) => {
+      const store = receivedName(index, 0);
+      const file = form === "store" ? `${store}.received` : `${hex16(index)}.snap.db`;
+      files.writeFileSync(at(`snap/${file}`), "");
+      if (form === "store") fill(store);
+      return at(form === "store" ? store : `snap/${file}`);
+    };
+    const [logged, unlogged] = [receive(POSITION.index), receive(POSITION.index + 1)];
+    const open: typeof engine.open = async (place) => {
+      if (files.existsSync(unlogged)) throw new BackendError("NO_SPACE", "full");
+      expect(files.existsSync(logged)).toBe(true);
       return engine.open(place);
     };
     expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);

@@ -27,7 +27,7 @@ import {
   refuseOldLog,
   refuseOtherLog,
 } from "./lost-parts.js";
-import { removeLeftovers, removeTemporary } from "./remove-leftovers.js";
+import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
 import { receivedToTakeUp, startFor, takeUpReceived } from "./take-up-received.js";
 
 /** What a member has on its disk, opened and locked. */
@@ -66,7 +66,9 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
       const path = dataDir.engineDirectory;
       // Beside a store that had no data, another may be all there is.
       const hadData = path !== empty && !(await isEmpty(path));
-      if (!hadData || !(await removeLeftovers(options, dataDir, [path]))) throw error;
+      if (!hadData) throw error;
+      const isAnyDiscarded = dataDir.hasWal && (await discardUnlogged(options.fs, dataDir));
+      if (!(await removeLeftovers(options, dataDir, [path])) && !isAnyDiscarded) throw error;
       return openParts(options, dataDir);
     });
   }

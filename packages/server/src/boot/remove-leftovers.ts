@@ -2,8 +2,11 @@
 import { join } from "node:path";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
+import { indexOfDatabase } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
+import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
+import { readValidSnapshots } from "../storage/wal/read-wal.js";
 
 /** Files of snapshots that were being made when the process ended. */
 export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {
@@ -12,6 +15,23 @@ export async function removeTemporary(fs: FileSystem, snapDirectory: string): Pr
     // A directory is somebody else's.
     if (name.startsWith("tmp") && !(await fs.stat(path))?.isDirectory) await fs.remove(path);
   }
+}
+
+/**
+ * Gives up the snapshots that arrived whole but were never recorded in the log; their leader sends
+ * them again. Databases are removed, and stores become leftovers.
+ * @returns whether a database went
+ */
+export async function discardUnlogged(fs: FileSystem, dataDir: DataDirPaths): Promise<boolean> {
+  const snapshots = await readValidSnapshots(fs, dataDir.walDirectory);
+  const logged = Math.max(0, ...snapshots.map(({ index }) => index));
+  for (const { index, name } of await readReceivedMarks({ fs, dataDir })) {
+    if (index > logged) await removeMark({ fs, dataDir }, name);
+  }
+  const names = await fs.list(dataDir.snapDirectory);
+  const unlogged = names.filter((name) => (indexOfDatabase(name) ?? 0) > logged);
+  for (const name of unlogged) await fs.remove(join(dataDir.snapDirectory, name));
+  return unlogged.length > 0;
 }
 
 /**

@@ -45,6 +45,12 @@ export function receivedDatabasePath(dataDir: DataDir, index: LogIndex): string 
   return join(dataDir.snapDirectory, `${hex16(index)}.snap.db`);
 }
 
+/** The index in the name of such a file; undefined for any other name. */
+export function indexOfDatabase(name: string): LogIndex | undefined {
+  const digits = /^([0-9a-f]{16})\.snap\.db$/.exec(name)?.[1];
+  return digits === undefined ? undefined : Number.parseInt(digits, 16);
+}
+
 /**
  * Saves a database as it arrives. An existing file is kept; an aborted transfer leaves nothing.
  * @param arrival distinguishes concurrent transfers: two leaders, or two attempts by one, may send
@@ -212,8 +218,8 @@ export async function removeDatabases(
 ): Promise<void> {
   const kept = engine.capabilities.persistent ? undefined : receivedDatabasePath(dataDir, inUse);
   for (const name of await fs.list(dataDir.snapDirectory)) {
-    const received = /^([0-9a-f]{16})\.snap\.db$/.exec(name)?.[1];
-    if (received === undefined || Number.parseInt(received, 16) > upTo) continue;
+    const index = indexOfDatabase(name);
+    if (index === undefined || index > upTo) continue;
     const path = join(dataDir.snapDirectory, name);
     if (path === kept) continue;
     await fs.remove(path).catch((error: NodeJS.ErrnoException) => {
