@@ -60,6 +60,9 @@ export const HINT_WAIT_MS_MIN = 0.05;
 export const HINT_GROUP_MIN = 4;
 export const HINT_GROUP_MAX = 64;
 
+/** Smallest groups that are late in a row before the disk is measured anew. Own figure. */
+export const HINT_LATE_GROUPS_MAX = 32;
+
 /** Leaves of LMDB that are read in one go: 256 KiB at 4 KiB a page. */
 export const LMDB_RUN_PAGES_MAX = 64;
 

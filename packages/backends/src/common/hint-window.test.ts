@@ -8,7 +8,7 @@ const SCATTERED = Array.from({ length: 3_000 }, (_, i) => 7 * i);
 
 /** A disk that begins a read every `readMs`, and has it `latencyMs` later. */
 function readAheadOn(
-  { readMs, latencyMs }: { readMs: number; latencyMs: number },
+  { readMs, latencyMs, firstMs }: { readMs: number; latencyMs: number; firstMs?: number },
   isUrgent = false,
 ) {
   const arrivals = new Map<number, number>();
@@ -16,7 +16,8 @@ function readAheadOn(
   const advise = (_: number, position: number) => {
     freeMs = Math.max(freeMs, nowMs) + readMs;
     queueMsMax = Math.max(queueMsMax, freeMs - nowMs);
-    arrivals.set(position, freeMs + latencyMs);
+    const isFirst = firstMs !== undefined && arrivals.size < HINT_GROUP_MIN;
+    arrivals.set(position, isFirst ? firstMs : freeMs + latencyMs);
   };
   const awaitPage = (_: number, position: number) => {
     nowMs = Math.max(nowMs, arrivals.get(position) ?? expect.fail("no hint was given for it"));
@@ -48,6 +49,13 @@ test("a disk that takes long for each read gets the smallest groups", () => {
   expect(readAheadOn({ readMs: 8, latencyMs: 0 }).queueMsMax).toBeLessThanOrEqual(
     8 * (2 * HINT_GROUP_MIN + 1),
   );
+});
+
+test("one quick group does not keep the groups small for good", () => {
+  const disk = { readMs: 0.2, latencyMs: 5 };
+  const { tookMs, queueMsMax } = readAheadOn({ ...disk, firstMs: 0.1 });
+  expect(tookMs).toBeLessThan(1.25 * readAheadOn(disk).tookMs);
+  expect(queueMsMax).toBeLessThan(2 * HINT_QUEUE_MS);
 });
 
 test("what requests wait for is asked for at once", () => {

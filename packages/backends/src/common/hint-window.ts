@@ -1,6 +1,12 @@
 import { readSync } from "node:fs";
 import type { Clock } from "@kvorum/base";
-import { HINT_GROUP_MAX, HINT_GROUP_MIN, HINT_QUEUE_MS, HINT_WAIT_MS_MIN } from "../limits.js";
+import {
+  HINT_GROUP_MAX,
+  HINT_GROUP_MIN,
+  HINT_LATE_GROUPS_MAX,
+  HINT_QUEUE_MS,
+  HINT_WAIT_MS_MIN,
+} from "../limits.js";
 
 /** Returns once the page at this position is in the system's cache. */
 export type AwaitPage = (descriptor: number, position: number) => void;
@@ -29,6 +35,8 @@ export class HintWindow {
   #groupSize = HINT_GROUP_MIN;
   /** Of the groups that came from the disk. */
   #quickestMs = Number.POSITIVE_INFINITY;
+  /** Groups in a row that were late, though of the smallest size. */
+  #lateGroups = 0;
 
   constructor({ clock, awaitPage = readByte }: HintWindowOptions) {
     this.#clock = clock;
@@ -47,9 +55,23 @@ export class HintWindow {
       yield* group;
       const given = { position: group.at(-1)!.position, givenMs: this.#clock.nowMs() };
       from += group.length;
-      if (before !== undefined && from < hints.length) this.#await(descriptor, before);
+      if (from === hints.length) return;
+      if (before !== undefined) this.#await(descriptor, before);
       before = given;
+      if (this.#lateGroups < HINT_LATE_GROUPS_MAX) continue;
+      this.#measureAnew(descriptor, given);
+      before = undefined;
     }
+  }
+
+  /**
+   * The quickest group may have been a chance, such as a cached read that was preempted. The queue
+   * runs empty first, so that the next group shows the disk's own time.
+   */
+  #measureAnew(descriptor: number, last: Group): void {
+    this.#awaitPage(descriptor, last.position);
+    this.#quickestMs = Number.POSITIVE_INFINITY;
+    this.#lateGroups = 0;
   }
 
   /** Groups grow slowly and shrink quickly, as the window of TCP does. */
@@ -61,6 +83,7 @@ export class HintWindow {
     const hasWaited = nowMs - startMs >= HINT_WAIT_MS_MIN;
     if (hasWaited) this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const isLate = tookMs > this.#quickestMs + HINT_QUEUE_MS;
+    this.#lateGroups = isLate && this.#groupSize === HINT_GROUP_MIN ? this.#lateGroups + 1 : 0;
     const size = isLate ? this.#groupSize >> 1 : this.#groupSize + 1;
     this.#groupSize = Math.max(HINT_GROUP_MIN, Math.min(HINT_GROUP_MAX, size));
   }
