@@ -1,6 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
-import { expect, onTestFinished, test } from "vitest";
+import { SimulatedClock } from "@kvorum/base";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "./client.js";
 import { limits } from "./limits.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
@@ -67,4 +68,61 @@ test("who observes an election waits out any time without a leader", async () =>
     if (leaders.push(String(kv.key)) === 2) break;
   }
   expect(leaders).toEqual(["e/1", "e/6"]);
+});
+
+/** Many puts have been refused once by a member without a leader; the client's clock stands still. */
+async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
+  const member = { hasLeader: false, puts: 0 };
+  const { endpoint, stop } = await startFakeServer({
+    put(_call, done) {
+      member.puts++;
+      if (member.hasLeader) done(null, PutResponse.create({ header: headerAt(2) }));
+      else done(NO_LEADER);
+    },
+  });
+  const clock = new SimulatedClock();
+  const client = new Client({ endpoints: [endpoint], clock, requestTimeoutMs: Infinity });
+  onTestFinished(() => void [client.close(), stop()]);
+  const pauses = vi.spyOn(clock, "after");
+  const calls = Array.from({ length: MANY }, () =>
+    client.kv.put("k", "v", options).then(
+      () => "OK",
+      ({ code }) => code,
+    ),
+  );
+  /** Waits until that many attempts have come back and begun their pause. */
+  const refused = (count: number) =>
+    expect
+      .poll(
+        () => pauses.mock.calls.filter(([ms]) => ms! <= 2 * limits.retryWaitMs).length,
+        PATIENCE,
+      )
+      .toBe(count);
+  await refused(MANY);
+  clock.advance(limits.retryWaitMs);
+  await refused(MANY + limits.retriesPerWaitMax);
+  const outcomes = async () => {
+    clock.advance(limits.retryWaitMsMax);
+    return new Set(await Promise.all(calls));
+  };
+  return { member, client, outcomes };
+}
+
+const MANY = 8 * limits.retriesPerWaitMax;
+const PATIENCE = { timeout: 20_000 };
+
+test("without a leader few of many calls are repeated, and all once one is answered", async () => {
+  const { member, outcomes } = await refusedPuts();
+  expect(member.puts).toBe(MANY + limits.retriesPerWaitMax);
+  member.hasLeader = true;
+  expect(await outcomes()).toEqual(new Set(["OK"]));
+});
+
+test("calls that wait for their turn end with their signal, and with the client", async () => {
+  const stop = new AbortController();
+  const [aborted, closed] = [await refusedPuts({ signal: stop.signal }), await refusedPuts()];
+  stop.abort();
+  closed.client.close();
+  expect(await aborted.outcomes()).toEqual(new Set(["CANCELLED"]));
+  expect(await closed.outcomes()).toEqual(new Set(["CLOSED"]));
 });

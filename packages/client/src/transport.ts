@@ -1,7 +1,6 @@
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
-  type CallOptions as GrpcCallOptions,
   type Client as GrpcClient,
   Metadata,
   type ServiceError,
@@ -10,6 +9,7 @@ import {
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Authenticator } from "./authenticator.js";
+import { type Call, grpcOptions } from "./call.js";
 import {
   asClientError,
   type ClientError,
@@ -28,6 +28,7 @@ import type { Method } from "./method.js";
 import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
 import { mayRetry, type Safety, whyLate } from "./retries.js";
+import { RetryLine } from "./retry-line.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 
 /** Options of a call that is passed on for somebody else. */
@@ -51,6 +52,7 @@ export class Transport {
   readonly dialTimeoutMs: number;
   readonly #connections: Connections;
   readonly #authenticator: Authenticator;
+  readonly #retries: RetryLine;
   readonly #requestTimeoutMs: number | undefined;
   /** Calls that end when the transport is closed: a closed channel lets them go on. */
   readonly #underWay = new Set<Cancellable>();
@@ -62,6 +64,7 @@ export class Transport {
     this.clock = options.clock ?? nodeClock;
     this.#connections = new Connections(options);
     this.#authenticator = new Authenticator(options.auth);
+    this.#retries = new RetryLine(this.clock);
     this.dialTimeoutMs =
       millisecondsOrNone("dialTimeoutMs", options.dialTimeoutMs) ?? limits.dialTimeoutMs;
     this.#requestTimeoutMs = options.requestTimeoutMs;
@@ -98,7 +101,9 @@ export class Transport {
         const metadata = await this.#metadata(call);
         token = metadata.get("token")[0]?.toString();
         atStake = safety;
-        return await this.#attempt(method, request, { metadata, call });
+        const response = await this.#attempt(method, request, { metadata, call });
+        if (refusal !== undefined && call.endpoint === undefined) this.#retries.release();
+        return response;
       } catch (cause) {
         // What grpc-js says of a call that was cancelled here depends on how far it had come.
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
@@ -248,6 +253,7 @@ export class Transport {
   close(): void {
     this.#isClosed = true;
     for (const call of this.#underWay) call.cancel();
+    this.#retries.release();
     this.#connections.close();
   }
 
@@ -364,9 +370,13 @@ export class Transport {
     // Each endpoint has its try, however long another has taken.
     if (call.deadlineMs === undefined && now >= call.dialDeadlineMs && rounds >= 1) throw error;
     if (!Number.isInteger(rounds)) return;
-    const leftMs = (call.deadlineMs ?? call.dialDeadlineMs) - now;
+    const untilMs = call.deadlineMs ?? call.dialDeadlineMs;
+    const leftMs = untilMs - now;
     const waitMs = Math.min(limits.retryWaitMs * 2 ** (rounds - 1), limits.retryWaitMsMax, leftMs);
     await new Promise<void>((resolve) => this.clock.after(waitMs, resolve));
+    // A call for one endpoint learns nothing about the others, nor they about it.
+    if (call.endpoint === undefined && !this.#isClosed)
+      await this.#retries.pass(untilMs, call.signal);
     if (call.deadlineMs !== undefined && this.clock.nowMs() >= call.deadlineMs) {
       throw deadlineError(error);
     }
@@ -377,22 +387,4 @@ export class Transport {
 interface Cancellable {
   cancel(): void;
   once(event: "status", listener: () => void): unknown;
-}
-
-/** A call under way, over all its attempts. */
-interface Call {
-  readonly endpoint: string | undefined;
-  readonly metadata: Readonly<Record<string, string>>;
-  readonly signal: AbortSignal | undefined;
-  /** On the monotonic clock. */
-  readonly deadlineMs: number | undefined;
-  /** The same by the wall clock, which is the one gRPC asks for. */
-  readonly grpcDeadlineMs: number | undefined;
-  readonly dialDeadlineMs: number;
-  /** Of those that may have reached a server; others go on until the time is up. */
-  failedTries: number;
-}
-
-function grpcOptions(call: Call): GrpcCallOptions {
-  return call.grpcDeadlineMs === undefined ? {} : { deadline: call.grpcDeadlineMs };
 }

@@ -1,0 +1,19 @@
+import type { CallOptions as GrpcCallOptions } from "@grpc/grpc-js";
+
+/** A call under way, over all its attempts. */
+export interface Call {
+  readonly endpoint: string | undefined;
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal | undefined;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number | undefined;
+  /** The same by the wall clock, which is the one gRPC asks for. */
+  readonly grpcDeadlineMs: number | undefined;
+  readonly dialDeadlineMs: number;
+  /** Of those that may have reached a server; others go on until the time is up. */
+  failedTries: number;
+}
+
+export function grpcOptions(call: Call): GrpcCallOptions {
+  return call.grpcDeadlineMs === undefined ? {} : { deadline: call.grpcDeadlineMs };
+}
