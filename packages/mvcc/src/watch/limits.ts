@@ -28,7 +28,7 @@ export const watchLimits = {
   joinedRevisionsBytesMax: 2 << 20,
   /**
    * Deliveries that a blocked stream may keep before its watchers fall behind: one for each revision
-   * and length of ids. etcd keeps 128 responses (chanBufLen) for each watcher; these are shared.
+   * and length of ids. etcd keeps 128 responses (chanBufLen) for each stream, one per watcher and revision.
    */
   deliveriesMax: 1_024,
   /** Deliveries of a blocked stream that stay in Node's pool, of which each may hold 64 KiB. */
