@@ -48,15 +48,13 @@ export class ElectionService {
       ],
       [
         "/v3electionpb.Election/Proclaim",
-        lastingUnary(ProclaimRequest, openStreams, (request, caller) =>
+        lastingUnary(ProclaimRequest, undefined, (request, caller) =>
           this.#proclaim(request, caller),
         ),
       ],
       [
         "/v3electionpb.Election/Leader",
-        lastingUnary(LeaderRequest, openStreams, (request, caller) =>
-          this.#leader(request, caller),
-        ),
+        lastingUnary(LeaderRequest, undefined, (request, caller) => this.#leader(request, caller)),
       ],
       [
         "/v3electionpb.Election/Observe",
@@ -64,9 +62,7 @@ export class ElectionService {
       ],
       [
         "/v3electionpb.Election/Resign",
-        lastingUnary(ResignRequest, openStreams, (request, caller) =>
-          this.#resign(request, caller),
-        ),
+        lastingUnary(ResignRequest, undefined, (request, caller) => this.#resign(request, caller)),
       ],
     ];
   }

@@ -27,11 +27,12 @@ export interface LastingCaller extends Caller {
 /**
  * A unary method that makes several requests to this member and may wait for other clients in
  * between. Errors from `serve` are reported as in etcd; see `asLocalError`.
+ * @param openStreams ends it at a stop; undefined for a call that ends by itself, and is drained
  * @param serve returns the encoded reply; it owns the request and the bytes in it
  */
 export function lastingUnary<Request>(
   requestType: DecodableType<Request>,
-  openStreams: OpenStreams,
+  openStreams: OpenStreams | undefined,
   serve: (request: Request, caller: LastingCaller) => Promise<Uint8Array>,
 ): Method {
   return {
@@ -42,14 +43,14 @@ export function lastingUnary<Request>(
       const waiting = {
         fail: (code: StatusCode, text: string) => abort.abort(new ApiError(code, text)),
       };
-      openStreams.add(waiting, { needsLeader: false });
+      openStreams?.add(waiting, { needsLeader: false });
       serve(request, lastingCaller(call, abort))
         .then((reply) => call.respond(reply))
         .catch((error: unknown) => {
           const isOwn = error === abort.signal.reason;
           failWith(call, isOwn ? error : asLocalError(error));
         })
-        .finally(() => openStreams.delete(waiting));
+        .finally(() => openStreams?.delete(waiting));
     },
   };
 }

@@ -36,9 +36,7 @@ export class LockService {
       ],
       [
         "/v3lockpb.Lock/Unlock",
-        lastingUnary(UnlockRequest, openStreams, (request, caller) =>
-          this.#unlock(request, caller),
-        ),
+        lastingUnary(UnlockRequest, undefined, (request, caller) => this.#unlock(request, caller)),
       ],
     ];
   }

@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type ClientHttp2Stream, connect } from "node:http2";
+import { type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
@@ -59,3 +60,33 @@ test.concurrent.each([
   },
   30_000,
 );
+
+test.each([
+  ["v3lockpb.Lock/Unlock", "0"],
+  ["v3electionpb.Election/Resign", "0"],
+  ["v3electionpb.Election/Proclaim", "0"],
+  ["v3electionpb.Election/Leader", "election: no leader"],
+])("a call of %s that has begun before the stop is answered", async (path, expected) => {
+  const server = await startEmbedded({ backend: "memory" });
+  const session = connect(`http://${server.endpoints[0]}`);
+  const stream = session.request({
+    ...{ ":method": "POST", ":path": `/${path}` },
+    ...{ "content-type": "application/grpc", te: "trailers" },
+  });
+  let answer = "";
+  const note = (headers: IncomingHttpHeaders) => {
+    answer = String(headers["grpc-message"] || headers["grpc-status"]);
+  };
+  stream.on("response", note).on("trailers", note).resume();
+  await once(stream, "ready");
+  await new Promise((resolve) => session.ping(resolve));
+  const stopped = server.stop();
+  await once(session, "goaway");
+  // The first field is a name, or a leader's key that holds one.
+  const field = [0x0a, 6, 0x0a, 1, 0x6e, 0x12, 1, 0x6b];
+  stream.end(Buffer.of(0, 0, 0, 0, field.length, ...field));
+  await once(stream, "close");
+  session.destroy();
+  await stopped;
+  expect(answer).toBe(expected);
+});
