@@ -246,13 +246,13 @@ describe("refusals", () => {
     expect(() => proposer.propose(ProposalField.put, request, owner)).toThrow("too large");
   });
 
-  test("what the core drops fails at once, with the whole batch", () => {
+  test("what a removed leader is asked fails with its stop, so that clients go elsewhere", () => {
     propose("a");
     propose("b");
     node.answer = { ok: false, reason: "removed" };
     proposer.flush();
-    expect(outcomes).toEqual(["a: 2 raft proposal dropped", "b: 2 raft proposal dropped"]);
-    expect(proposer.stat()).toEqual({ pending: 0, failed: 2 });
+    proposer.stop();
+    expect(outcomes).toEqual(["a", "b"].map((name) => `${name}: 14 etcdserver: server stopped`));
   });
 
   test("a stopped proposer fails what waits and refuses the rest", () => {

@@ -33,9 +33,6 @@ export interface ProposerOptions {
   readonly wake: () => void;
 }
 
-/** The core's refusals that end by themselves. */
-const PASSING: ReadonlySet<string> = new Set(["no-leader", "transferring", "uncommitted-limit"]);
-
 /** What the metrics page shows. */
 export interface ProposerStat {
   pending: number;
@@ -144,13 +141,11 @@ export class Proposer {
     if (this.#lost.length > 0) this.#repeatLost();
     const ids = this.#queuedIds;
     if (ids.length === 0) return;
-    const outcome = this.#offer({ ids, data: this.#queuedData, bytes: this.#queuedBytes });
-    if (outcome === "later") return;
+    if (!this.#offer({ ids, data: this.#queuedData, bytes: this.#queuedBytes })) return;
     this.#queuedIds = [];
     this.#queuedData = [];
     this.#queuedBytes = 0;
-    if (outcome === "taken") this.#pending.acceptedTo(ids[ids.length - 1]!);
-    else for (const id of ids) this.#drop(id);
+    this.#pending.acceptedTo(ids[ids.length - 1]!);
   }
 
   /** The first entry of a term was applied. */
@@ -256,15 +251,13 @@ export class Proposer {
     return true;
   }
 
-  #offer(proposals: Proposals): "taken" | "later" | "refused" {
+  /** False if the core refuses. That passes by itself, or with the stop of a removed member. */
+  #offer(proposals: Proposals): boolean {
     const { node, clock } = this.#options;
-    const result = node.propose(proposals.data);
-    if (!result.ok) {
-      return PASSING.has(result.reason) ? "later" : "refused";
-    }
+    if (!node.propose(proposals.data).ok) return false;
     this.#sent.add(proposals, node.term);
     this.#underWay.add(proposals, clock.nowMs());
-    return "taken";
+    return true;
   }
 
   readonly #isAbandoned = (id: number): boolean => isUnwanted(this.#pending.ownerOf(id));
@@ -295,9 +288,7 @@ export class Proposer {
 
   #repeatLost(): void {
     const again = this.#stillWanted(this.#lost);
-    const outcome = again.ids.length === 0 ? "taken" : this.#offer(again);
-    this.#lost = outcome === "later" ? [again] : [];
-    if (outcome === "refused") for (const id of again.ids) this.#drop(id);
+    this.#lost = again.ids.length === 0 || this.#offer(again) ? [] : [again];
   }
 
   #beginTerm(term: Term): void {

@@ -126,6 +126,7 @@ test("a renewal whose note can't be cleared has to be asked for again", () => {
   node.answer = { ok: false, reason: "removed" };
   leases.renew(1n, (outcome) => outcomes.push(outcome));
   proposer.flush();
+  proposer.stop();
   expect(outcomes).toEqual(["notPrimaryLessor"]);
 });
 
