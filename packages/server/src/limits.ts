@@ -88,6 +88,11 @@ export const serverLimits = {
   snapshotSegments: 4,
   /** Bytes of committed entries in one Ready. */
   raftCommittedBytesMax: 4 * 1024 * 1024,
+  /**
+   * Election time-outs for which a leader holds a follower's proposals while it takes a snapshot for
+   * it. Source: the view of a small store took 0.7 s; a request has 5 s more.
+   */
+  proposalsHeldTimeouts: 2,
   /** How often expired leases are looked for. Source: etcd lessor. */
   leaseExpiryCheckMs: 500,
   /**
@@ -100,6 +105,11 @@ export const serverLimits = {
    * After an election all clients wait, and a handshake for each would hold up the new leader.
    */
   leaseQuestionsMax: 64,
+  /**
+   * The same once that leader has kept answering, as one of etcd gets every renewal by itself.
+   * Source: the free sockets that Node's agent keeps.
+   */
+  leaseQuestionsGrownMax: 256,
   /** Requests of one LeaseKeepAlive stream that are not answered yet; further ones are not read. */
   keepAlivesOpenMax: 256,
   /** Renewals in one request to a leader of Kvorum: half of what a body may have. */

@@ -26,12 +26,14 @@ interface Waiting {
  */
 export class WaitingRoom {
   readonly #waiting = new Fifo<Waiting>();
-  #free: number;
+  /** May be changed. Jobs that run go on; new places are filled when the next job ends. */
+  places: number;
+  #running = 0;
   #isOverloaded = false;
   #wasNewest = false;
 
   constructor(places: number) {
-    this.#free = places;
+    this.places = places;
   }
 
   get size(): number {
@@ -41,16 +43,18 @@ export class WaitingRoom {
   /** Runs `job` in its turn. @returns undefined without running it if `waiter` has gone by then */
   async run<Result>(job: () => Promise<Result>, waiter?: Waiter): Promise<Result | undefined> {
     if (waiter?.cancelled) return undefined;
-    if (this.#free > 0) this.#free--;
+    if (this.#running < this.places && this.size === 0) this.#running++;
     else if (!(await new Promise((resolve) => this.#waiting.push({ waiter, resolve })))) return;
     try {
       return await job();
     } finally {
-      this.#passOn();
+      this.#running--;
+      while (this.#running < this.places && this.#admitNext()) this.#running++;
     }
   }
 
-  #passOn(): void {
+  /** @returns false if nobody waits */
+  #admitNext(): boolean {
     const waiting = this.#waiting;
     this.#wasNewest = this.#isOverloaded && !this.#wasNewest;
     for (;;) {
@@ -58,10 +62,10 @@ export class WaitingRoom {
       if (next === undefined) break;
       const isWanted = next.waiter?.cancelled !== true;
       next.resolve(isWanted);
-      if (isWanted) return;
+      if (isWanted) return true;
       this.#isOverloaded = true;
     }
     this.#isOverloaded = false;
-    this.#free++;
+    return false;
   }
 }

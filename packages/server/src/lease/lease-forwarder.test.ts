@@ -81,9 +81,33 @@ test.each([404, 403])(
     expect(await Promise.all(ids.map(renew))).toEqual(ids.map(renewed));
     expect(await renew(7)).toEqual(renewed(7));
     expect(seen.paths.filter((path) => path === RENEWALS_PATH)).toHaveLength(1);
-    expect(seen.connections).toBeLessThanOrEqual(2 * serverLimits.leaseQuestionsMax);
+    expect(seen.connections).toBeLessThanOrEqual(serverLimits.leaseQuestionsGrownMax + 1);
   },
 );
+
+test("a leader that answers is asked more at a time, and its successor few at first", async () => {
+  const { leaseQuestionsMax: few, leaseQuestionsGrownMax: many } = serverLimits;
+  const open: ((answer: undefined | { kind: "not-found" }) => void)[] = [];
+  const leaseTimeToLive = () => new Promise((answer) => open.push(answer));
+  const forwarder = new LeaseForwarder({
+    peerClient: { leaseTimeToLive } as unknown as PeerClient,
+    leader: () => ({ id: 1n, peerUrls: ["http://127.0.0.1:1"] }),
+    ...{ clock: nodeClock, logger: recordingLogger() },
+  });
+  for (let i = 0; i < 5 * many; i++)
+    void forwarder.timeToLive({ id: 1n, withKeys: false }, later());
+  const answerAll = async (answer?: { kind: "not-found" }) => {
+    for (const give of open.splice(0)) give(answer);
+    await new Promise(setImmediate);
+    return open.length;
+  };
+  expect([open.length, await answerAll()]).toEqual([few, few]);
+  for (const expected of [2 * few, many, many]) {
+    expect(await answerAll({ kind: "not-found" })).toBe(expected);
+  }
+  forwarder.hangUp();
+  expect(await answerAll()).toBe(few);
+});
 
 test("nobody waits on for a silent member once another leads", async () => {
   const silent = await startLeader(() => () => {});

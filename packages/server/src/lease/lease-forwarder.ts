@@ -68,6 +68,7 @@ export class LeaseForwarder {
   hangUp(): void {
     this.#kept.close();
     this.#takesBatches = true;
+    this.#room.places = serverLimits.leaseQuestionsMax;
   }
 
   async #renewMany(target: Target, ids: readonly LeaseId[]): Promise<readonly number[]> {
@@ -77,7 +78,14 @@ export class LeaseForwarder {
   }
 
   #inTurn<Answer>(deadlineMs: number, question: Question<Answer>, caller?: Waiter) {
-    return this.#room.run(() => this.#ask(deadlineMs, question), caller);
+    const room = this.#room;
+    return room.run(async () => {
+      const answer = await this.#ask(deadlineMs, question);
+      // While others wait each answer adds a place, so the connections double with each round trip.
+      const mayGrow = room.size > 0 && room.places < serverLimits.leaseQuestionsGrownMax;
+      if (answer !== undefined && mayGrow) room.places++;
+      return answer;
+    }, caller);
   }
 
   async #ask<Answer>(deadlineMs: number, question: Question<Answer>): Promise<Answer | undefined> {
