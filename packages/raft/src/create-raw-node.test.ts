@@ -277,3 +277,26 @@ it("takes entries while a snapshot is installed, and neither delivers them nor c
   node.installed(snapshot);
   expect([node.ready().committedEntries, node.appliedIndex]).toEqual([entries, 10]);
 });
+
+it("a follower may need a snapshot until it has acknowledged an entry of a compacted log", () => {
+  const node = createRawNode(
+    options({
+      preVote: false,
+      confState: { voters: [1n, 2n, 3n], ...noConfState },
+      hardState: { term: 1, vote: 0n, commit: 9 },
+      compacted: { index: 9, term: 1 },
+      applied: 9,
+    }),
+  );
+  const answer = (type: MessageType, index = 0) => {
+    drain(node);
+    node.step({ ...createMessage(type, { from: 2n, to: 1n, term: 2 }), index });
+  };
+  const asked = () => [2n, 3n, 4n].map((id) => node.mayNeedSnapshot(id));
+  node.campaign();
+  expect(asked()).toEqual([false, false, false]);
+  answer(MessageType.VoteResp);
+  expect(asked()).toEqual([true, true, false]);
+  answer(MessageType.AppResp, 10);
+  expect(asked()).toEqual([false, true, false]);
+});

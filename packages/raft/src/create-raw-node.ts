@@ -79,6 +79,12 @@ class RaftNode implements RawNode {
   get isTransferring(): boolean {
     return this.#core.leadTransferee !== 0n;
   }
+  mayNeedSnapshot(id: MemberId): boolean {
+    const { role, tracker, log } = this.#core;
+    const progress = role === "leader" ? tracker.progress.get(id) : undefined;
+    if (progress === undefined || progress.state === "replicate") return false;
+    return progress.match + 1 < log.firstIndex;
+  }
   get committedIndex(): LogIndex {
     return this.#core.log.committed;
   }

@@ -246,6 +246,8 @@ export interface RawNode {
   readonly appliedIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly isLearner: boolean;
+  /** This member leads, and does not know that the other's log reaches the start of its own. */
+  mayNeedSnapshot(id: MemberId): boolean;
   /** Allocates: for status pages, not for the hot path. */
   status(): RaftStatus;
 }

@@ -14,6 +14,7 @@ function consensusOf(options: Partial<ConsensusOptions> = {}) {
   const consensus = new Consensus({
     ...{ node, clock, ids, heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
     ...{ requestBytesMax: 100, members: () => [1n], connectedSinceMs: () => 0 },
+    hasSnapshotFor: () => false,
     ...{ log: { append: nothing }, snapshots: { save: nothing, install: nothing } },
     ...{ apply() {}, send() {}, onSoftState() {}, onLateHeartbeat() {}, onFault() {} },
     ...options,

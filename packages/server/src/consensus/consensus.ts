@@ -29,6 +29,8 @@ export interface ConsensusOptions {
   readonly onLogging?: (entries: readonly Entry[]) => void;
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
+  /** Whether the content of that member's snapshot is settled. */
+  readonly hasSnapshotFor: (id: MemberId) => boolean;
   readonly onSoftState: (state: SoftState) => void;
   readonly onFault: (error: unknown) => void;
   /** This member leads and sent a heartbeat later than it should, by this much. */
@@ -63,7 +65,7 @@ export class Consensus {
     this.node = node;
     const { queuedBytesMax = serverLimits.proposalsQueuedBytesMax } = options;
     this.#arriving = new EarlyAppends(node, queuedBytesMax);
-    this.#held = new HeldProposals(node, queuedBytesMax * serverLimits.proposalsKeptShare);
+    this.#held = heldProposalsOf(options, queuedBytesMax);
     this.reports = new AppliedReports(node, clock);
     this.succession = new Succession(node);
     const requestTimeoutMs = requestTimeoutMsOf(options);
@@ -143,6 +145,7 @@ export class Consensus {
     if (this.#held.holds(message)) return;
     this.reports.heard(message);
     this.#arriving.step(message);
+    this.#held.release();
     this.#loop.wake();
   }
 
@@ -185,4 +188,14 @@ export class Consensus {
     this.refuse();
     await this.#loop.stop();
   }
+}
+
+function heldProposalsOf(options: ConsensusOptions, queuedBytesMax: number): HeldProposals {
+  const { node, hasSnapshotFor, electionTimeoutMs, heartbeatIntervalMs } = options;
+  return new HeldProposals({
+    node,
+    hasSnapshotFor,
+    bytesMax: queuedBytesMax * serverLimits.proposalsKeptShare,
+    ticksMax: (serverLimits.proposalsHeldTimeouts * electionTimeoutMs) / heartbeatIntervalMs,
+  });
 }

@@ -2,17 +2,37 @@ import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import { HeldProposals } from "./held-proposals.js";
 
-const proposal = (bytes: number) =>
-  ({ type: MessageType.Prop, entries: [{ data: Buffer.alloc(bytes) }] }) as unknown as Message;
+const TICKS_MAX = 3;
+
+const proposal = (bytes: number, from = 2n) =>
+  ({
+    type: MessageType.Prop,
+    from,
+    entries: [{ data: Buffer.alloc(bytes) }],
+  }) as unknown as Message;
 
 function handingOver() {
   const stepped: Message[] = [];
   const node = {
     isLeader: true,
     isTransferring: true,
+    term: 1,
+    mayNeedSnapshot: (_id: bigint) => false,
     step: (each: Message) => stepped.push(each),
   };
-  return { node, stepped, held: new HeldProposals(node, 100) };
+  const taken = new Set<bigint>();
+  const hasSnapshotFor = (id: bigint) => taken.has(id);
+  const held = new HeldProposals({ node, hasSnapshotFor, bytesMax: 100, ticksMax: TICKS_MAX });
+  return { node, stepped, taken, held };
+}
+
+/** One proposal of member 2 waits for its snapshot. */
+function behind() {
+  const leader = handingOver();
+  Object.assign(leader.node, { isTransferring: false, mayNeedSnapshot: (id: bigint) => id === 2n });
+  const first = proposal(1);
+  expect(leader.held.holds(first)).toBe(true);
+  return { ...leader, first };
 }
 
 test.each([true, false])("proposals are taken once after a hand-over that failed: %s", (failed) => {
@@ -33,4 +53,27 @@ test("other messages pass, and so do proposals beyond the bound", () => {
   const { held } = handingOver();
   expect(held.holds({ ...proposal(1), type: MessageType.AppResp })).toBe(false);
   expect([100, 1].map((bytes) => held.holds(proposal(bytes)))).toEqual([true, false]);
+});
+
+test("a follower's proposals wait until its snapshot is taken, and keep their order", () => {
+  const { held, stepped, taken, first } = behind();
+  expect([held.holds(proposal(1, 3n)), stepped]).toEqual([false, []]);
+  taken.add(2n);
+  expect([held.holds(proposal(2)), stepped]).toEqual([false, [first]]);
+});
+
+test("they wait for a while only", () => {
+  const { held, stepped, first } = behind();
+  for (let i = 1; i < TICKS_MAX; i++) held.tick();
+  expect(stepped).toEqual([]);
+  held.tick();
+  expect(stepped).toEqual([first]);
+});
+
+test("they are not taken in a later term, in which the follower proposes them again", () => {
+  const { held, stepped, taken, node } = behind();
+  node.term += 2;
+  taken.add(2n);
+  held.tick();
+  expect(stepped).toEqual([]);
 });

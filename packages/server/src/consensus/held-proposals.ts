@@ -1,39 +1,80 @@
+import type { MemberId } from "@kvorum/base";
 import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/raft";
 
-type Leader = Pick<RawNode, "step" | "isLeader" | "isTransferring">;
+export interface HeldProposalsOptions {
+  readonly node: Pick<RawNode, "step" | "term" | "isLeader" | "isTransferring" | "mayNeedSnapshot">;
+  /** Whether the content of that member's snapshot is settled. */
+  readonly hasSnapshotFor: (id: MemberId) => boolean;
+  /** Of the entries; what comes beyond is not held. */
+  readonly bytesMax: number;
+  /** How long proposals wait for a snapshot to be taken. */
+  readonly ticksMax: number;
+}
+
+/** The proposals of one follower, in order. */
+interface Held {
+  readonly messages: Message[];
+  readonly term: number;
+  ticks: number;
+}
 
 /**
- * Holds followers' proposals during a leader transfer, when the core would drop them. If the
- * transfer fails, the term continues, so the followers would never learn of the loss. If it
- * succeeds, the new term tells them (`SentProposals`).
+ * Holds followers' proposals at the leader while the follower would never learn their outcome:
+ *
+ * - During a leader transfer, when the core would drop them. If the transfer fails, the term
+ *   continues and nothing tells of the loss. If it succeeds, the new term does (`SentProposals`).
+ * - Until the snapshot that the follower may need is taken. It answers a write when it applies the
+ *   entry, and never sees one that is part of the snapshot.
  */
 export class HeldProposals {
-  readonly #node: Leader;
-  readonly #bytesMax: number;
-  #held: Message[] = [];
+  readonly #options: HeldProposalsOptions;
+  readonly #held = new Map<MemberId, Held>();
   #bytes = 0;
 
-  /** @param bytesMax of their entries; what comes beyond is dropped */
-  constructor(node: Leader, bytesMax: number) {
-    this.#node = node;
-    this.#bytesMax = bytesMax;
+  constructor(options: HeldProposalsOptions) {
+    this.#options = options;
   }
 
   /** @returns whether it keeps the message, whose bytes must not change then */
   holds(message: Message): boolean {
-    if (message.type !== MessageType.Prop || !this.#node.isTransferring) return false;
-    if (this.#bytes >= this.#bytesMax) return false;
-    this.#held.push(message);
+    if (message.type !== MessageType.Prop) return false;
+    const { node, bytesMax } = this.#options;
+    const { from } = message;
+    // It must not pass those that are due.
+    this.release();
+    if (this.#bytes >= bytesMax) return false;
+    if (!node.isTransferring && !this.#awaitsSnapshot(from)) return false;
+    const held = this.#held.get(from) ?? { messages: [], term: node.term, ticks: 0 };
+    this.#held.set(from, held);
+    held.messages.push(message);
     this.#bytes += payloadBytes(message.entries);
     return true;
   }
 
   /** Call after each tick of the core, because a tick may abort the transfer. */
   tick(): void {
-    const node = this.#node;
-    if (this.#held.length === 0 || node.isTransferring) return;
-    if (node.isLeader) for (const message of this.#held) node.step(message);
-    this.#held = [];
-    this.#bytes = 0;
+    for (const held of this.#held.values()) held.ticks++;
+    this.release();
+  }
+
+  /** Steps what need not wait any more. That of an ended term is dropped: it is proposed again. */
+  release(): void {
+    const { node, ticksMax } = this.#options;
+    if (this.#held.size === 0) return;
+    for (const [from, { messages, term, ticks }] of this.#held) {
+      const isCurrent = node.isLeader && node.term === term;
+      const waits = node.isTransferring || (ticks < ticksMax && this.#awaitsSnapshot(from));
+      if (isCurrent && waits) continue;
+      this.#held.delete(from);
+      for (const message of messages) {
+        this.#bytes -= payloadBytes(message.entries);
+        if (isCurrent) node.step(message);
+      }
+    }
+  }
+
+  #awaitsSnapshot(id: MemberId): boolean {
+    const { node, hasSnapshotFor } = this.#options;
+    return node.mayNeedSnapshot(id) && !hasSnapshotFor(id);
   }
 }

@@ -108,6 +108,10 @@ export class PeerLink implements Peers {
     return this.#snapshots.needsLog;
   }
 
+  hasSnapshotFor(id: MemberId): boolean {
+    return this.#snapshots.isTakenFor(id);
+  }
+
   connectedSinceMs(id: MemberId): number | undefined {
     return this.#transport.connectedSinceMs(id);
   }

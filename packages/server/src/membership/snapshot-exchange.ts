@@ -84,6 +84,11 @@ export class SnapshotExchange {
     return this.#inFlight > 0 || this.#receivers.size > 0 || nowMs < this.#logHeldUntilMs;
   }
 
+  /** Whether a member's snapshot has been taken, and is being sent or installed. */
+  isTakenFor(id: MemberId): boolean {
+    return this.#receivers.has(id);
+  }
+
   /** Completes a MsgSnap with the store as it is now and streams both. */
   send(message: Message): void {
     this.#inFlight++;
@@ -214,9 +219,9 @@ export class SnapshotExchange {
       engineDirectory: wantsFiles ? engineDirectory : undefined,
       // Entries that wrote nothing still advance the position, and only a commit stores it. A view
       // of the buffered store would not commit, and would be older than what the core asked for.
-      // Entries that arrive meanwhile are left to the log: a joining etcd waits for the entry with
-      // its name, and never serves if that entry is in a snapshot above index 5,000 and no other
-      // entry follows.
+      // The view may include entries that arrive meanwhile, so the member's own are held back
+      // (`HeldProposals`): a joining etcd waits for the entry with its name, and never serves if
+      // that entry is in a snapshot above index 5,000 and no other entry follows.
       takeView: () => buffered.flush().then(() => backend.view({ files: wantsFiles })),
     });
     // There are no files if the store is read only through its library, or if copying them failed.

@@ -28,6 +28,7 @@ export class FakeNode implements RawNode {
   leader = 1n;
   isLeader = true;
   isTransferring = false;
+  mayNeedSnapshot = () => false;
   isLearner = false;
   confirmsReadsAlone = false;
   matchedByAll: LogIndex = 0;
