@@ -79,7 +79,7 @@ export class Changes {
     decide: (basis: Basis) => V2Event | undefined,
     signal?: AbortSignal,
   ): Promise<V2Event | undefined> {
-    const { access, replica } = this.#options;
+    const { access, replica, clock } = this.#options;
     await this.#fairness.giveWay();
     // From the second attempt on the replica is at least as new as the request.
     for (let attempt = 1; ; attempt++) {
@@ -97,10 +97,12 @@ export class Changes {
       }
       if (event === undefined) return undefined;
       const txn = txnOf(basis.index, event, effectsOf(basis.tree, event));
+      const sentMs = clock.nowMs();
       const { succeeded, responses } = await access.txn(this.#fairness.added(txn, attempt), signal);
       if (succeeded) {
-        this.#fairness.made(event.node.modifiedIndex!, responses);
-        await replica.reached(event.node.modifiedIndex!);
+        const index = event.node.modifiedIndex!;
+        this.#fairness.made({ index, tookMs: clock.nowMs() - sentMs }, responses);
+        await replica.reached(index);
         return event;
       }
       const found = responses[0]?.response;

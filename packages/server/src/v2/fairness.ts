@@ -7,8 +7,9 @@ import type { Replica } from "./replica.js";
 /**
  * When several members write continuously, the one nearest the leader would always win. So a member
  * that keeps losing puts the key `WAITING`, and deletes it when its change succeeds. The others
- * read that key with each of their changes. If it is set, they wait briefly for another member's
- * change.
+ * read that key with each of their changes. If it is set, they wait for another member's change.
+ * That can take it two attempts, since it may compute the first before it has seen their last
+ * change. So the wait is bounded by a multiple of the time that their own change took.
  */
 export class Fairness {
   readonly #replica: Pick<Replica, "reachedWithin">;
@@ -16,6 +17,8 @@ export class Fairness {
   #seenRevision = 0;
   /** The index that is left to another member. */
   #leftIndex = 0;
+  /** How long that index is left to it at most. */
+  #leftMs = 0;
 
   constructor(replica: Pick<Replica, "reachedWithin">) {
     this.#replica = replica;
@@ -25,7 +28,7 @@ export class Fairness {
   async giveWay(): Promise<void> {
     const index = this.#leftIndex;
     this.#leftIndex = 0;
-    if (index > 0) await this.#replica.reachedWithin(index, v2Limits.giveWayMs);
+    if (index > 0) await this.#replica.reachedWithin(index, this.#leftMs);
   }
 
   /** The transaction of a change, with one more operation at the end. @param attempt from 1 */
@@ -41,12 +44,20 @@ export class Fairness {
     };
   }
 
-  /** Called when a transaction from `added` has committed the change with this index. */
-  made(index: number, responses: readonly etcdserverpb.ResponseOp[]): void {
+  /** Called when a transaction from `added` has committed a change. */
+  made({ index, tookMs }: MadeChange, responses: readonly etcdserverpb.ResponseOp[]): void {
     const last = responses.at(-1)?.response;
     const revision = last?.$case === "responseRange" ? last.value.kvs[0]?.modRevision : undefined;
     if (revision === undefined || revision === this.#seenRevision) return;
     this.#seenRevision = revision;
     this.#leftIndex = index + 1;
+    const { giveWayChanges, giveWayMinMs, giveWayMaxMs } = v2Limits;
+    this.#leftMs = Math.min(Math.max(giveWayChanges * tookMs, giveWayMinMs), giveWayMaxMs);
   }
+}
+
+interface MadeChange {
+  readonly index: number;
+  /** From sending the transaction that succeeded until its answer. */
+  readonly tookMs: number;
 }

@@ -7,8 +7,15 @@ export const v2Limits = {
   changesWaitingMax: 10_000,
   /** Attempts of a change before its member asks the others to give way. */
   quietAttempts: 2,
-  /** How long they wait for its change at most. Source: some round trips between data centres. */
-  giveWayMs: 200,
+  /**
+   * How long they wait for its change, in durations of their own last change. Source: a leader's
+   * change takes one round trip, a follower needs two attempts of two each, and two are spare.
+   */
+  giveWayChanges: 6,
+  /** The least of that wait. Source: a choice; the other member may be slower than this one. */
+  giveWayMinMs: 200,
+  /** The most of that wait. Source: well below a request's time-out, 7 seconds by default. */
+  giveWayMaxMs: 2_000,
   /** Segments in a written path. Source: each takes two of a transaction's 128 operations. */
   pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */
