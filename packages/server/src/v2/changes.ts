@@ -3,15 +3,16 @@ import type { Clock, Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import { WaitingRoom, waiterOf } from "../waiting-room.js";
 import type { V2Access } from "./access.js";
-import type { V2Event } from "./event.js";
+import { charactersOf, type V2Event } from "./event.js";
 import { Fairness } from "./fairness.js";
 import { type Basis, decideChange, decideExpiry } from "./key-change.js";
 import type { KeyRequest } from "./key-request.js";
 import { v2Limits } from "./limits.js";
 import { INDEX, indexOf, txnOf } from "./records.js";
 import type { Replica } from "./replica.js";
-import { effectsOf } from "./tree.js";
 import { V2Error } from "./v2-error.js";
+
+const INVALID_ARGUMENT = 3;
 
 export interface ChangesOptions {
   readonly access: V2Access;
@@ -23,7 +24,8 @@ export interface ChangesOptions {
 /**
  * Makes changes one at a time. Each is computed from this member's replica and written as one
  * transaction, which succeeds only if no other change came first; otherwise it is computed again.
- * So the changes of all members are totally ordered by their indexes.
+ * So the changes of all members are totally ordered by their indexes. Expiries that are due
+ * together share a transaction, each with its own index and event.
  */
 export class Changes {
   readonly #options: ChangesOptions;
@@ -64,21 +66,18 @@ export class Changes {
     const { access, clock } = this.#options;
     const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
     try {
-      const decide = (basis: Basis) => decideChange(basis, request);
+      const decide = (basis: Basis) => [decideChange(basis, request)];
       const { signal } = giveUp;
-      const event = await this.#turns.run(() => this.#commit(decide, signal), waiterOf(signal));
-      if (event === undefined) throw signal.reason;
-      return event;
+      const events = await this.#turns.run(() => this.#commit(decide, signal), waiterOf(signal));
+      if (events === undefined) throw signal.reason;
+      return events[0]!;
     } finally {
       timer.clear();
     }
   }
 
-  /** @param decide undefined: there is nothing to do */
-  async #commit(
-    decide: (basis: Basis) => V2Event | undefined,
-    signal?: AbortSignal,
-  ): Promise<V2Event | undefined> {
+  /** @param decide returns no event if there is nothing to do */
+  async #commit(decide: (basis: Basis) => V2Event[], signal?: AbortSignal): Promise<V2Event[]> {
     const { access, replica, clock } = this.#options;
     await this.#fairness.giveWay();
     // From the second attempt on the replica is at least as new as the request.
@@ -86,24 +85,24 @@ export class Changes {
       if (this.#isStopped) throw apiError("stopped");
       signal?.throwIfAborted();
       const { basis } = replica;
-      let event: V2Event | undefined;
+      let events: V2Event[];
       try {
-        event = decide(basis);
+        events = decide(basis);
       } catch (error) {
         // The request may be valid after a change that this member has not seen yet.
         const isFinal = !(error instanceof V2Error) || attempt > 1;
         if (isFinal || (await replica.confirm(basis.index))) throw error;
         continue;
       }
-      if (event === undefined) return undefined;
-      const txn = txnOf(basis.index, event, effectsOf(basis.tree, event));
+      if (events.length === 0) return events;
+      const txn = txnOf(basis.index, basis.tree, events);
       const sentMs = clock.nowMs();
       const { succeeded, responses } = await access.txn(this.#fairness.added(txn, attempt), signal);
       if (succeeded) {
-        const index = event.node.modifiedIndex!;
+        const index = basis.index + events.length;
         this.#fairness.made({ index, tookMs: clock.nowMs() - sentMs }, responses);
         await replica.reached(index);
-        return event;
+        return events;
       }
       const found = responses[0]?.response;
       const current = indexOf(found?.$case === "responseRange" ? found.value.kvs : []);
@@ -114,14 +113,11 @@ export class Changes {
     }
   }
 
-  /** Each removal takes its turn among the changes of clients. */
+  /** Each transaction of removals takes its turn among the changes of clients. */
   async #expire(): Promise<void> {
     this.#isExpiring = true;
     try {
-      while (await this.#turns.run(() => this.#commit((basis) => this.#nextExpiry(basis)))) {
-        this.#expired++;
-        this.#refusal = undefined;
-      }
+      await this.#removeExpired(v2Limits.expiriesMax);
     } catch (error) {
       if (!(error instanceof ApiError || error instanceof V2Error)) throw error;
       // It is tried again, and later ones wait behind it.
@@ -134,13 +130,39 @@ export class Changes {
     }
   }
 
+  /** @param count the most in one transaction */
+  async #removeExpired(count: number): Promise<void> {
+    const decide = (basis: Basis) => this.#nextExpiries(basis, count);
+    try {
+      for (;;) {
+        const events = await this.#turns.run(() => this.#commit(decide));
+        if (!events?.length) return;
+        this.#expired += events.length;
+        this.#refusal = undefined;
+      }
+    } catch (error) {
+      // A low --max-txn-ops or --max-request-bytes may still admit a smaller transaction.
+      const isTooLarge = error instanceof ApiError && error.code === INVALID_ARGUMENT;
+      if (!isTooLarge || count === 1) throw error;
+      await this.#removeExpired(Math.ceil(count / 2));
+    }
+  }
+
   /** The leader removes expired nodes at once; followers remove any that it leaves behind. */
-  #nextExpiry(basis: Basis): V2Event | undefined {
+  #nextExpiries(basis: Basis, count: number): V2Event[] {
     const { access, replica } = this.#options;
     const { leader, isAuthEnabled } = access.standing();
-    if (!replica.isLoaded || isAuthEnabled || leader === 0n) return undefined;
+    if (!replica.isLoaded || isAuthEnabled || leader === 0n) return [];
     const graceMs = leader === access.memberId ? 0 : v2Limits.expiryGraceMs;
-    const node = basis.tree.firstExpiredAt(basis.nowMs - graceMs);
-    return node === undefined ? undefined : decideExpiry(basis, node);
+    const events: V2Event[] = [];
+    let characters = 0;
+    for (const node of basis.tree.expiredAt(basis.nowMs - graceMs, count)) {
+      const event = decideExpiry({ ...basis, index: basis.index + events.length }, node);
+      events.push(event);
+      characters += charactersOf(event);
+      // A directory takes its keys with it, and those must get no event afterwards.
+      if (node.children !== undefined || characters >= v2Limits.expiryCharactersMax) break;
+    }
+    return events;
   }
 }

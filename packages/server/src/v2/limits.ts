@@ -26,6 +26,10 @@ export const v2Limits = {
   expiryCheckMs: 500,
   /** How long a follower leaves the removal of expired keys to the leader. */
   expiryGraceMs: 2_000,
+  /** Expiries in one transaction. Source: each takes three of its 128 operations. */
+  expiriesMax: 40,
+  /** Characters of keys and values after which it takes no more. Source: a choice. */
+  expiryCharactersMax: 100_000,
   /** Bytes of events that a slow client of a stream may have waiting; more end it. */
   unsentBytesMax: 16 * 1024 * 1024,
   /** Keys that are read at once when the content is loaded. */

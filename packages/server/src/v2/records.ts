@@ -2,7 +2,7 @@ import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import { prefixEnd, utf8, utf8Text } from "@kvorum/base";
 import type { V2Event } from "./event.js";
 import { v2Limits } from "./limits.js";
-import { type Effects, Tree, type V2Node } from "./tree.js";
+import { effectsOf, Tree, type V2Node } from "./tree.js";
 
 /**
  * How the v2 API's content stands in the v3 store:
@@ -30,17 +30,20 @@ interface NodeRecord {
   readonly expiration?: string;
 }
 
-/** A transaction that makes a change or, if another change came first, reads the current index. */
-export function txnOf(index: number, event: V2Event, effects: Effects): etcdserverpb.TxnRequest {
-  const next = event.node.modifiedIndex!;
-  const { removed, put } = effects;
+/**
+ * A transaction that makes changes or, if another change came first, reads the current index.
+ * @param events with the indexes after `index`, in order; none may depend on an earlier one
+ */
+export function txnOf(
+  index: number,
+  tree: Tree,
+  events: readonly V2Event[],
+): etcdserverpb.TxnRequest {
   return {
     compare: [isAt(index)],
     success: [
-      putOf(INDEX, String(next)),
-      putOf(eventKeyOf(next), JSON.stringify(event)),
-      ...(removed === undefined ? [] : removalOf(removed)),
-      ...put.flatMap(putsOf),
+      putOf(INDEX, String(index + events.length)),
+      ...events.flatMap((event) => operationsOf(tree, event)),
     ],
     failure: [rangeOf({ key: utf8(INDEX) })],
   };
@@ -102,6 +105,15 @@ function parsed<Value extends object>(json: Uint8Array): Value | undefined {
     // Not of this API.
     return undefined;
   }
+}
+
+function operationsOf(tree: Tree, event: V2Event): etcdserverpb.RequestOp[] {
+  const { removed, put } = effectsOf(tree, event);
+  return [
+    putOf(eventKeyOf(event.node.modifiedIndex!), JSON.stringify(event)),
+    ...(removed === undefined ? [] : removalOf(removed)),
+    ...put.flatMap(putsOf),
+  ];
 }
 
 function putsOf(node: V2Node): etcdserverpb.RequestOp[] {

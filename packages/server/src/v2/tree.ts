@@ -55,6 +55,15 @@ export class Tree {
     return heap.firstMs <= ms ? heap.first : undefined;
   }
 
+  /** The earliest `count` of those whose time has come, in that order. */
+  expiredAt(ms: number, count: number): V2Node[] {
+    const nodes: V2Node[] = [];
+    while (nodes.length < count && this.firstExpiredAt(ms)) nodes.push(this.#byExpiry.pop()!);
+    // They stay until their removal is applied.
+    for (const node of nodes) this.#byExpiry.push(node.expirationMs!, node);
+    return nodes;
+  }
+
   /** @returns the removed paths, children before their parents */
   apply({ removed, put }: Effects): string[] {
     const gone: string[] = [];
