@@ -1,8 +1,9 @@
 import type { Clock } from "@kvorum/base";
+import { DistanceCredit } from "./distance-credit.js";
 import { writeWindowUpdate } from "./http2/frame-writer.js";
 import { ErrorCode, Http2Error } from "./http2/http2-error.js";
 import type { Output } from "./http2/output.js";
-import type { TransportLimits } from "./limits.js";
+import { distance, type TransportLimits } from "./limits.js";
 import { ReceiveWindow } from "./receive-window.js";
 import type { ServerContext } from "./server-context.js";
 
@@ -11,7 +12,8 @@ type WindowContext = Pick<ServerContext, "limits" | "clock">;
 /**
  * The bytes that a client may have in flight on one connection. The window starts small, because it
  * bounds the requests that queue up when a client sends faster than it is served. It widens for a
- * client that sends large messages, which would otherwise wait for network round trips.
+ * client that sends large messages, which would otherwise wait for network round trips. Until then,
+ * a distant client gets a `DistanceCredit`.
  */
 export class ConnectionWindow {
   readonly #output: Output;
@@ -19,6 +21,7 @@ export class ConnectionWindow {
   readonly #clock: Clock;
   readonly #wake: () => void;
   readonly #window: ReceiveWindow;
+  readonly #credit: DistanceCredit;
   #isWide = false;
   #grantedMs = 0;
 
@@ -29,6 +32,12 @@ export class ConnectionWindow {
     this.#clock = clock;
     this.#wake = wake;
     this.#window = new ReceiveWindow(limits.connectionWindowBytes);
+    this.#credit = new DistanceCredit(limits, clock.nowMs());
+  }
+
+  /** The client has acknowledged the server's SETTINGS. */
+  onSettingsAck(arrivedMs: number): void {
+    this.#credit.onSettingsAck(arrivedMs);
   }
 
   /** Settles a DATA frame of `bytes`. @throws Http2Error when the client was not allowed to send it */
@@ -37,14 +46,20 @@ export class ConnectionWindow {
       throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
     }
     const update = this.#window.takeUpdate(this.#isSignDue);
-    if (update > 0) this.#grant(update);
+    if (update > 0) this.#giveBack(update);
   }
 
   /** A message of this length has begun. */
   onMessage(bytes: number): void {
-    if (bytes < this.#limits.largeMessageBytes || this.#isWide) return;
+    if (bytes < distance.messageBytesMin || this.#isWide) return;
+    if (bytes < this.#limits.largeMessageBytes) this.#credit.onMessage(bytes);
+    else this.#widen();
+  }
+
+  #widen(): void {
     this.#isWide = true;
-    const more = this.#limits.wideWindowBytes - this.#limits.connectionWindowBytes;
+    const { wideWindowBytes, connectionWindowBytes } = this.#limits;
+    const more = wideWindowBytes - connectionWindowBytes - this.#credit.bytes;
     if (more <= 0) return;
     this.#window.widen(more);
     this.#grant(more);
@@ -56,6 +71,12 @@ export class ConnectionWindow {
    */
   get #isSignDue(): boolean {
     return this.#isWide && this.#clock.nowMs() - this.#grantedMs >= this.#limits.uploadSignMs;
+  }
+
+  #giveBack(bytes: number): void {
+    const change = this.#isWide ? 0 : this.#credit.adjust(bytes, this.#clock.nowMs());
+    this.#window.adjust(change);
+    if (bytes + change > 0) this.#grant(bytes + change);
   }
 
   #grant(bytes: number): void {

@@ -122,6 +122,7 @@ export class FrameReceiver implements FrameSink {
     if (flags & Flag.ACK) {
       requireLength(payload.length, 0, "SETTINGS acknowledgement");
       host.guard.onIdleFrame(host.nowMs);
+      host.window.onSettingsAck(host.nowMs);
       host.onSettingsAck();
       return;
     }

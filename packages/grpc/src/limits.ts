@@ -12,6 +12,11 @@ export interface TransportLimits {
    * client that sends more than is served has under way: some ten thousand small requests.
    */
   readonly connectionWindowBytes: number;
+  /**
+   * The window of a distant client grows up to this, see `DistanceCredit`. Source: `backlogBytesMax`,
+   * beyond which the socket is paused and the end of the connection is not seen.
+   */
+  readonly distantWindowBytesMax: number;
   /** The window of a connection once a message of `largeMessageBytes` has begun on it. */
   readonly wideWindowBytes: number;
   readonly largeMessageBytes: number;
@@ -137,6 +142,7 @@ export const defaultLimits: TransportLimits = {
   receiveFrameBytesMax: 16 * KIB,
   streamWindowBytes: MIB,
   connectionWindowBytes: MIB,
+  distantWindowBytesMax: 4 * MIB,
   wideWindowBytes: 16 * MIB,
   largeMessageBytes: 64 * KIB,
   uploadSignMs: 1_000,
@@ -184,6 +190,21 @@ export const defaultLimits: TransportLimits = {
   feedHighBytes: 2 * MIB,
   requestBodyBytesMax: 16 * MIB,
 };
+
+/** How the window follows a client's distance, see `DistanceCredit`. Own figures. */
+export const distance = {
+  /** Shorter messages earn no credit: the small window already holds thousands of them. */
+  messageBytesMin: KIB,
+  /** A nearer client keeps the small window, which carries 25 MB a second or more. */
+  roundTripMsMin: 20,
+  /** A longer handshake counts as this long: one of the two ends was probably busy. */
+  roundTripMsMax: 300,
+  /**
+   * The window holds what is worked off in so many round trips. It could not grow with two, since
+   * a full window may carry only half its size in a round trip.
+   */
+  roundTrips: 3,
+} as const;
 
 /** When a stream's queue copies its pieces. Source: Node's pool and its reads have 64 KiB. */
 export const backedUp = {

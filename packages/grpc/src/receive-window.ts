@@ -26,6 +26,11 @@ export class ReceiveWindow {
     this.#available += bytes;
   }
 
+  /** The caller grants `bytes` more than `takeUpdate` said, or fewer. Batches keep their size. */
+  adjust(bytes: number): void {
+    this.#available += bytes;
+  }
+
   /**
    * How much to give back now, 0 for nothing yet; the caller sends the WINDOW_UPDATE.
    * @param isUrgent all that is owed, however little
