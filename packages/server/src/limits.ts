@@ -90,7 +90,7 @@ export const serverLimits = {
   raftCommittedBytesMax: 4 * 1024 * 1024,
   /**
    * Election time-outs for which a leader holds a follower's proposals while it takes a snapshot for
-   * it. Source: the view of a small store took 0.7 s; a request has 5 s more.
+   * it. Source: the view of a small store took 0.7 s; a request times out 5 s later.
    */
   proposalsHeldTimeouts: 2,
   /** How often expired leases are looked for. Source: etcd lessor. */
@@ -130,6 +130,8 @@ export const serverLimits = {
   memberConnectionsKept: 40,
   /** Of these, for connections that wait until another one closes; more are closed at once. */
   waitingConnectionsMax: 16,
+  /** With this many others unused, `leaseQuestionsGrownMax` may apply. Source: four times that. */
+  descriptorsPlenty: 1_024,
   /** Between two lines of the log about connections that were closed for want of a place. */
   refusalReportMs: 60_000,
   /**

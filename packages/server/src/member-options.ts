@@ -50,6 +50,8 @@ export interface MemberOptions {
   readonly nameLookup?: NameLookup;
   /** Asks other members. */
   readonly peerClient: PeerClient;
+  /** Whether it may open more connections to them than descriptors are kept for; absent: no. */
+  readonly hasSpareDescriptors?: () => boolean;
 
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;

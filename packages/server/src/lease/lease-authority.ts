@@ -15,7 +15,7 @@ export type RenewalDone = (outcome: number | ApiError) => void;
 type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
 
 export interface LeaseAuthorityParts {
-  readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient">;
+  readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient" | "hasSpareDescriptors">;
   readonly opened: OpenedStore;
   readonly cluster: Cluster;
 }
@@ -44,12 +44,18 @@ export class LeaseAuthority {
 
   constructor({ options, opened, cluster }: LeaseAuthorityParts, consensus: Consensus) {
     const { node } = consensus;
-    const { clock, logger, peerClient } = options;
+    const { clock, logger, peerClient, hasSpareDescriptors = () => false } = options;
     this.#node = node;
     this.#primary = new PrimaryLeases({ opened, consensus });
     const leader = () =>
       this.#isStopped || node.isLeader ? undefined : cluster.member(node.leader);
-    this.#forwarder = new LeaseForwarder({ clock, logger, peerClient, leader });
+    this.#forwarder = new LeaseForwarder({
+      clock,
+      logger,
+      peerClient,
+      leader,
+      hasSpareDescriptors,
+    });
     this.#clock = clock;
     this.#timeoutMs = consensus.requestTimeoutMs;
   }

@@ -39,6 +39,7 @@ function forwarderTo(...peerUrls: string[]) {
   const forwarder = new LeaseForwarder({
     peerClient: new PeerClient({ clock: nodeClock, electionTimeoutMs: 60_000 }),
     ...{ leader: () => leader, clock: nodeClock, logger: recordingLogger() },
+    hasSpareDescriptors: () => false,
   });
   const renew = (id: number) => forwarder.renew(BigInt(id), later());
   return { forwarder, leader, renew };
@@ -81,20 +82,21 @@ test.each([404, 403])(
     expect(await Promise.all(ids.map(renew))).toEqual(ids.map(renewed));
     expect(await renew(7)).toEqual(renewed(7));
     expect(seen.paths.filter((path) => path === RENEWALS_PATH)).toHaveLength(1);
-    expect(seen.connections).toBeLessThanOrEqual(serverLimits.leaseQuestionsGrownMax + 1);
+    expect(seen.connections).toBeLessThanOrEqual(2 * serverLimits.leaseQuestionsMax);
   },
 );
 
 test("a leader that answers is asked more at a time, and its successor few at first", async () => {
   const { leaseQuestionsMax: few, leaseQuestionsGrownMax: many } = serverLimits;
   const open: ((answer: undefined | { kind: "not-found" }) => void)[] = [];
+  let hasSpare = true;
   const leaseTimeToLive = () => new Promise((answer) => open.push(answer));
   const forwarder = new LeaseForwarder({
     peerClient: { leaseTimeToLive } as unknown as PeerClient,
     leader: () => ({ id: 1n, peerUrls: ["http://127.0.0.1:1"] }),
-    ...{ clock: nodeClock, logger: recordingLogger() },
+    ...{ clock: nodeClock, logger: recordingLogger(), hasSpareDescriptors: () => hasSpare },
   });
-  for (let i = 0; i < 5 * many; i++)
+  for (let i = 0; i < 8 * many; i++)
     void forwarder.timeToLive({ id: 1n, withKeys: false }, later());
   const answerAll = async (answer?: { kind: "not-found" }) => {
     for (const give of open.splice(0)) give(answer);
@@ -107,6 +109,9 @@ test("a leader that answers is asked more at a time, and its successor few at fi
   }
   forwarder.hangUp();
   expect(await answerAll()).toBe(few);
+  expect(await answerAll({ kind: "not-found" })).toBe(2 * few);
+  hasSpare = false;
+  expect(await answerAll({ kind: "not-found" }), "where descriptors are short").toBe(few);
 });
 
 test("nobody waits on for a silent member once another leads", async () => {

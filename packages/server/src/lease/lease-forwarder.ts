@@ -12,6 +12,8 @@ export interface LeaseForwarderOptions {
   readonly peerClient: Pick<PeerClient, "renewLeases" | "leaseKeepAlive" | "leaseTimeToLive">;
   /** The leader; undefined if there is none, or if this member is the leader. */
   readonly leader: () => Leader | undefined;
+  /** Whether more than `leaseQuestionsMax` connections may be open. */
+  readonly hasSpareDescriptors: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -83,7 +85,8 @@ export class LeaseForwarder {
       const answer = await this.#ask(deadlineMs, question);
       // While others wait each answer adds a place, so the connections double with each round trip.
       const mayGrow = room.size > 0 && room.places < serverLimits.leaseQuestionsGrownMax;
-      if (answer !== undefined && mayGrow) room.places++;
+      if (!this.#options.hasSpareDescriptors()) room.places = serverLimits.leaseQuestionsMax;
+      else if (answer !== undefined && mayGrow) room.places++;
       return answer;
     }, caller);
   }

@@ -117,6 +117,13 @@ describe("the limit of connections", () => {
     expect((await text(socket)).length).toBeGreaterThan(answer.length);
   });
 
+  it("has plenty left only while connections leave it", () => {
+    const limit = new ConnectionLimit(descriptorsKept + serverLimits.descriptorsPlenty);
+    expect(limit.hasPlenty).toBe(true);
+    limit.admit(new Socket(), "client", () => {});
+    expect(limit.hasPlenty).toBe(false);
+  });
+
   it("stops the start when it leaves none for clients", () => {
     expect(() => new ConnectionLimit(descriptorsKept)).toThrow(StartError);
     expect(() => new ConnectionLimit(descriptorsKept)).toThrow(/150 files \(ulimit -n\): raise it/);

@@ -57,6 +57,11 @@ export class ConnectionLimit {
     return true;
   }
 
+  /** Whether so many descriptors are unused that the member may take more than are kept for it. */
+  get hasPlenty(): boolean {
+    return this.#shared.free >= serverLimits.descriptorsPlenty;
+  }
+
   /**
    * @param makeRoom closes idle connections; called when other connections are waiting
    * @returns a function that unregisters it
@@ -78,6 +83,10 @@ class Places {
 
   get hasFree(): boolean {
     return this.#free > 0;
+  }
+
+  get free(): number {
+    return this.#free;
   }
 
   get waiting(): number {

@@ -22,6 +22,7 @@ export interface HostParts
     | "fs"
     | "isEphemeral"
     | "lockDirectory"
+    | "hasSpareDescriptors"
     | "metrics"
     | "logger"
     | "onFault"

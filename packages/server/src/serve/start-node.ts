@@ -99,13 +99,17 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
     const { version: nodeVersion, platform, arch: architecture } = process;
     await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
+    const hasSpareDescriptors = () => binding.connectionLimit.hasPlenty;
     const handOver = servePeers(peerPorts, options);
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       handOver(peerHandler);
       serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
     };
-    member = await startMember(memberOptionsOf(config, parts), onOpened);
+    member = await startMember(
+      memberOptionsOf(config, { ...parts, hasSpareDescriptors }),
+      onOpened,
+    );
   } catch (error) {
     close();
     throw new StartError("discovery failed", explained(error), { cause: error });
