@@ -1,5 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
-import type { RaftStatus, Snapshot } from "@kvorum/raft";
+import { type Message, MessageType, type RaftStatus, type Snapshot } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import { Consensus, type ConsensusOptions } from "./consensus.js";
 import { ProposalIds } from "./proposal-ids.js";
@@ -14,7 +14,7 @@ function consensusOf(options: Partial<ConsensusOptions> = {}) {
   const consensus = new Consensus({
     ...{ node, clock, ids, heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
     ...{ requestBytesMax: 100, members: () => [1n], connectedSinceMs: () => 0 },
-    hasSnapshotFor: () => false,
+    isSnapshotAhead: () => true,
     ...{ log: { append: nothing }, snapshots: { save: nothing, install: nothing } },
     ...{ apply() {}, send() {}, onSoftState() {}, onLateHeartbeat() {}, onFault() {} },
     ...options,
@@ -59,4 +59,15 @@ test.each([
     seen.push(count);
   }
   expect(seen).toEqual(ticks);
+});
+
+test("a follower's proposal goes on with the message that shows that it needs no snapshot", () => {
+  const { node, consensus } = consensusOf();
+  const stepped: MessageType[] = [];
+  const mayNeedSnapshot = () => stepped.length === 0;
+  Object.assign(node, { mayNeedSnapshot, step: ({ type }: Message) => stepped.push(type) });
+  for (const type of [MessageType.Prop, MessageType.AppResp]) {
+    consensus.step({ type, from: 2n, entries: [] } as unknown as Message);
+  }
+  expect(stepped).toEqual([MessageType.AppResp, MessageType.Prop]);
 });

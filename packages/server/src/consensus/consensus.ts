@@ -29,8 +29,8 @@ export interface ConsensusOptions {
   readonly onLogging?: (entries: readonly Entry[]) => void;
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
-  /** Whether the content of that member's snapshot is settled. */
-  readonly hasSnapshotFor: (id: MemberId) => boolean;
+  /** See `Peers.isSnapshotAhead`. */
+  readonly isSnapshotAhead: (id: MemberId) => boolean;
   readonly onSoftState: (state: SoftState) => void;
   readonly onFault: (error: unknown) => void;
   /** This member leads and sent a heartbeat later than it should, by this much. */
@@ -191,10 +191,10 @@ export class Consensus {
 }
 
 function heldProposalsOf(options: ConsensusOptions, queuedBytesMax: number): HeldProposals {
-  const { node, hasSnapshotFor, electionTimeoutMs, heartbeatIntervalMs } = options;
+  const { node, isSnapshotAhead, electionTimeoutMs, heartbeatIntervalMs } = options;
   return new HeldProposals({
     node,
-    hasSnapshotFor,
+    isSnapshotAhead,
     bytesMax: queuedBytesMax * serverLimits.proposalsKeptShare,
     ticksMax: (serverLimits.proposalsHeldTimeouts * electionTimeoutMs) / heartbeatIntervalMs,
   });

@@ -21,8 +21,8 @@ function handingOver() {
     step: (each: Message) => stepped.push(each),
   };
   const taken = new Set<bigint>();
-  const hasSnapshotFor = (id: bigint) => taken.has(id);
-  const held = new HeldProposals({ node, hasSnapshotFor, bytesMax: 100, ticksMax: TICKS_MAX });
+  const isSnapshotAhead = (id: bigint) => !taken.has(id);
+  const held = new HeldProposals({ node, isSnapshotAhead, bytesMax: 100, ticksMax: TICKS_MAX });
   return { node, stepped, taken, held };
 }
 
@@ -70,7 +70,7 @@ test("they wait for a while only", () => {
   expect(stepped).toEqual([first]);
 });
 
-test("they are not taken in a later term, in which the follower proposes them again", () => {
+test("they are not taken in a later term, in which the follower may propose them again", () => {
   const { held, stepped, taken, node } = behind();
   node.term += 2;
   taken.add(2n);

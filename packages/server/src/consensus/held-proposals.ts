@@ -3,8 +3,8 @@ import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/r
 
 export interface HeldProposalsOptions {
   readonly node: Pick<RawNode, "step" | "term" | "isLeader" | "isTransferring" | "mayNeedSnapshot">;
-  /** Whether the content of that member's snapshot is settled. */
-  readonly hasSnapshotFor: (id: MemberId) => boolean;
+  /** See `Peers.isSnapshotAhead`. */
+  readonly isSnapshotAhead: (id: MemberId) => boolean;
   /** Of the entries; what comes beyond is not held. */
   readonly bytesMax: number;
   /** How long proposals wait for a snapshot to be taken. */
@@ -57,7 +57,10 @@ export class HeldProposals {
     this.release();
   }
 
-  /** Steps what need not wait any more. That of an ended term is dropped: it is proposed again. */
+  /**
+   * Steps what need not wait any more. That of an ended term is dropped, since the follower may
+   * have proposed it again.
+   */
   release(): void {
     const { node, ticksMax } = this.#options;
     if (this.#held.size === 0) return;
@@ -74,7 +77,7 @@ export class HeldProposals {
   }
 
   #awaitsSnapshot(id: MemberId): boolean {
-    const { node, hasSnapshotFor } = this.#options;
-    return node.mayNeedSnapshot(id) && !hasSnapshotFor(id);
+    const { node, isSnapshotAhead } = this.#options;
+    return node.mayNeedSnapshot(id) && isSnapshotAhead(id);
   }
 }

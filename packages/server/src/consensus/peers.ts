@@ -8,8 +8,8 @@ export interface Peers {
   send(messages: readonly Message[]): void;
   /** Whether a member is being sent a snapshot, or just got one, and needs the entries after it. */
   needsLog(): boolean;
-  /** Whether a snapshot for that member has been taken: later entries are not part of it. */
-  hasSnapshotFor(id: MemberId): boolean;
+  /** False once a snapshot for that member has been taken, and while its snapshots fail. */
+  isSnapshotAhead(id: MemberId): boolean;
   /** Since when a member has been connected, on the clock's `nowMs`; undefined: it isn't. */
   connectedSinceMs(id: MemberId): number | undefined;
   /** Takes up the members as they are now: new ones are dialed, removed ones let go. */

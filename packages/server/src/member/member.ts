@@ -303,7 +303,7 @@ export class Member {
       apply: (entries) => this.applyLoop.push(entries),
       onLogging: (entries) => this.#parts.opened.watchHub.readAhead(writtenKeys(entries)),
       send: (messages) => this.#peers.send(messages),
-      hasSnapshotFor: (id) => this.#peers.hasSnapshotFor(id),
+      isSnapshotAhead: (id) => this.#peers.isSnapshotAhead(id),
       onLateHeartbeat: (to, exceededMs) => this.#log.lateHeartbeat(to, exceededMs),
       snapshots: {
         save: (snapshot) => {

@@ -108,8 +108,8 @@ export class PeerLink implements Peers {
     return this.#snapshots.needsLog;
   }
 
-  hasSnapshotFor(id: MemberId): boolean {
-    return this.#snapshots.isTakenFor(id);
+  isSnapshotAhead(id: MemberId): boolean {
+    return this.#snapshots.isAheadFor(id);
   }
 
   connectedSinceMs(id: MemberId): number | undefined {

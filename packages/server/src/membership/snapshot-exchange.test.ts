@@ -242,3 +242,19 @@ test("raft hears of a second failure after a pause, in which the log is not held
   clock.advance(MINUTE_MS);
   expect(reports).toEqual([false, false]);
 });
+
+test("a snapshot is ahead until it is taken, and a failure counts for some minutes", async () => {
+  const { exchange, sent, clock } = await leader({ hasFiles: true });
+  exchange.send(snapshotTo(4n));
+  expect(exchange.isAheadFor(4n)).toBe(true);
+  await expect.poll(() => sent.length).toBe(1);
+  expect(exchange.isAheadFor(4n)).toBe(false);
+  exchange.report(4n, false);
+  expect(exchange.isAheadFor(4n)).toBe(false);
+  clock.advance(6 * MINUTE_MS);
+  expect(exchange.isAheadFor(4n)).toBe(true);
+  exchange.send(snapshotTo(4n));
+  await expect.poll(() => sent.length).toBe(2);
+  expect(sent.map(({ content }) => content.form)).toEqual(["files", "files"]);
+  for (const { content } of sent) content.close();
+});

@@ -84,9 +84,9 @@ export class SnapshotExchange {
     return this.#inFlight > 0 || this.#receivers.size > 0 || nowMs < this.#logHeldUntilMs;
   }
 
-  /** Whether a member's snapshot has been taken, and is being sent or installed. */
-  isTakenFor(id: MemberId): boolean {
-    return this.#receivers.has(id);
+  /** False while a member's snapshot is being sent or installed, and after one has failed. */
+  isAheadFor(id: MemberId): boolean {
+    return !this.#receivers.has(id) && !this.#retries.hasFailed(id);
   }
 
   /** Completes a MsgSnap with the store as it is now and streams both. */
@@ -213,7 +213,8 @@ export class SnapshotExchange {
   async #hold(to: MemberId): Promise<{ readonly held: HeldStore; readonly form: SnapshotForm }> {
     const { opened, place, transport } = this.#options;
     const { buffered, backend, engineDirectory } = opened;
-    const wantsFiles = transport.snapshotForm(to) === "files" && !this.#failedWithFiles.has(to);
+    const haveFilesFailed = this.#failedWithFiles.has(to) && this.#retries.hasFailed(to);
+    const wantsFiles = transport.snapshotForm(to) === "files" && !haveFilesFailed;
     const held = await holdStore({
       fs: place.fs,
       engineDirectory: wantsFiles ? engineDirectory : undefined,

@@ -51,6 +51,13 @@ export class SnapshotRetries {
     });
   }
 
+  /** Whether a snapshot for the member has failed lately, and none has arrived since. */
+  hasFailed(id: MemberId): boolean {
+    const series = this.#series.get(id);
+    if (series === undefined || series.failures === 0) return false;
+    return this.#options.clock.nowMs() - series.sinceMs <= PAUSE_MS_MAX;
+  }
+
   arrived(id: MemberId): void {
     this.#series.get(id)?.pause?.clear();
     this.#series.delete(id);
