@@ -124,6 +124,20 @@ describe("a store that engine.json does not name", () => {
     expect(await start({ engine: { ...engine, open } })).toBe(POSITION.index);
   });
 
+  test("goes as such a database where the engine keeps nothing, too", async () => {
+    const memory = await loadEngine("memory");
+    const given = { dataDir: join(dataDir, "other"), engine: memory };
+    await start(given);
+    const unlogged = join(given.dataDir, `member/snap/${hex16(9)}.snap.db`);
+    files.writeFileSync(unlogged, "");
+    const open: typeof engine.open = async (place) => {
+      if (files.existsSync(unlogged)) throw new BackendError("NO_SPACE", "full");
+      return memory.open(place);
+    };
+    await start({ ...given, engine: { ...memory, open } });
+    expect(log).toContain(unlogged);
+  });
+
   test("is not the one that a start has taken up before it found the disk full", async () => {
     const received = receivedName(POSITION.index, 0);
     files.renameSync(at("db"), at(received));

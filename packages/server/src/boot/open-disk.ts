@@ -66,9 +66,10 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
       const path = dataDir.engineDirectory;
       // Beside a store that had no data, another may be all there is.
       const hadData = path !== empty && !(await isEmpty(path));
-      if (!hadData) throw error;
-      const isAnyDiscarded = dataDir.hasWal && (await discardUnlogged(options.fs, dataDir));
-      if (!(await removeLeftovers(options, dataDir, [path])) && !isAnyDiscarded) throw error;
+      const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
+      const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
+      const isAnyRemoved = hadData && (await removeLeftovers(options, dataDir, [path]));
+      if (!isAnyDiscarded && !isAnyRemoved) throw error;
       return openParts(options, dataDir);
     });
   }

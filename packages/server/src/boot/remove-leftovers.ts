@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import type { MemberOptions } from "../member-options.js";
-import { indexOfDatabase } from "../state/install-snapshot.js";
+import { indexOfDatabase, receivedDatabasePath } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { findLeftovers } from "../storage/unnamed-stores.js";
@@ -22,17 +22,27 @@ export async function removeTemporary(fs: FileSystem, snapDirectory: string): Pr
  * them again. Databases are removed, and stores become leftovers.
  * @returns whether a database went
  */
-export async function discardUnlogged(fs: FileSystem, dataDir: DataDirPaths): Promise<boolean> {
-  const snapshots = await readValidSnapshots(fs, dataDir.walDirectory);
+export async function discardUnlogged(
+  { fs, logger }: Pick<MemberOptions, "fs" | "logger">,
+  dataDir: DataDirPaths,
+): Promise<boolean> {
+  const marks = await readReceivedMarks({ fs, dataDir });
+  const databases = (await fs.list(dataDir.snapDirectory)).flatMap((n) => indexOfDatabase(n) ?? []);
+  const indexes = [...marks.map(({ index }) => index), ...databases];
+  if (indexes.length === 0) return false;
+  // Older segments are not read: damage in them keeps no member from starting.
+  const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, Math.min(...indexes));
   const logged = Math.max(0, ...snapshots.map(({ index }) => index));
-  for (const { index, name } of await readReceivedMarks({ fs, dataDir })) {
-    if (index > logged) await removeMark({ fs, dataDir }, name);
+  for (const { index, name } of marks) if (index > logged) await removeMark({ fs, dataDir }, name);
+  const unlogged = databases.filter((index) => index > logged);
+  for (const path of unlogged.map((index) => receivedDatabasePath(dataDir, index))) {
+    await fs.remove(path);
+    logger.info(REMOVED, { path });
   }
-  const names = await fs.list(dataDir.snapDirectory);
-  const unlogged = names.filter((name) => (indexOfDatabase(name) ?? 0) > logged);
-  for (const name of unlogged) await fs.remove(join(dataDir.snapDirectory, name));
   return unlogged.length > 0;
 }
+
+const REMOVED = "removed what a snapshot of the leader has left behind";
 
 /**
  * Removes the stores that a snapshot of the leader has left behind, and logs each. One that is a link or
@@ -55,7 +65,7 @@ export async function removeLeftovers(
     }
     try {
       await fs.remove(path, { recursive: true });
-      logger.info("removed what a snapshot of the leader has left behind", { path });
+      logger.info(REMOVED, { path });
       isAnyRemoved = true;
     } catch (error) {
       const text = "failed to remove what a snapshot of the leader has left behind";

@@ -41,7 +41,10 @@ export function installPlace(
 }
 
 /** Where a database received from the leader waits. The name is etcd's. */
-export function receivedDatabasePath(dataDir: DataDir, index: LogIndex): string {
+export function receivedDatabasePath(
+  dataDir: Pick<DataDir, "snapDirectory">,
+  index: LogIndex,
+): string {
   return join(dataDir.snapDirectory, `${hex16(index)}.snap.db`);
 }
 
