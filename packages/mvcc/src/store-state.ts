@@ -20,7 +20,7 @@ export interface StoreCounters {
   /** Requests to delete, whatever they found, and the keys of revoked leases. */
   deletes: number;
   ranges: number;
-  /** Transactions of more than one operation. Comparisons count as in etcd. */
+  /** Transactions of several operations or comparisons; see `hasManyOperations`. */
   txns: number;
   /** Changes of keys told to the watch sink. */
   events: number;

@@ -123,7 +123,6 @@ test("a renewal whose note can't be cleared has to be asked for again", () => {
   lessor.grant(1n, 3_600);
   clock.advance(INTERVAL_MS + 500);
   commit();
-  node.answer = { ok: false, reason: "removed" };
   leases.renew(1n, (outcome) => outcomes.push(outcome));
   proposer.flush();
   proposer.stop();

@@ -9,10 +9,10 @@ import type { OpenedStore } from "../state/open-store.js";
 type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
 
 /**
- * Revokes expired leases: the leader looks every 500 ms and proposes a revocation for each, a few at
- * a time. One that fails (no quorum, say) is found expired again and retried, but only
- * once the log is applied that far: it may be in the log, and its repetition would then revoke a
- * lease that was granted again with the same id.
+ * Revokes expired leases: the leader looks every 500 ms and proposes a revocation for each, up to
+ * `leaseRevokesPendingMax` at a time. One that fails (no quorum, say) is found expired again and
+ * retried, but only once the log is applied that far: it may be in the log, and its repetition would
+ * then revoke a lease that was granted again with the same id.
  */
 export class LeaseExpirer {
   readonly #opened: OpenedStore;

@@ -37,7 +37,7 @@ export interface PeerQueries {
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
   hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
-  /** Renews those that need no wait of their own. @returns the TTL of each in seconds, 0 for the others */
+  /** @returns the TTL of each in seconds; 0 for one that is expired, unknown or has a checkpoint */
   renewLeases(ids: readonly LeaseId[]): Promise<number[]>;
   /** Waits until committed entries are applied before it reports a lease as not found. */
   leaseKeepAlive(id: LeaseId): Promise<LeaseKeepAliveAnswer>;

@@ -20,7 +20,7 @@ import type { OpenStreams } from "./open-streams.js";
 
 /** Who asked, and until when. */
 export interface LastingCaller extends Caller {
-  /** Aborted when nobody waits for the answer any more, or the member stops; with an ApiError. */
+  /** Aborted when nobody waits for the answer any more, or a stop ends the call; with an ApiError. */
   readonly signal: AbortSignal;
 }
 
