@@ -12,6 +12,8 @@ export interface Call {
   readonly dialDeadlineMs: number;
   /** Of those that may have reached a server; others go on until the time is up. */
   failedTries: number;
+  /** It has passed the `RetryLine`, so it was refused like those that wait there. */
+  hasWaited?: boolean;
 }
 
 export function grpcOptions(call: Call): GrpcCallOptions {

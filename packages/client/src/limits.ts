@@ -10,8 +10,10 @@ export const limits = {
   retryWaitMs: 25,
   /** The wait doubles with each round up to this. */
   retryWaitMsMax: 250,
-  /** Calls that begin another round in that time. Source: 400 a second took a third of a core. */
-  retriesPerWaitMax: 25,
+  /** Between two calls that begin another round. Source: 400 a second took a third of a core. */
+  retryGapMs: 10,
+  /** Calls that may do so at once after a quiet time. Own figure. */
+  retriesAtOnceMax: 25,
   /** How long a request without a deadline tries endpoints that refuse. */
   dialTimeoutMs: 2_000,
   /** A connection that is not made in this time is begun anew; grpc-go's MinConnectTimeout. */

@@ -72,12 +72,12 @@ test("who observes an election waits out any time without a leader", async () =>
 
 /** Many puts have been refused once by a member without a leader; the client's clock stands still. */
 async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
-  const member = { hasLeader: false, puts: 0 };
+  const member = { hasLeader: false, puts: 0, refusal: NO_LEADER };
   const { endpoint, stop } = await startFakeServer({
     put(_call, done) {
       member.puts++;
       if (member.hasLeader) done(null, PutResponse.create({ header: headerAt(2) }));
-      else done(NO_LEADER);
+      else done(member.refusal);
     },
   });
   const clock = new SimulatedClock();
@@ -100,7 +100,7 @@ async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
       .toBe(count);
   await refused(MANY);
   clock.advance(limits.retryWaitMs);
-  await refused(MANY + limits.retriesPerWaitMax);
+  await refused(MANY + limits.retriesAtOnceMax);
   const outcomes = async () => {
     clock.advance(limits.retryWaitMsMax);
     return new Set(await Promise.all(calls));
@@ -108,14 +108,21 @@ async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
   return { member, client, outcomes };
 }
 
-const MANY = 8 * limits.retriesPerWaitMax;
+const MANY = 8 * limits.retriesAtOnceMax;
 const PATIENCE = { timeout: 20_000 };
 
 test("without a leader few of many calls are repeated, and all once one is answered", async () => {
   const { member, outcomes } = await refusedPuts();
-  expect(member.puts).toBe(MANY + limits.retriesPerWaitMax);
+  expect(member.puts).toBe(MANY + limits.retriesAtOnceMax);
   member.hasLeader = true;
   expect(await outcomes()).toEqual(new Set(["OK"]));
+});
+
+test("any answer to a new call lets the waiting ones go on", async () => {
+  const { member, client } = await refusedPuts();
+  member.refusal = { code: status.NOT_FOUND, details: "etcdserver: requested lease not found" };
+  await expect(client.kv.put("k", "v")).rejects.toThrow("not found");
+  await expect.poll(() => member.puts, PATIENCE).toBe(2 * MANY + 1);
 });
 
 test("calls that wait for their turn end with their signal, and with the client", async () => {

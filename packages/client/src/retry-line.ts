@@ -6,14 +6,15 @@ import { listenForAbort, stopListening } from "./listen-for-abort.js";
 /**
  * Bounds how many calls of a client are sent again per second. While the cluster has no leader each
  * waiting call is refused at once, and a few hundred that poll keep the event loop busy. Calls beyond
- * the bound wait in line; those that pass find out for all when the cluster is back.
+ * the bound wait in line. Those with the most time left pass first, since they can wait for an answer
+ * and so find out for all that the cluster is back.
  */
 export class RetryLine {
   readonly #clock: Clock;
-  /** Each lets its call go on and removes itself. */
-  readonly #waiting = new Set<() => void>();
-  #periodEndMs = 0;
-  #placesLeft = 0;
+  /** For each call: what lets it go on and removes it, and the end of its time. */
+  readonly #waiting = new Map<() => void, number>();
+  /** When the next call may pass. */
+  #nextMs = Number.NEGATIVE_INFINITY;
   /** Runs while calls wait. */
   #timer: Timer | undefined;
 
@@ -24,7 +25,7 @@ export class RetryLine {
   /** Resolves when it is the call's turn, at `untilMs`, or when `signal` fires. */
   async pass(untilMs: number, signal: AbortSignal | undefined): Promise<void> {
     const leftMs = untilMs - this.#clock.nowMs();
-    if (leftMs <= 0 || signal?.aborted || (this.#waiting.size === 0 && this.#takePlace())) return;
+    if (leftMs <= 0 || signal?.aborted || (this.#waiting.size === 0 && this.#takeTurn())) return;
     await new Promise<void>((resolve) => {
       const goOn = (): void => {
         timer.clear();
@@ -35,27 +36,32 @@ export class RetryLine {
       };
       const timer = this.#clock.after(Math.min(Math.ceil(leftMs), TIMER_MS_MAX), goOn);
       listenForAbort(signal, goOn);
-      if (this.#waiting.add(goOn).size > 1) return;
-      this.#timer = this.#clock.every(limits.retryWaitMsMax, () => this.#beginPeriod());
+      if (this.#waiting.set(goOn, untilMs).size > 1) return;
+      this.#timer = this.#clock.every(limits.retryGapMs, () => this.#passSome());
     });
   }
 
-  /** All go on: a repeated call was answered, or the client is closed. */
-  release(): void {
-    for (const goOn of this.#waiting) goOn();
+  /** All go on: the cluster answers again, or the client is closed. */
+  open(): void {
+    for (const goOn of this.#waiting.keys()) goOn();
   }
 
-  #takePlace(): boolean {
-    if (this.#clock.nowMs() >= this.#periodEndMs) this.#beginPeriod();
-    return this.#placesLeft-- > 0;
+  #takeTurn(): boolean {
+    const nowMs = this.#clock.nowMs();
+    if (this.#nextMs > nowMs) return false;
+    const { retryGapMs, retriesAtOnceMax } = limits;
+    this.#nextMs = Math.max(this.#nextMs, nowMs - (retriesAtOnceMax - 1) * retryGapMs) + retryGapMs;
+    return true;
   }
 
-  #beginPeriod(): void {
-    this.#periodEndMs = this.#clock.nowMs() + limits.retryWaitMsMax;
-    this.#placesLeft = limits.retriesPerWaitMax;
-    for (const goOn of this.#waiting) {
-      if (this.#placesLeft-- <= 0) break;
-      goOn();
+  #passSome(): void {
+    while (this.#waiting.size > 0 && this.#takeTurn()) {
+      let next: (() => void) | undefined;
+      let latestMs = Number.NEGATIVE_INFINITY;
+      this.#waiting.forEach((untilMs, goOn) => {
+        if (untilMs > latestMs) [next, latestMs] = [goOn, untilMs];
+      });
+      next!();
     }
   }
 }

@@ -42,6 +42,7 @@ export interface RelayedOptions extends EndpointCallOptions {
 
 const OWN_METADATA = { "client-api-version": "3.7" } as const;
 const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
+const UNANSWERED = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 
 /**
  * Sends requests to the endpoints in turn, with deadline, token and failover. Everything above it
@@ -101,9 +102,7 @@ export class Transport {
         const metadata = await this.#metadata(call);
         token = metadata.get("token")[0]?.toString();
         atStake = safety;
-        const response = await this.#attempt(method, request, { metadata, call });
-        if (refusal !== undefined && call.endpoint === undefined) this.#retries.release();
-        return response;
+        return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
         // What grpc-js says of a call that was cancelled here depends on how far it had come.
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
@@ -197,7 +196,7 @@ export class Transport {
       grpcOptions(call),
     );
     deferCancel(stream);
-    stream.once("status", ({ code }) => this.#note(channel, code));
+    stream.once("status", ({ code }) => this.#note(channel, code, call));
     // A reader that leaves early destroys the stream, which alone would not end the call.
     stream.once("close", () => stream.on("error", () => undefined).cancel());
     this.#watchOver(stream, call.signal);
@@ -253,7 +252,7 @@ export class Transport {
   close(): void {
     this.#isClosed = true;
     for (const call of this.#underWay) call.cancel();
-    this.#retries.release();
+    this.#retries.open();
     this.#connections.close();
   }
 
@@ -333,7 +332,7 @@ export class Transport {
         metadata,
         grpcOptions(call),
         (error: ServiceError | null, response?: Response) => {
-          this.#note(channel, error?.code ?? status.OK);
+          this.#note(channel, error?.code ?? status.OK, call);
           if (error) reject(error);
           else resolve(response!);
         },
@@ -342,8 +341,10 @@ export class Transport {
     });
   }
 
-  /** What the end of a call says about its endpoint. */
-  #note(channel: GrpcClient, code: status): void {
+  /** What the end of a call says about its endpoint, and about the cluster. */
+  #note(channel: GrpcClient, code: status, call?: Call): void {
+    const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
+    if (isTelling && !UNANSWERED.includes(code)) this.#retries.open();
     if (code === status.OK) this.#connections.hasAnswered(channel);
     else if (code === status.DEADLINE_EXCEEDED) this.#connections.wasSilent(channel);
     else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
@@ -375,8 +376,8 @@ export class Transport {
     const waitMs = Math.min(limits.retryWaitMs * 2 ** (rounds - 1), limits.retryWaitMsMax, leftMs);
     await new Promise<void>((resolve) => this.clock.after(waitMs, resolve));
     // A call for one endpoint learns nothing about the others, nor they about it.
-    if (call.endpoint === undefined && !this.#isClosed)
-      await this.#retries.pass(untilMs, call.signal);
+    call.hasWaited = call.endpoint === undefined && !this.#isClosed;
+    if (call.hasWaited) await this.#retries.pass(untilMs, call.signal);
     if (call.deadlineMs !== undefined && this.clock.nowMs() >= call.deadlineMs) {
       throw deadlineError(error);
     }
