@@ -221,10 +221,12 @@ export const backedUp = {
 /** When a connection is crowded, so that its watches get short responses. */
 export const crowding = {
   /**
-   * When less than this for each stream is left of `queuedReplySoftBytesMax`: two short responses.
-   * With a fixed share of a quarter, 200 watches of Go's client took a fifth longer.
+   * Room below `queuedReplySoftBytesMax` that is kept free for each stream: two short responses.
+   * With three quarters always kept free, 200 watches of Go's client took a fifth longer.
    */
   streamBytes: 64 * 1024,
-  /** Never below this share of that limit, however many streams are open. */
+  /** At least this share of that limit is kept free, for streams that are yet to be opened. */
+  freeShareMin: 1 / 8,
+  /** It is never crowded below this share, however many streams are open. */
   shareMin: 1 / 4,
 } as const;

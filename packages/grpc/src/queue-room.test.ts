@@ -53,7 +53,8 @@ test("one that takes nothing for long is closed", async () => {
 });
 
 test.each([
-  { streams: 200, queuedMiB: 230, isCrowded: false },
+  { streams: 200, queuedMiB: 220, isCrowded: false },
+  { streams: 200, queuedMiB: 230, isCrowded: true },
   { streams: 2_500, queuedMiB: 110, isCrowded: true },
   { streams: 50_000, queuedMiB: 60, isCrowded: false },
 ])("$streams streams with $queuedMiB MiB queued: crowded $isCrowded", (given) => {

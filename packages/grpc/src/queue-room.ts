@@ -33,7 +33,10 @@ export class QueueRoom implements ConnectionRoom {
   get isCrowded(): boolean {
     const { sender, streams, context } = this.#host;
     const bytesMax = context.limits.queuedReplySoftBytesMax;
-    const keptFree = streams.size * crowding.streamBytes;
+    const keptFree = Math.max(
+      streams.size * crowding.streamBytes,
+      crowding.freeShareMin * bytesMax,
+    );
     return sender.queuedBytes > Math.max(bytesMax - keptFree, crowding.shareMin * bytesMax);
   }
 
