@@ -10,7 +10,7 @@ export interface KeptBytes {
   bytes: number;
 }
 
-/** An event and its wire bytes, each made once, at first use. */
+/** An event and its wire bytes, made at first use and kept within `watchLimits`. */
 export class LoggedEvent {
   readonly event: StoreEvent;
   /** Its previous value was read, or asked of the disk. */

@@ -24,6 +24,7 @@ import type { LoggedEvent } from "./event-log.js";
  *    `------ start = 0 or the next revision ------------------------------->'
  *                              compacted   (the id stays taken until the client cancels it)
  * ```
+ * A synced watcher also lags after `HubStream.postpone`.
  */
 export type WatcherState = "synced" | "future" | "lagging" | "compacted" | "closed";
 
