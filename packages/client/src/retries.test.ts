@@ -6,7 +6,7 @@ import { Client } from "./client.js";
 import { limits } from "./limits.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
 
-const { PutResponse, RangeResponse, WatchResponse } = etcdserverpb;
+const { PutResponse, RangeResponse, TxnResponse, WatchResponse } = etcdserverpb;
 const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };
 
 /** A client that has three tries. */
@@ -68,6 +68,23 @@ test("who observes an election waits out any time without a leader", async () =>
     if (leaders.push(String(kv.key)) === 2) break;
   }
   expect(leaders).toEqual(["e/1", "e/6"]);
+});
+
+test("a lock is given back however many tries that takes without a leader", async () => {
+  let revokes = 0;
+  const header = headerAt(7);
+  const put = { $case: "responsePut", value: {} } as const;
+  const get = { $case: "responseRange", value: {} } as const;
+  const responses = [put, get].map((response) => ({ response }));
+  const client = await clientOf({
+    leaseGrant: (_call, done) => done(null, { header, ID: 5n, TTL: 60, error: "" }),
+    leaseKeepAlive: (stream) => stream.on("error", () => undefined),
+    txn: (_call, done) => done(null, TxnResponse.create({ header, succeeded: true, responses })),
+    range: (_call, done) => done(null, RangeResponse.create({ header })),
+    leaseRevoke: (_call, done) => (++revokes < 5 ? done(NO_LEADER) : done(null, { header })),
+  });
+  await (await client.tryLock("l"))!.unlock();
+  expect(revokes).toBe(5);
 });
 
 /** Many puts have been refused once by a member without a leader; the client's clock stands still. */

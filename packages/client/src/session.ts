@@ -111,8 +111,6 @@ export class Session {
         const failure = asClientError(error);
         if (failure.code === "NOT_FOUND") return;
         if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw error;
-        // Without a leader it was tried again already.
-        if (failure.refusal === "noLeader") throw error;
         if (isTurnedAway(failure)) {
           await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
           continue;
