@@ -59,8 +59,8 @@ export class LeaseKeeper {
   readonly #openCounts = new Map<bigint, number>();
   /** One of them may not be renewed by this user. They are asked for one at a time, to see which. */
   readonly #suspects = new Set<bigint>();
-  /** Answers and openings of streams so far. */
-  #signs = 0;
+  /** When the last answer came, or the stream was opened. */
+  #signMs = 0;
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -119,7 +119,7 @@ export class LeaseKeeper {
   #opened(): void {
     this.#asked.takeAll();
     this.#openCounts.clear();
-    this.#signs++;
+    this.#signMs = this.#transport.clock.nowMs();
     if (this.#kept.size === 0) this.#stream.end();
     for (const kept of this.#kept.values()) {
       for (const listener of kept.listeners.keys()) kept.listeners.set(listener, 0);
@@ -137,9 +137,10 @@ export class LeaseKeeper {
 
   /**
    * Who is not answered in time has lost the lease, even if the connection seems to stand.
+   * @param sinceMs from when the stream's silence counts
    * @returns false when that time is over
    */
-  #awaitAnswer(kept: Kept): boolean {
+  #awaitAnswer(kept: Kept, sinceMs = this.#transport.clock.nowMs()): boolean {
     const { clock } = this.#transport;
     kept.timer?.clear();
     const leftMs = kept.expiresMs - clock.nowMs();
@@ -147,18 +148,19 @@ export class LeaseKeeper {
       this.#end(kept, undefined);
       return false;
     }
-    const signs = this.#signs;
-    kept.timer = clock.after(Math.min(leftMs, kept.patienceMs), () => {
+    const waitMs = Math.max(0, sinceMs + kept.patienceMs - clock.nowMs());
+    kept.timer = clock.after(Math.min(leftMs, waitMs), () => {
       // Every endpoint may be slower than the first guess.
       if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
       // A stream that answers for other leases is only slow, and the next one would get them all again.
-      if (this.#awaitAnswer(kept) && signs === this.#signs) this.#stream.leaveSilent();
+      if (this.#signMs > sinceMs) this.#awaitAnswer(kept, this.#signMs);
+      else if (this.#awaitAnswer(kept)) this.#stream.leaveSilent();
     });
     return true;
   }
 
   #receive(response: LeaseKeepAliveResponse): void {
-    this.#signs++;
+    this.#signMs = this.#transport.clock.nowMs();
     this.#asked.shift();
     const open = (this.#openCounts.get(response.ID) ?? 1) - 1;
     if (open > 0) this.#openCounts.set(response.ID, open);

@@ -134,11 +134,40 @@ test("a stream that answers for another lease is kept", async () => {
   const members = [await member(), await member()];
   const { client, clock } = clientOf(members.map(({ endpoint }) => endpoint));
   client.lease.keepAlive(UNANSWERED);
-  const renewals = client.lease.keepAlive(5n)[Symbol.asyncIterator]();
-  await renewals.next();
+  const streams = () => members.map(({ streams }) => streams).sort();
+  await expect.poll(streams).toEqual([0, 1]);
+  clock.advance(100);
+  await client.lease.keepAliveOnce(5n);
   clock.advance(1_000);
   await client.lease.keepAliveOnce(5n);
-  expect(members.map(({ streams }) => streams).sort()).toEqual([0, 1]);
+  expect(streams()).toEqual([0, 1]);
+});
+
+test("a stream that falls silent amid a round of renewals is left in time", async () => {
+  const members = [await member(), await member()];
+  const { client, clock } = clientOf(members.map(({ endpoint }) => endpoint));
+  await client.lease.keepAlive(5n)[Symbol.asyncIterator]().next();
+  const own = members.find(({ streams }) => streams === 1)!;
+  own.isSilent = true;
+  clock.advance(3_100);
+  await expect.poll(() => own.asked).toBe(2);
+  own.isSilent = false;
+  await client.lease.keepAliveOnce(6n);
+  clock.advance(3_000);
+  await expect.poll(() => members.map(({ streams }) => streams)).toEqual([1, 1]);
+});
+
+test("a login that gets no answer is sent to the next endpoint", async () => {
+  const servers = [
+    await startFakeServer({ authenticate() {} }),
+    await startFakeServer({
+      authenticate: (_call, done) => done(null, { header: headerAt(1), token: "t" }),
+    }),
+  ];
+  const endpoints = servers.map(({ endpoint }) => endpoint);
+  const client = new Client({ endpoints, auth: { username: "ann", password: "p" } });
+  closers.push(() => client.close(), ...servers.map(({ stop }) => stop));
+  await expect(client.authenticate()).resolves.toBeUndefined();
 });
 
 test("a connection that was accepted and stays silent is made anew", async () => {

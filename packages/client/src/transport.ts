@@ -24,6 +24,7 @@ import { deferCancel } from "./defer-cancel.js";
 import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
+import { loginInTurn } from "./login-in-turn.js";
 import type { Method } from "./method.js";
 import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
@@ -280,9 +281,12 @@ export class Transport {
       if (value !== "") metadata.set(name, value);
     }
     if (call.metadata.token !== undefined) return metadata;
+    const endpoints = this.#hasChoice(call) ? this.#connections.count : 1;
+    const turns = { clock: this.clock, endpoints };
     const token = await this.#authenticator.token(
       // With the call's demand for a leader: a member that is cut off refuses at once.
-      (method, request) => this.#attempt(method, request, { metadata, call }),
+      (method, request) =>
+        loginInTurn(call, turns, (one) => this.#attempt(method, request, { metadata, call: one })),
       (promise) => unlessGivenUp(promise, call, this.clock),
     );
     if (token !== undefined) metadata.set("token", token);
