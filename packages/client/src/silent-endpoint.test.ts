@@ -157,17 +157,27 @@ test("a stream that falls silent amid a round of renewals is left in time", asyn
   await expect.poll(() => members.map(({ streams }) => streams)).toEqual([1, 1]);
 });
 
-test("a login that gets no answer is sent to the next endpoint", async () => {
-  const servers = [
-    await startFakeServer({ authenticate() {} }),
-    await startFakeServer({
-      authenticate: (_call, done) => done(null, { header: headerAt(1), token: "t" }),
-    }),
-  ];
-  const endpoints = servers.map(({ endpoint }) => endpoint);
+/** A member that answers logins when the test says so. */
+async function loginMember() {
+  const answers: (() => void)[] = [];
+  const { endpoint, stop } = await startFakeServer({
+    authenticate: (_call, done) =>
+      answers.push(() => done(null, { header: headerAt(1), token: "t" })),
+  });
+  closers.push(stop);
+  return { endpoint, answers };
+}
+
+test.each([0, 1])("a login goes to further endpoints, and takes the answer of %i", async (at) => {
+  const members = [await loginMember(), await loginMember()];
+  const endpoints = [members[0]!.endpoint, await deadEndpoint(), members[1]!.endpoint];
   const client = new Client({ endpoints, auth: { username: "ann", password: "p" } });
-  closers.push(() => client.close(), ...servers.map(({ stop }) => stop));
-  await expect(client.authenticate()).resolves.toBeUndefined();
+  closers.push(() => client.close());
+  const login = client.authenticate();
+  const areAsked = () => members.every(({ answers }) => answers.length > 0);
+  await expect.poll(areAsked, { timeout: 20_000 }).toBe(true);
+  members[at]!.answers[0]!();
+  await login;
 });
 
 test("a connection that was accepted and stays silent is made anew", async () => {
