@@ -135,11 +135,19 @@ test("without a leader few of many calls are repeated, and all once one is answe
   expect(await outcomes()).toEqual(new Set(["OK"]));
 });
 
-test("any answer to a new call lets the waiting ones go on", async () => {
+test("an answer to a new call lets the waiting ones go on", async () => {
   const { member, client } = await refusedPuts();
   member.refusal = { code: status.NOT_FOUND, details: "etcdserver: requested lease not found" };
   await expect(client.kv.put("k", "v")).rejects.toThrow("not found");
   await expect.poll(() => member.puts, PATIENCE).toBe(2 * MANY + 1);
+});
+
+test("a learner's refusal does not", async () => {
+  const { member, client } = await refusedPuts();
+  const details = "etcdserver: rpc not supported for learner";
+  member.refusal = { code: status.FAILED_PRECONDITION, details };
+  for (let i = 0; i < 2; i++) await expect(client.kv.put("k", "v")).rejects.toThrow("learner");
+  expect(member.puts).toBe(MANY + limits.retriesAtOnceMax + 2);
 });
 
 test("calls that wait for their turn end with their signal, and with the client", async () => {

@@ -1,4 +1,5 @@
 // When a request that has failed is sent again.
+import { status } from "@grpc/grpc-js";
 import { type ClientError, deadlineError } from "./client-error.js";
 
 /**
@@ -16,6 +17,14 @@ export function mayRetry(error: ClientError, safety: Safety): boolean {
 /** Whether a member has refused for a reason that passes by itself, and has surely done nothing. */
 export function isTurnedAway({ refusal }: ClientError): boolean {
   return refusal === "noLeader" || refusal === "tooManyRequests" || refusal === "proposalDropped";
+}
+
+/**
+ * Whether a call's status shows that the cluster serves. Other codes may come from a member without a
+ * leader, from a learner, or from grpc-js itself.
+ */
+export function isAnswer(code: status): boolean {
+  return code === status.OK || code === status.NOT_FOUND || code === status.OUT_OF_RANGE;
 }
 
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */

@@ -28,7 +28,7 @@ import { loginInTurn } from "./login-in-turn.js";
 import type { Method } from "./method.js";
 import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
-import { mayRetry, type Safety, whyLate } from "./retries.js";
+import { isAnswer, mayRetry, type Safety, whyLate } from "./retries.js";
 import { RetryLine } from "./retry-line.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 
@@ -43,7 +43,6 @@ export interface RelayedOptions extends EndpointCallOptions {
 
 const OWN_METADATA = { "client-api-version": "3.7" } as const;
 const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
-const UNANSWERED = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 
 /**
  * Sends requests to the endpoints in turn, with deadline, token and failover. Everything above it
@@ -348,7 +347,7 @@ export class Transport {
   /** What the end of a call says about its endpoint, and about the cluster. */
   #note(channel: GrpcClient, code: status, call?: Call): void {
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
-    if (isTelling && !UNANSWERED.includes(code)) this.#retries.open();
+    if (isTelling && isAnswer(code)) this.#retries.open();
     if (code === status.OK) this.#connections.hasAnswered(channel);
     else if (code === status.DEADLINE_EXCEEDED) this.#connections.wasSilent(channel);
     else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
