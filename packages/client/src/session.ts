@@ -1,5 +1,5 @@
 import { checkOptions, nodeClock, type OptionKinds } from "@kvorum/base/node";
-import { asClientError } from "./client-error.js";
+import { asClientError, type ClientError } from "./client-error.js";
 import { despiteOverload } from "./despite-overload.js";
 import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
@@ -81,9 +81,7 @@ export class Session {
       return await use(session, waits.signal);
     } catch (error) {
       const why = session.lost.aborted ? session.lost.reason : error;
-      // That goes on in the background if it takes long. Where it fails, the lease runs out.
-      const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
-      await unlessGivenUp(session.end(), bounds, nodeClock).catch(() => undefined);
+      await session.abandon();
       throw asClientError(why);
     } finally {
       for (const signal of signals) stopListening(signal, endWaits);
@@ -95,14 +93,22 @@ export class Session {
     return !this.#isEnded && !this.lost.aborted;
   }
 
+  /** Ends it, in the background if that takes long. Where that fails, the lease runs out. */
+  async abandon(): Promise<void> {
+    const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
+    await unlessGivenUp(this.end(), bounds, nodeClock).catch(() => undefined);
+  }
+
   /**
    * Revokes the lease, and with it deletes its keys; of one that is gone already, nothing is left
-   * to do. Should it fail, it may be called again, and the lease runs out within its TTL.
+   * to do. Without a leader it keeps trying for the TTL. Should it fail, it may be called again, and
+   * the lease runs out within its TTL.
    */
   async end(): Promise<void> {
     this.#isEnded = true;
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
+    let refusal: ClientError | undefined;
     for (let broken = 0; ; ) {
       try {
         await this.#client.lease.revoke(this.lease, { timeoutMs: endMs - nodeClock.nowMs() });
@@ -110,8 +116,9 @@ export class Session {
       } catch (error) {
         const failure = asClientError(error);
         if (failure.code === "NOT_FOUND") return;
-        if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw error;
+        if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw refusal ?? error;
         if (isTurnedAway(failure)) {
+          refusal = failure;
           await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
           continue;
         }
