@@ -8,7 +8,7 @@ export interface Peers {
   send(messages: readonly Message[]): void;
   /** Whether a member is being sent a snapshot, or just got one, and needs the entries after it. */
   needsLog(): boolean;
-  /** False once a snapshot for that member has been taken, and while its snapshots fail. */
+  /** False once a snapshot for that member has been taken, and while the next one is put off. */
   isSnapshotAhead(id: MemberId): boolean;
   /** Since when a member has been connected, on the clock's `nowMs`; undefined: it isn't. */
   connectedSinceMs(id: MemberId): number | undefined;

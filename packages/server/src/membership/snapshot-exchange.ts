@@ -84,9 +84,9 @@ export class SnapshotExchange {
     return this.#inFlight > 0 || this.#receivers.size > 0 || nowMs < this.#logHeldUntilMs;
   }
 
-  /** False while a member's snapshot is being sent or installed, and after one has failed. */
+  /** False while a member's snapshot is being sent or installed, and while the next is put off. */
   isAheadFor(id: MemberId): boolean {
-    return !this.#receivers.has(id) && !this.#retries.hasFailed(id);
+    return !this.#receivers.has(id) && !this.#retries.isPausing(id);
   }
 
   /** Completes a MsgSnap with the store as it is now and streams both. */

@@ -58,6 +58,11 @@ export class SnapshotRetries {
     return this.#options.clock.nowMs() - series.sinceMs <= PAUSE_MS_MAX;
   }
 
+  /** Whether the member's next snapshot is being put off. */
+  isPausing(id: MemberId): boolean {
+    return this.#series.get(id)?.pause !== undefined;
+  }
+
   arrived(id: MemberId): void {
     this.#series.get(id)?.pause?.clear();
     this.#series.delete(id);
@@ -83,6 +88,7 @@ export class SnapshotRetries {
         return;
       }
       series.sinceMs = clock.nowMs();
+      series.pause = undefined;
       onDue(id);
     };
     series.pause?.clear();
