@@ -13,8 +13,8 @@ export interface TransportLimits {
    */
   readonly connectionWindowBytes: number;
   /**
-   * The window of a distant client grows up to this, see `DistanceCredit`. Source: `backlogBytesMax`,
-   * beyond which the socket is paused and the end of the connection is not seen.
+   * The window of a distant client grows up to this, see `DistanceCredit`. Source: about
+   * `backlogBytesMax`, beyond which the socket is paused and the end of the connection is not seen.
    */
   readonly distantWindowBytesMax: number;
   /** The window of a connection once a message of `largeMessageBytes` has begun on it. */
