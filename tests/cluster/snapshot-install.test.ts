@@ -56,6 +56,9 @@ test("a leader sends a snapshot amid entries that write nothing", async () => {
       return kvs[0]?.version === PUTS ? true : undefined;
     });
     expect(leader.log).toContain("sent database snapshot");
+    const [beforeSnapshot] = learner.log.split("receiving database snapshot");
+    expect(beforeSnapshot, "it dials the leader at once").toContain("added remote peer");
+    expect(learner.log).not.toContain("removed remote peer");
   } finally {
     await cluster.stop();
   }
