@@ -48,3 +48,13 @@ it("reads the metrics as long as somebody looks", async () => {
   expect(member.readings()).toBe(read);
   expect(read).toBeLessThan(2 + (1.2 * uiLimits.unseenMs) / uiLimits.sampleIntervalMs);
 });
+
+it("reads the others at every interval while one member does not answer", async () => {
+  const clock = new SimulatedClock();
+  const [member, frozen] = [workingMember(), { ...workingMember(), id: 2n }];
+  const sampler = new Sampler(fakeCluster([member, frozen]), clock);
+  await sampler.answer(asker, 0);
+  frozen.metrics = () => new Promise(() => {}) as never;
+  await clock.run(3 * uiLimits.sampleIntervalMs);
+  expect(member.readings()).toBe(4);
+});

@@ -11,6 +11,8 @@ interface Record {
   readonly samples: Sample[];
   last: Reading | undefined;
   problem: string | null;
+  /** The one under way. */
+  reading?: Promise<void> | undefined;
 }
 
 /**
@@ -26,7 +28,6 @@ export class Sampler {
   #asker: Asker | undefined;
   #timer: Timer | undefined;
   #askedMs = 0;
-  #reading: Promise<void> | undefined;
 
   constructor(cluster: ClusterAccess, clock: Clock) {
     this.#cluster = cluster;
@@ -71,13 +72,16 @@ export class Sampler {
     else this.stop();
   }
 
-  /** One round at a time: an unresponsive member can take a whole interval. */
-  #read(asker: Asker): Promise<void> {
-    const readings = () => this.#members.map((member) => this.#readOne(member, asker));
-    this.#reading ??= Promise.all(readings()).then(() => {
-      this.#reading = undefined;
+  /** One reading of each member at a time: an unresponsive one can take a whole interval. */
+  async #read(asker: Asker): Promise<void> {
+    const readings = this.#members.map((member) => {
+      const record = this.#recordOf(String(member.ID));
+      record.reading ??= this.#readOne(member, asker).then(() => {
+        record.reading = undefined;
+      });
+      return record.reading;
     });
-    return this.#reading;
+    await Promise.all(readings);
   }
 
   async #readOne(member: MemberList["members"][number], asker: Asker): Promise<void> {
