@@ -72,9 +72,9 @@ export class Election {
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
     // A wrong endpoint fails at once; later reads wait, as the watches between them do.
-    for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
+    for (let isPatient = false; ; isPatient = true) {
       try {
-        yield* this.#observeOne(read);
+        yield* this.#observeOne({ signal, isPatient });
       } catch (error) {
         if (signal?.aborted) return;
         // What was not seen is no longer there to be watched, so it is read anew.
@@ -84,10 +84,16 @@ export class Election {
   }
 
   /** The proclamations of one leader. */
-  async *#observeOne(read: CallOptions): AsyncGenerator<Proclamation> {
-    const { signal } = read;
-    const first = () => this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
-    const { header, kvs } = await despiteOverload(first);
+  async *#observeOne(options: {
+    readonly signal: AbortSignal | undefined;
+    readonly isPatient: boolean;
+  }): AsyncGenerator<Proclamation> {
+    const { signal, isPatient } = options;
+    const first = (read: CallOptions) =>
+      this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
+    const { header, kvs } = await (isPatient
+      ? patiently(signal, first)
+      : despiteOverload(() => first({ signal })));
     const leader = kvs[0] ?? (await this.#nextPut(header.revision, signal));
     const seen = Math.max(header.revision, leader.modRevision);
     yield { header: { ...header, revision: seen }, kv: leader };

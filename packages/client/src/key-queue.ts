@@ -1,11 +1,13 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
-import { ClientError, canceledError } from "./client-error.js";
+import { asClientError, ClientError, canceledError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import { despiteOverload } from "./despite-overload.js";
+import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
+import { mayRetry } from "./retries.js";
 import type { RecipeClient } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -33,9 +35,11 @@ export class KeyQueue {
   /** Resolves when every key that came before this revision is gone. @throws ClientError */
   async waitUntilFirst(createRevision: number, signal: AbortSignal): Promise<void> {
     const maxCreateRevision = createRevision - 1;
-    const last = { ...LAST, maxCreateRevision, keysOnly: true, ...patiently(signal) };
+    const last = { ...LAST, maxCreateRevision, keysOnly: true };
+    const read = (options: CallOptions) =>
+      this.#client.kv.get(this.prefix, { ...last, ...options });
     for (;;) {
-      const { header, kvs } = await despiteOverload(() => this.#client.kv.get(this.prefix, last));
+      const { header, kvs } = await patiently(signal, read);
       if (kvs.length === 0) return;
       await this.#waitForDeletion(kvs[0]!.key, header.revision + 1, signal);
     }
@@ -50,9 +54,7 @@ export class KeyQueue {
     createRevision: number,
     signal: AbortSignal,
   ): Promise<ResponseHeader> {
-    const { header, kvs } = await despiteOverload(() =>
-      this.#client.kv.get(key, patiently(signal)),
-    );
+    const { header, kvs } = await patiently(signal, (options) => this.#client.kv.get(key, options));
     if (kvs[0]?.createRevision === createRevision) return header;
     throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
   }
@@ -100,7 +102,19 @@ export function isCompacted(error: unknown): boolean {
   return error instanceof ClientError && error.compactRevision !== undefined;
 }
 
-/** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */
-export function patiently(signal: AbortSignal | undefined): CallOptions {
-  return { signal, timeoutMs: Number.POSITIVE_INFINITY };
+/**
+ * Makes a short read that waits for a connection and a leader until the signal fires, as it does when
+ * a lease is lost. The first try has a deadline, so that a frozen member does not hold up the queue.
+ */
+export async function patiently<Result>(
+  signal: AbortSignal | undefined,
+  read: (options: CallOptions) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await despiteOverload(() => read({ signal, timeoutMs: limits.firstTryMs }));
+  } catch (error) {
+    const failure = asClientError(error);
+    if (failure.code !== "DEADLINE_EXCEEDED" && !mayRetry(failure, "read")) throw error;
+    return await despiteOverload(() => read({ signal, timeoutMs: Number.POSITIVE_INFINITY }));
+  }
 }

@@ -27,6 +27,12 @@ export function isAnswer(code: status): boolean {
   return code === status.OK || code === status.NOT_FOUND || code === status.OUT_OF_RANGE;
 }
 
+/** Whether a call was ended by its deadline, or by a signal of `AbortSignal.timeout`. */
+export function hasTimedOut(code: status, signal: AbortSignal | undefined): boolean {
+  const isBySignal = code === status.CANCELLED && signal?.reason?.name === "TimeoutError";
+  return isBySignal || code === status.DEADLINE_EXCEEDED;
+}
+
 /** A deadline that passed while an attempt waited for a connection: the last refusal says why. */
 export function whyLate(error: ClientError, refusal: ClientError | undefined): ClientError {
   const isLate = error.code === "DEADLINE_EXCEEDED" && refusal !== undefined;

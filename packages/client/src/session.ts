@@ -109,14 +109,17 @@ export class Session {
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
     let refusal: ClientError | undefined;
-    for (let broken = 0; ; ) {
+    for (let broken = 0, isFirst = true; ; isFirst = false) {
       try {
-        await this.#client.lease.revoke(this.lease, { timeoutMs: endMs - nodeClock.nowMs() });
+        // A frozen member must not get all the time.
+        const timeoutMs = isFirst ? limits.firstTryMs : endMs - nodeClock.nowMs();
+        await this.#client.lease.revoke(this.lease, { timeoutMs });
         return;
       } catch (error) {
         const failure = asClientError(error);
         if (failure.code === "NOT_FOUND") return;
         if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw refusal ?? error;
+        if (isFirst && failure.code === "DEADLINE_EXCEEDED") continue;
         if (isTurnedAway(failure)) {
           refusal = failure;
           await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));

@@ -7,7 +7,7 @@ import { afterEach, expect, test } from "vitest";
 import { Client } from "./client.js";
 import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
 
-const { LeaseKeepAliveResponse, PutResponse } = etcdserverpb;
+const { LeaseKeepAliveResponse, PutResponse, RangeResponse, TxnResponse } = etcdserverpb;
 const closers: (() => void)[] = [];
 
 afterEach(() => {
@@ -203,3 +203,40 @@ test("a connection that was accepted and stays silent is made anew", async () =>
   await expect(waiting).rejects.toMatchObject({ code: "UNAVAILABLE", isUnsent: true });
   expect((await made.kv.put("a", "b")).header.revision).toBe(6);
 });
+
+test("a time-out by a signal marks an endpoint as one by a deadline does", async () => {
+  const [silent, other] = [await member(), await member()];
+  const { client } = clientOf([silent.endpoint, other.endpoint]);
+  while (silent.asked === 0 || other.asked === 0) await client.kv.put("a", "b");
+  Object.assign(silent, { isSilent: true, asked: 0 });
+  for (let i = 0; i < 6; i++) {
+    await client.kv.put("a", "b", { signal: AbortSignal.timeout(1_000) }).catch(() => {});
+  }
+  expect(silent.asked).toBe(1);
+});
+
+test("a lock is taken and given back although a read and a revocation get no answer", async () => {
+  const header = headerAt(7);
+  const asked = { reads: 0, revokes: 0 };
+  const own = { key: Buffer.from("l/5"), createRevision: 7 };
+  const first = { kvs: [{ key: Buffer.from("l/4"), createRevision: 6 }] };
+  const responses = [
+    { response: { $case: "responsePut", value: {} } },
+    { response: { $case: "responseRange", value: first } },
+  ] as const;
+  const { endpoint, stop } = await startFakeServer({
+    leaseGrant: (_call, done) => done(null, { header, ID: 5n, TTL: 600, error: "" }),
+    leaseKeepAlive: (stream) => stream.on("error", () => undefined),
+    txn: (_call, done) =>
+      done(null, TxnResponse.fromPartial({ header, succeeded: true, responses: [...responses] })),
+    range({ request }, done) {
+      const kvs = request.maxCreateRevision === 0 ? [own] : [];
+      if (++asked.reads > 1) done(null, RangeResponse.fromPartial({ header, kvs }));
+    },
+    leaseRevoke: (_call, done) => void (++asked.revokes > 1 && done(null, { header })),
+  });
+  const client = new Client({ endpoints: [endpoint] });
+  closers.push(() => client.close(), stop);
+  await (await client.lock("l")).unlock();
+  expect(asked.revokes).toBe(2);
+}, 30_000);

@@ -28,7 +28,7 @@ import { loginInTurn } from "./login-in-turn.js";
 import type { Method } from "./method.js";
 import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
-import { isAnswer, mayRetry, type Safety, whyLate } from "./retries.js";
+import { hasTimedOut, isAnswer, mayRetry, type Safety, whyLate } from "./retries.js";
 import { RetryLine } from "./retry-line.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 
@@ -349,7 +349,7 @@ export class Transport {
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
     if (isTelling && isAnswer(code)) this.#retries.open();
     if (code === status.OK) this.#connections.hasAnswered(channel);
-    else if (code === status.DEADLINE_EXCEEDED) this.#connections.wasSilent(channel);
+    else if (hasTimedOut(code, call?.signal)) this.#connections.wasSilent(channel);
     else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
   }
 

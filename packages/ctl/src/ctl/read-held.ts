@@ -1,8 +1,11 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { Client, GetResponse, Leadership, Lock } from "@kvorum/client";
+import type { Client, ClientError, GetResponse, Leadership, Lock } from "@kvorum/client";
 
 /** As long as a call dials by default. */
 const RELEASE_MS_MAX = 2_000;
+
+/** A frozen member holds up the holder for this long; the client then asks another. */
+const FIRST_TRY_MS = 1_000;
 
 /**
  * Reads the key of a lock or a leader, to show it. It waits for the cluster as long as the key is held.
@@ -15,7 +18,11 @@ export async function readHeld(
 ): Promise<GetResponse> {
   const signal = AbortSignal.any([interrupted, held.lost]);
   try {
-    return await client.kv.get(held.key, { signal, timeoutMs: Number.POSITIVE_INFINITY });
+    const read = (timeoutMs: number) => client.kv.get(held.key, { signal, timeoutMs });
+    return await read(FIRST_TRY_MS).catch((error: ClientError) => {
+      if (error.code !== "DEADLINE_EXCEEDED" && error.code !== "UNAVAILABLE") throw error;
+      return read(Number.POSITIVE_INFINITY);
+    });
   } catch (error) {
     // If the release also fails, or takes too long, the key's lease expires.
     await new Promise<unknown>((resolve) => {
