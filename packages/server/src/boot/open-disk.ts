@@ -40,7 +40,10 @@ export interface OpenedDisk {
   /** What the engine's content stands for. */
   readonly position: Position;
   readonly log: OpenedRaftLog;
-  /** The members of a cluster that is being joined; empty on every later start. */
+  /**
+   * The members of a cluster that is being joined; empty on every later start. They are dialed at
+   * once: without streams a leader's heartbeats crowd out the append that leads to the snapshot.
+   */
   readonly remotes: readonly ClusterMember[];
 }
 

@@ -211,7 +211,7 @@ export class Member {
     const { walDirectory } = disk.dataDir;
     const engineDirectory = () => opened.engineDirectory;
     this.#removalWatch = new RemovalWatch({ ...options, walDirectory, engineDirectory });
-    this.#peers.join(disk.remotes);
+    this.#peers.connect(disk.remotes);
     this.#peers.membersChanged(this.cluster.members());
     this.consensus.start();
     this.consensus.campaignIfAlone();

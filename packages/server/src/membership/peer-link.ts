@@ -43,8 +43,6 @@ export class PeerLink implements Peers {
   readonly #kept = new KeptConnections();
   readonly #stopping = new AbortController();
   #answers: PeerAnswers | undefined;
-  /** The applied members don't include this one yet, so they are older than those it has dialed. */
-  #isJoining = false;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
@@ -125,21 +123,12 @@ export class PeerLink implements Peers {
       if (known.delete(id)) this.#transport.updatePeer(id, peerUrls);
       else this.#transport.addPeer(id, peerUrls);
     }
-    if (others.length < members.length) this.#isJoining = false;
-    if (!this.#isJoining) for (const id of known) this.#transport.removePeer(id);
+    // Others that were dialed may be members by entries that are not applied yet.
+    for (const id of known) if (this.#options.cluster.isRemoved(id)) this.#transport.removePeer(id);
   }
 
   connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void {
     for (const { id, peerUrls } of members) this.#transport.addPeer(id, peerUrls);
-  }
-
-  /**
-   * Dials the members of a cluster that is being joined. Without streams a leader posts each message,
-   * and its heartbeats crowd out the append that leads to the snapshot.
-   */
-  join(members: readonly ClusterMember[]): void {
-    this.#isJoining = members.length > 0;
-    this.connect(members);
   }
 
   async serverVersionOf(member: ClusterMember): Promise<string | undefined> {

@@ -142,8 +142,8 @@ export class PeerTransport {
   }
 
   /**
-   * Allows sending, by POST only, to a member that is not yet known as one: a member of a cluster
-   * that is being joined, or one that calls before its addition has been applied here.
+   * Allows sending, by POST only, to a member that is not yet known as one: it calls before its
+   * addition has been applied here.
    */
   addRemote(id: MemberId, urls: readonly string[]): void {
     const isKnown = this.#peers.has(id) || this.#remotes.has(id);

@@ -25,7 +25,7 @@ export interface PeerPages {
   /** How many snapshots are being received. */
   readonly snapshots: { receiving: number };
   readonly isPeer: (id: MemberId) => boolean;
-  /** False before the first entries are applied, and once the transport has stopped. */
+  /** False before any member is known, and once the transport has stopped. */
   readonly hasPeers: () => boolean;
   /** Hands a stream, whose response headers have been sent, to its peer. */
   readonly attach: (id: MemberId, kind: StreamKind, response: ServerResponse) => void;
