@@ -1,4 +1,4 @@
-import type { CallOptions as GrpcCallOptions } from "@grpc/grpc-js";
+import type { CallOptions as GrpcCallOptions, Client as GrpcClient } from "@grpc/grpc-js";
 
 /** A call under way, over all its attempts. */
 export interface Call {
@@ -14,6 +14,10 @@ export interface Call {
   failedTries: number;
   /** It has passed the `RetryLine`, so it was refused like those that wait there. */
   hasWaited?: boolean;
+  /** That of its latest attempt. */
+  channel?: GrpcClient | undefined;
+  /** Of a `hedged` request: whether another attempt is open on that channel. */
+  readonly isBusy?: (channel: GrpcClient) => boolean;
 }
 
 export function grpcOptions(call: Call): GrpcCallOptions {

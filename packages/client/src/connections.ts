@@ -1,6 +1,7 @@
 import { connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
+import type { Call } from "./call.js";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions } from "./client-options.js";
 import { credentials } from "./credentials.js";
@@ -61,14 +62,24 @@ export class Connections {
     return this.#connections.length;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Whether a request for `endpoint`, undefined for any, can go to several. */
+  hasChoice(endpoint: string | undefined): boolean {
+    return endpoint === undefined && this.count > 1;
+  }
+
   /**
    * The channel of `endpoint`, or of the next endpoint in turn.
    * @param use a stream is no try of a silent endpoint, since it has no deadline to end that
+   * @param isBusy says which channels have the request already; they are the last choice
    * @throws ClientError
    */
-  pick(endpoint: string | undefined, use: Use = "call"): GrpcClient {
+  pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): GrpcClient {
     if (this.#isClosed) throw closedError();
-    const connection = endpoint === undefined ? this.#inTurn(use) : this.#named(endpoint);
+    const connection = endpoint === undefined ? this.#inTurn(use, isBusy) : this.#named(endpoint);
     connection.channel ??= this.#open(connection.endpoint);
     this.#boundDial(connection);
     return connection.channel;
@@ -134,16 +145,19 @@ export class Connections {
   }
 
   /** With only bad choices a stream waits for a new connection, and a call takes one that stands. */
-  #inTurn(use: Use): Connection {
+  #inTurn(use: Use, isBusy: Call["isBusy"]): Connection {
     const isCall = use === "call";
     const isSlow = (one: Connection): boolean => {
       if (!one.wasSlow || !isDialing(one.channel!)) return false;
       this.#boundDial(one);
       return true;
     };
+    const next = (fits: (one: Connection) => boolean) =>
+      this.#nextThat((one) => !(one.channel && isBusy?.(one.channel)) && fits(one));
     return (
-      this.#nextThat((one) => (one.silence ? isCall && this.#takeTry(one) : !isSlow(one))) ??
-      this.#nextThat((one) => (isCall ? !isDialing(one.channel!) : !one.silence)) ??
+      next((one) => (one.silence ? isCall && this.#takeTry(one) : !isSlow(one))) ??
+      next((one) => (isCall ? !isDialing(one.channel!) : !one.silence)) ??
+      next(() => true) ??
       this.#advance()
     );
   }

@@ -72,9 +72,9 @@ export class Election {
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
     // A wrong endpoint fails at once; later reads wait, as the watches between them do.
-    for (let isPatient = false; ; isPatient = true) {
+    for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
       try {
-        yield* this.#observeOne({ signal, isPatient });
+        yield* this.#observeOne(read);
       } catch (error) {
         if (signal?.aborted) return;
         // What was not seen is no longer there to be watched, so it is read anew.
@@ -84,16 +84,10 @@ export class Election {
   }
 
   /** The proclamations of one leader. */
-  async *#observeOne(options: {
-    readonly signal: AbortSignal | undefined;
-    readonly isPatient: boolean;
-  }): AsyncGenerator<Proclamation> {
-    const { signal, isPatient } = options;
-    const first = (read: CallOptions) =>
-      this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
-    const { header, kvs } = await (isPatient
-      ? patiently(signal, first)
-      : despiteOverload(() => first({ signal })));
+  async *#observeOne(read: CallOptions): AsyncGenerator<Proclamation> {
+    const { signal } = read;
+    const first = () => this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
+    const { header, kvs } = await despiteOverload(first);
     const leader = kvs[0] ?? (await this.#nextPut(header.revision, signal));
     const seen = Math.max(header.revision, leader.modRevision);
     yield { header: { ...header, revision: seen }, kv: leader };

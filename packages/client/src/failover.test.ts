@@ -364,8 +364,7 @@ test("a lock that is given up does not wait its TTL for a server that stands sti
   });
   const locked = client({ endpoints: [endpoint] }).lock("l", { signal: giveUp.signal });
   await expect(locked).rejects.toMatchObject({ code: "CANCELLED" });
-  const deadline = () => Number(revocations.at(-1)?.getDeadline());
-  await expect.poll(deadline).toBeGreaterThan(Date.now() + 600_000);
+  expect(Number(revocations[0]!.getDeadline())).toBeGreaterThan(Date.now() + 600_000);
 });
 
 test("requests under way fail when the client is closed", async () => {

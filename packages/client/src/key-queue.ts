@@ -1,13 +1,12 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
-import { asClientError, ClientError, canceledError } from "./client-error.js";
+import { ClientError, canceledError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import { despiteOverload } from "./despite-overload.js";
-import { limits } from "./limits.js";
+import { withHedging } from "./hedged.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
-import { mayRetry } from "./retries.js";
 import type { RecipeClient } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
@@ -35,11 +34,9 @@ export class KeyQueue {
   /** Resolves when every key that came before this revision is gone. @throws ClientError */
   async waitUntilFirst(createRevision: number, signal: AbortSignal): Promise<void> {
     const maxCreateRevision = createRevision - 1;
-    const last = { ...LAST, maxCreateRevision, keysOnly: true };
-    const read = (options: CallOptions) =>
-      this.#client.kv.get(this.prefix, { ...last, ...options });
+    const last = { ...LAST, maxCreateRevision, keysOnly: true, ...patiently(signal) };
     for (;;) {
-      const { header, kvs } = await patiently(signal, read);
+      const { header, kvs } = await despiteOverload(() => this.#client.kv.get(this.prefix, last));
       if (kvs.length === 0) return;
       await this.#waitForDeletion(kvs[0]!.key, header.revision + 1, signal);
     }
@@ -54,7 +51,9 @@ export class KeyQueue {
     createRevision: number,
     signal: AbortSignal,
   ): Promise<ResponseHeader> {
-    const { header, kvs } = await patiently(signal, (options) => this.#client.kv.get(key, options));
+    const { header, kvs } = await despiteOverload(() =>
+      this.#client.kv.get(key, patiently(signal)),
+    );
     if (kvs[0]?.createRevision === createRevision) return header;
     throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
   }
@@ -102,19 +101,7 @@ export function isCompacted(error: unknown): boolean {
   return error instanceof ClientError && error.compactRevision !== undefined;
 }
 
-/**
- * Makes a short read that waits for a connection and a leader until the signal fires, as it does when
- * a lease is lost. The first try has a deadline, so that a frozen member does not hold up the queue.
- */
-export async function patiently<Result>(
-  signal: AbortSignal | undefined,
-  read: (options: CallOptions) => Promise<Result>,
-): Promise<Result> {
-  try {
-    return await despiteOverload(() => read({ signal, timeoutMs: limits.firstTryMs }));
-  } catch (error) {
-    const failure = asClientError(error);
-    if (failure.code !== "DEADLINE_EXCEEDED" && !mayRetry(failure, "read")) throw error;
-    return await despiteOverload(() => read({ signal, timeoutMs: Number.POSITIVE_INFINITY }));
-  }
+/** Waits for a connection and a leader until the signal fires, as it does when a lease is lost. */
+export function patiently(signal: AbortSignal | undefined): CallOptions {
+  return withHedging({ signal, timeoutMs: Number.POSITIVE_INFINITY });
 }

@@ -61,10 +61,8 @@ export const limits = {
   keepalivesPerTtl: 3,
   /** The wait for the first answer before another endpoint is asked; doubled each time. */
   firstRenewalMs: 1_000,
-  /** The wait for a login before one more endpoint is asked. Source: ten times bcrypt's usual time. */
-  nextLoginMs: 1_000,
-  /** The deadline of the first try to read a lock's queue or to revoke its lease. Own figure. */
-  firstTryMs: 1_000,
+  /** The wait before a hedged request goes to one more endpoint. Source: ten logins at the usual cost. */
+  hedgeMs: 1_000,
   /** Tries to revoke the lease of a lock or a candidate, where connections break. Own figure. */
   revokeTriesMax: 5,
   /** How long one call of a lock or a candidate is repeated at a busy member. Own figure. */

@@ -1,6 +1,7 @@
 import { checkOptions, nodeClock, type OptionKinds } from "@kvorum/base/node";
 import { asClientError, type ClientError } from "./client-error.js";
 import { despiteOverload } from "./despite-overload.js";
+import { withHedging } from "./hedged.js";
 import type { Kv } from "./kv.js";
 import { type Lease, leaseNotFound } from "./lease.js";
 import type { LeaseKeepAlive } from "./lease-keep-alive.js";
@@ -109,17 +110,15 @@ export class Session {
     this.#keepAlive.stop();
     const endMs = nodeClock.nowMs() + this.#ttlMs;
     let refusal: ClientError | undefined;
-    for (let broken = 0, isFirst = true; ; isFirst = false) {
+    for (let broken = 0; ; ) {
       try {
-        // A frozen member must not get all the time.
-        const timeoutMs = isFirst ? limits.firstTryMs : endMs - nodeClock.nowMs();
-        await this.#client.lease.revoke(this.lease, { timeoutMs });
+        const options = withHedging({ timeoutMs: endMs - nodeClock.nowMs() });
+        await this.#client.lease.revoke(this.lease, options);
         return;
       } catch (error) {
         const failure = asClientError(error);
         if (failure.code === "NOT_FOUND") return;
         if (nodeClock.nowMs() + limits.retryWaitMsMax >= endMs) throw refusal ?? error;
-        if (isFirst && failure.code === "DEADLINE_EXCEEDED") continue;
         if (isTurnedAway(failure)) {
           refusal = failure;
           await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));

@@ -1,11 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test } from "vitest";
 import { Client } from "./client.js";
-import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
+import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
 
 const { LeaseKeepAliveResponse, PutResponse, RangeResponse, TxnResponse } = etcdserverpb;
 const closers: (() => void)[] = [];
@@ -180,6 +181,24 @@ test.each([0, 1])("a login goes to further endpoints, and takes the answer of %i
   await login;
 });
 
+test("a login is repeated at an endpoint that refused, and the call keeps off the silent one", async () => {
+  let logins = 0;
+  const servers = [
+    await startFakeServer({ authenticate() {}, put() {} }),
+    await startFakeServer({
+      authenticate(_call, done) {
+        if (++logins === 1) done({ code: status.UNAVAILABLE, details: "etcdserver: no leader" });
+        else done(null, { header: headerAt(1), token: "t" });
+      },
+      put: (_call, done) => done(null, PutResponse.create({ header: headerAt(6) })),
+    }),
+  ];
+  const endpoints = servers.map(({ endpoint }) => endpoint);
+  const client = new Client({ endpoints, auth: { username: "ann", password: "p" } });
+  closers.push(() => client.close(), ...servers.map(({ stop }) => stop));
+  expect((await client.kv.put("a", "b", { timeoutMs: 20_000 })).header.revision).toBe(6);
+});
+
 test("a connection that was accepted and stays silent is made anew", async () => {
   const real = await member();
   const sockets: Socket[] = [];
@@ -224,7 +243,7 @@ test("a lock is taken and given back although a read and a revocation get no ans
     { response: { $case: "responsePut", value: {} } },
     { response: { $case: "responseRange", value: first } },
   ] as const;
-  const { endpoint, stop } = await startFakeServer({
+  const handlers: FakeHandlers = {
     leaseGrant: (_call, done) => done(null, { header, ID: 5n, TTL: 600, error: "" }),
     leaseKeepAlive: (stream) => stream.on("error", () => undefined),
     txn: (_call, done) =>
@@ -234,9 +253,10 @@ test("a lock is taken and given back although a read and a revocation get no ans
       if (++asked.reads > 1) done(null, RangeResponse.fromPartial({ header, kvs }));
     },
     leaseRevoke: (_call, done) => void (++asked.revokes > 1 && done(null, { header })),
-  });
-  const client = new Client({ endpoints: [endpoint] });
-  closers.push(() => client.close(), stop);
+  };
+  const servers = [await startFakeServer(handlers), await startFakeServer(handlers)];
+  const client = new Client({ endpoints: servers.map(({ endpoint }) => endpoint) });
+  closers.push(() => client.close(), ...servers.map(({ stop }) => stop));
   await (await client.lock("l")).unlock();
   expect(asked.revokes).toBe(2);
 }, 30_000);

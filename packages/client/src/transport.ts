@@ -10,21 +10,21 @@ import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Authenticator } from "./authenticator.js";
 import { type Call, grpcOptions } from "./call.js";
+import { chooseChannel } from "./choose-channel.js";
 import {
   asClientError,
   type ClientError,
   canceledError,
   closedError,
   deadlineError,
-  silentError,
 } from "./client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "./client-options.js";
 import { Connections, type Use } from "./connections.js";
 import { deferCancel } from "./defer-cancel.js";
-import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
+import { hasRefused } from "./dialing.js";
+import { hedged, isHedged } from "./hedged.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
-import { loginInTurn } from "./login-in-turn.js";
 import type { Method } from "./method.js";
 import { milliseconds, millisecondsOrNone } from "./milliseconds.js";
 import { needsLeader } from "./needs-leader.js";
@@ -102,6 +102,7 @@ export class Transport {
         const metadata = await this.#metadata(call);
         token = metadata.get("token")[0]?.toString();
         atStake = safety;
+        if (isHedged(options)) return await this.#hedged(method, request, { metadata, call });
         return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
         // What grpc-js says of a call that was cancelled here depends on how far it had come.
@@ -173,7 +174,7 @@ export class Transport {
   }
 
   #hasChoice(call: Call): boolean {
-    return call.endpoint === undefined && this.hasSeveralEndpoints;
+    return this.#connections.hasChoice(call.endpoint);
   }
 
   async #serverStream<Request, Response>(
@@ -280,49 +281,35 @@ export class Transport {
       if (value !== "") metadata.set(name, value);
     }
     if (call.metadata.token !== undefined) return metadata;
-    const endpoints = this.#hasChoice(call) ? this.#connections.count : 1;
-    const turns = { clock: this.clock, endpoints };
     const token = await this.#authenticator.token(
       // With the call's demand for a leader: a member that is cut off refuses at once.
-      (method, request) =>
-        loginInTurn(call, turns, (one) => this.#attempt(method, request, { metadata, call: one })),
+      (method, request) => this.#hedged(method, request, { metadata, call }),
       (promise) => unlessGivenUp(promise, call, this.clock),
     );
     if (token !== undefined) metadata.set("token", token);
     return metadata;
   }
 
-  /**
-   * The channel for an attempt. Of several endpoints it is one that has connected or refused, so that a
-   * call does not wait for one that is silent. Nothing is sent meanwhile.
-   * @throws ClientError
-   */
-  async #channel(call: Call, use: Use): Promise<GrpcClient> {
-    const hasChoice = this.#hasChoice(call);
-    const { deadlineMs = Number.POSITIVE_INFINITY } = call;
-    for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
-      // After so long any connection that stands is better than one that may come.
-      const isPatient = waitedMs < limits.dialTimeoutMs;
-      const channel = this.#connections.pick(call.endpoint, isPatient ? use : "call");
-      if (!hasChoice || !isDialing(channel)) return channel;
-      await whileDialing(channel, Math.min(limits.nextDialMs, deadlineMs - this.clock.nowMs()));
-      if (this.#isClosed) throw closedError();
-      if (isShutDown(channel)) continue;
-      if (!isDialing(channel)) return channel;
-      this.#connections.wasSlow(channel);
-      if (call.signal?.aborted) throw canceledError(call.signal.reason);
-      // grpc-js ends the call then, in its own words.
-      if (this.clock.nowMs() >= deadlineMs) return channel;
-      if (call.deadlineMs === undefined && waitedMs >= limits.connectTimeoutMs) throw silentError();
-    }
+  #channel(call: Call, use: Use): Promise<GrpcClient> {
+    return chooseChannel(call, use, { clock: this.clock, connections: this.#connections });
+  }
+
+  #hedged<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    { metadata, call }: Attempt,
+  ): Promise<Response> {
+    const attempt = (one: Call) => this.#attempt(method, request, { metadata, call: one });
+    return hedged(call, { clock: this.clock, connections: this.#connections }, attempt);
   }
 
   async #attempt<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    { metadata, call }: { readonly metadata: Metadata; readonly call: Call },
+    { metadata, call }: Attempt,
   ): Promise<Response> {
     const channel = await this.#channel(call, "call");
+    call.channel = channel;
     if (this.#isClosed) throw closedError();
     // The caller may have given up while a token, a connection or another attempt was waited for.
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
@@ -391,4 +378,9 @@ export class Transport {
 interface Cancellable {
   cancel(): void;
   once(event: "status", listener: () => void): unknown;
+}
+
+interface Attempt {
+  readonly metadata: Metadata;
+  readonly call: Call;
 }

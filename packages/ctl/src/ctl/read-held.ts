@@ -4,7 +4,7 @@ import type { Client, ClientError, GetResponse, Leadership, Lock } from "@kvorum
 /** As long as a call dials by default. */
 const RELEASE_MS_MAX = 2_000;
 
-/** A frozen member holds up the holder for this long; the client then asks another. */
+/** A frozen member holds up the holder for this long; each further try gets twice the time. */
 const FIRST_TRY_MS = 1_000;
 
 /**
@@ -18,11 +18,7 @@ export async function readHeld(
 ): Promise<GetResponse> {
   const signal = AbortSignal.any([interrupted, held.lost]);
   try {
-    const read = (timeoutMs: number) => client.kv.get(held.key, { signal, timeoutMs });
-    return await read(FIRST_TRY_MS).catch((error: ClientError) => {
-      if (error.code !== "DEADLINE_EXCEEDED" && error.code !== "UNAVAILABLE") throw error;
-      return read(Number.POSITIVE_INFINITY);
-    });
+    return await readPatiently(client, held.key, signal);
   } catch (error) {
     // If the release also fails, or takes too long, the key's lease expires.
     await new Promise<unknown>((resolve) => {
@@ -32,5 +28,20 @@ export async function readHeld(
         .finally(() => timer.clear());
     });
     throw error;
+  }
+}
+
+async function readPatiently(
+  client: Client,
+  key: Buffer,
+  signal: AbortSignal,
+): Promise<GetResponse> {
+  for (let timeoutMs = FIRST_TRY_MS; ; timeoutMs *= 2) {
+    try {
+      return await client.kv.get(key, { signal, timeoutMs });
+    } catch (error) {
+      const { code } = error as ClientError;
+      if (code !== "DEADLINE_EXCEEDED" && code !== "UNAVAILABLE") throw error;
+    }
   }
 }

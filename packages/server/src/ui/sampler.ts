@@ -11,8 +11,8 @@ interface Record {
   readonly samples: Sample[];
   last: Reading | undefined;
   problem: string | null;
-  /** The one under way. */
-  reading?: Promise<void> | undefined;
+  /** Resolves when the current reading has ended. */
+  underWay?: Promise<void> | undefined;
 }
 
 /**
@@ -76,10 +76,10 @@ export class Sampler {
   async #read(asker: Asker): Promise<void> {
     const readings = this.#members.map((member) => {
       const record = this.#recordOf(String(member.ID));
-      record.reading ??= this.#readOne(member, asker).then(() => {
-        record.reading = undefined;
+      record.underWay ??= this.#readOne(member, asker).then(() => {
+        record.underWay = undefined;
       });
-      return record.reading;
+      return record.underWay;
     });
     await Promise.all(readings);
   }

@@ -1,0 +1,69 @@
+import type { Client as GrpcClient } from "@grpc/grpc-js";
+import type { Clock, Timer } from "@kvorum/base";
+import type { Call } from "./call.js";
+import { asClientError } from "./client-error.js";
+import type { CallOptions } from "./client-options.js";
+import type { Connections } from "./connections.js";
+import { limits } from "./limits.js";
+import { listenForAbort, stopListening } from "./listen-for-abort.js";
+import { mayRetry } from "./retries.js";
+
+const IS_HEDGED = Symbol("is hedged");
+
+/** The same options, for a short request that does no harm twice: it is sent as `hedged` says. */
+export function withHedging(options: CallOptions): CallOptions {
+  return Object.assign({ [IS_HEDGED]: true }, options);
+}
+
+export function isHedged(options: CallOptions): boolean {
+  return Object.hasOwn(options, IS_HEDGED);
+}
+
+/**
+ * Sends a request, and every `limits.hedgeMs` without an answer to an endpoint that does not have it
+ * yet. It is for requests that much else waits for, such as a login, and that a frozen member must
+ * not keep. Earlier attempts go on until there is an answer, since the cluster may only be slow.
+ * @throws what `attempt` throws; that an endpoint is unavailable only if no other attempt is open
+ */
+export function hedged<Response>(
+  call: Call,
+  { clock, connections }: { readonly clock: Clock; readonly connections: Connections },
+  attempt: (call: Call) => Promise<Response>,
+): Promise<Response> {
+  const hasChoice = connections.hasChoice(call.endpoint);
+  if (!hasChoice || call.signal?.aborted) return attempt(call);
+  const over = new AbortController();
+  const giveUp = () => over.abort(call.signal?.reason);
+  listenForAbort(call.signal, giveUp);
+  /** Oldest first. */
+  const open: Call[] = [];
+  const isBusy = (channel: GrpcClient) => open.some((one) => one.channel === channel);
+  let timer: Timer;
+  return new Promise<Response>((resolve, reject) => {
+    const send = async (): Promise<void> => {
+      if (open.length === connections.count) return;
+      const one = { ...call, signal: over.signal, isBusy, channel: undefined };
+      open.push(one);
+      try {
+        resolve(await attempt(one));
+        for (const { channel } of open.slice(0, open.indexOf(one))) {
+          if (channel !== undefined) connections.wasSilent(channel);
+        }
+      } catch (error) {
+        open.splice(open.indexOf(one), 1);
+        if (open.length === 0 || !mayPassElsewhere(error)) reject(error);
+      }
+    };
+    timer = clock.every(limits.hedgeMs, () => void send());
+    void send();
+  }).finally(() => {
+    timer.clear();
+    stopListening(call.signal, giveUp);
+    over.abort();
+  });
+}
+
+function mayPassElsewhere(error: unknown): boolean {
+  const failure = asClientError(error);
+  return mayRetry(failure, "read") || failure.refusal === "notSupportedForLearner";
+}
