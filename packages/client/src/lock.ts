@@ -55,8 +55,8 @@ export class Lock {
 
   /**
    * Releases the lock. If it was already lost, there is nothing left to do.
-   * @throws ClientError if no server could be told within the TTL. The lock is then freed when its
-   *   lease expires; until then you can call `unlock` again.
+   * @throws ClientError if no server could be told, which may take the whole TTL. The lock is then
+   *   freed when its lease expires; until then you can call `unlock` again.
    */
   unlock(): Promise<void> {
     return this.#session.end();
