@@ -1,5 +1,5 @@
 import type { View } from "@kvorum/backends";
-import { rethrowInvariant, utf8 } from "@kvorum/base";
+import { latin1ToBytes, rethrowInvariant, utf8 } from "@kvorum/base";
 import { type CheckpointPlace, removeCheckpoint } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
@@ -15,6 +15,10 @@ import type { RevisionGap, StrayRecord } from "./types.js";
 
 export const SCHEDULED_COMPACT_KEY = utf8("scheduledCompactRev");
 export const FINISHED_COMPACT_KEY = utf8("finishedCompactRev");
+
+const LOST_LEASE =
+  "a key names a lease that doesn't exist, so no checkpoint of the index is written and a large " +
+  "store starts slowly; write or delete the key, then restart";
 
 export interface RestoreOptions {
   readonly records: RecordStore;
@@ -72,10 +76,13 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
     options.onGap?.({ first: Math.max(gap.first, compacted + 1), last: gap.last });
   const leased = new KeysByLease(index, (lease) => leases.has(lease));
   leases.attachAll(leased);
+  const { keyOfLostLease } = leased;
+  if (keyOfLostLease !== undefined && options.checkpoints !== undefined)
+    options.log?.(LOST_LEASE, { key: latin1ToBytes(keyOfLostLease).toString() });
   return {
     index,
     strays: restorer.strays,
-    hasLostLeases: leased.hasLostLeases,
+    hasLostLeases: keyOfLostLease !== undefined,
     currentRevision: Math.max(restorer.lastMain, finished, scheduled, 1),
     compactRevision: finished,
     resumeCompactionAt: scheduled > finished ? scheduled : -1,

@@ -1,6 +1,6 @@
 import { BUCKETS, MemoryDisk } from "@kvorum/backends";
 import { bigintToBytes, MemoryFileSystem } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MvccError } from "../error.js";
 import { SCHEDULED_COMPACT_KEY } from "../restore.js";
 import { encodeRevisionKey } from "../revision-key.js";
@@ -72,8 +72,12 @@ test("a signal ends the reading behind a checkpoint, which is not blamed for it"
 });
 
 test("a key whose lease is not in the store is left to a start that reads all", async () => {
-  const { index } = await arrived([]);
-  expect(await index.write({ fs: new MemoryFileSystem(), path: "/checkpoint-db" }, 1)).toBe(false);
+  const { disk, index } = await arrived([]);
+  const checkpoints = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
+  expect(await index.write(checkpoints, 1)).toBe(false);
+  const log = vi.fn();
+  await (await openStore({ disk, store: { log, checkpoints } })).close();
+  expect(log).toHaveBeenCalledWith(expect.stringContaining("no checkpoint"), { key: "k3" });
 });
 
 test("a damaged record is refused, or leaves its store without a checkpoint", async () => {

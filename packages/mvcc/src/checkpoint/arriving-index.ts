@@ -63,8 +63,8 @@ export class ArrivingIndex {
     // A compaction under way needs no notes: the index has all that it has yet to delete.
     const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
     const { lastMain, strays } = this.#restorer;
-    const { hasLostLeases } = new KeysByLease(index, (lease) => this.#leases.has(lease));
-    if (strays.length > 0 || hasLostLeases) return false;
+    const { keyOfLostLease } = new KeysByLease(index, (lease) => this.#leases.has(lease));
+    if (strays.length > 0 || keyOfLostLease !== undefined) return false;
     const revision = Math.max(lastMain, compactRevision);
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
     const slice = async (work: () => void): Promise<boolean> => {

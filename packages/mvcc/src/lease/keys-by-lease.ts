@@ -8,8 +8,8 @@ import type { TreeIndex } from "../tree-index.js";
  * restore finds the keys in key order, but the lessor needs them grouped by lease.
  */
 export class KeysByLease {
-  /** A key named a lease that doesn't exist: one of that name may be granted yet. */
-  hasLostLeases = false;
+  /** The first key that named a lease that doesn't exist: one of that name may be granted yet. */
+  keyOfLostLease: string | undefined;
   readonly #leaves: KeyLeaf[] = [];
   /** Each is a leaf's number times `LEAF_KEYS_MAX`, plus the key's place in it. */
   readonly #places = new Map<LeaseId, number[]>();
@@ -25,7 +25,7 @@ export class KeysByLease {
       if (places !== undefined) places.push(place);
       else if (exists(lease)) this.#places.set(lease, [place]);
       else {
-        this.hasLostLeases = true;
+        this.keyOfLostLease ??= leaf.keyAt(i);
         entries.setLease(leaf.valueAt(i), 0n);
       }
     });

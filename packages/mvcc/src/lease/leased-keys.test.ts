@@ -44,7 +44,7 @@ test("takes the keys of an index, but for those whose lease is lost", () => {
     index.put(key, main, 0, model.get(key)!);
   }
   const found = new KeysByLease(index, (lease) => lease !== LOST);
-  expect(found.hasLostLeases).toBe(true);
+  expect(model.get(found.keyOfLostLease!)).toBe(LOST);
   const keys = new LeasedKeys(found);
   for (const lease of LEASES) {
     keys.add(lease, "/later");
@@ -52,5 +52,5 @@ test("takes the keys of an index, but for those whose lease is lost", () => {
     expect([...keys.of(lease)]).toEqual([...wanted, "/later"].sort());
   }
   expect([...keys.of(LOST)]).toEqual([]);
-  expect(new KeysByLease(index, (lease) => lease !== LOST).hasLostLeases).toBe(false);
+  expect(new KeysByLease(index, (lease) => lease !== LOST).keyOfLostLease).toBeUndefined();
 });
