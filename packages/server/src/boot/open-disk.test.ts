@@ -9,6 +9,7 @@ import type { MemberOptions } from "../member-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { writePosition } from "../storage/position.js";
 import { receivedName } from "../storage/received-marks.js";
+import { segmentName } from "../storage/wal/segment-name.js";
 import { closeDisk, openDisk } from "./open-disk.js";
 import { bootOptions } from "./testing/boot-options.js";
 
@@ -116,6 +117,10 @@ describe("a store that engine.json does not name", () => {
       return at(form === "store" ? store : `snap/${file}`);
     };
     const [logged, unlogged] = [receive(POSITION.index), receive(POSITION.index + 1)];
+    // A damaged segment from before the snapshot is no obstacle.
+    const oldest = at(`wal/${segmentName(0, 0).name}`);
+    files.renameSync(oldest, at(`wal/${segmentName(1, 1).name}`));
+    files.writeFileSync(oldest, "no record");
     const open: typeof engine.open = async (place) => {
       if (files.existsSync(unlogged)) throw new BackendError("NO_SPACE", "full");
       expect(files.existsSync(logged)).toBe(true);
