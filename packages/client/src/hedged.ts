@@ -1,12 +1,12 @@
 import type { Client as GrpcClient } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import type { Call } from "./call.js";
-import { asClientError } from "./client-error.js";
+import { asClientError, type ClientError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import type { Connections } from "./connections.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
-import { mayRetry } from "./retries.js";
+import { isTurnedAway, mayRetry } from "./retries.js";
 
 const IS_HEDGED = Symbol("is hedged");
 
@@ -23,7 +23,7 @@ export function isHedged(options: CallOptions): boolean {
  * Sends a request, and every `limits.hedgeMs` without an answer to an endpoint that does not have it
  * yet. It is for requests that much else waits for, such as a login, and that a frozen member must
  * not keep. Earlier attempts go on until there is an answer, since the cluster may only be slow.
- * @throws what `attempt` throws; that an endpoint is unavailable only if no other attempt is open
+ * @throws what `attempt` throws; that an endpoint is unavailable or busy only if no other attempt is open
  */
 export function hedged<Response>(
   call: Call,
@@ -38,6 +38,11 @@ export function hedged<Response>(
   /** Oldest first. */
   const open: Call[] = [];
   const isBusy = (channel: GrpcClient) => open.some((one) => one.channel === channel);
+  const noteOvertaken = (answered: Call): void => {
+    for (const { channel } of open.slice(0, open.indexOf(answered))) {
+      if (channel !== undefined) connections.wasSilent(channel);
+    }
+  };
   let timer: Timer;
   return new Promise<Response>((resolve, reject) => {
     const send = async (): Promise<void> => {
@@ -46,12 +51,16 @@ export function hedged<Response>(
       open.push(one);
       try {
         resolve(await attempt(one));
-        for (const { channel } of open.slice(0, open.indexOf(one))) {
-          if (channel !== undefined) connections.wasSilent(channel);
-        }
-      } catch (error) {
+        noteOvertaken(one);
+      } catch (cause) {
+        const error = asClientError(cause);
+        const isFinal = !mayPassElsewhere(error);
+        if (isFinal && error.refusal !== undefined) noteOvertaken(one);
+        // Slow failures overlap, so that one attempt would always be open.
+        const isLate = call.deadlineMs === undefined && clock.nowMs() >= call.dialDeadlineMs;
+        if (isLate && one === open[0]) timer.clear();
         open.splice(open.indexOf(one), 1);
-        if (open.length === 0 || !mayPassElsewhere(error)) reject(error);
+        if (open.length === 0 || isFinal) reject(cause);
       }
     };
     timer = clock.every(limits.hedgeMs, () => void send());
@@ -63,7 +72,7 @@ export function hedged<Response>(
   });
 }
 
-function mayPassElsewhere(error: unknown): boolean {
-  const failure = asClientError(error);
-  return mayRetry(failure, "read") || failure.refusal === "notSupportedForLearner";
+function mayPassElsewhere(error: ClientError): boolean {
+  const isOfLearner = error.refusal === "notSupportedForLearner";
+  return mayRetry(error, "read") || isTurnedAway(error) || isOfLearner;
 }
