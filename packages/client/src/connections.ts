@@ -8,6 +8,7 @@ import { credentials } from "./credentials.js";
 import { isDialing, stateOf } from "./dialing.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
+import { probe } from "./probe.js";
 
 const { IDLE, READY } = connectivityState;
 
@@ -20,7 +21,7 @@ interface Connection {
   /** It has once been slow to connect, so nobody waits for its next connection either. */
   wasSlow: boolean;
   /** Since it left a request unanswered; undefined once it has answered again. */
-  silence: { pauseMs: number; untilMs: number } | undefined;
+  silence: { pauseMs: number; untilMs: number; isAlive?: boolean } | undefined;
   /** Runs from when it was wanted without a connection until it has answered. */
   dialTimer: Timer | undefined;
   /** How long a dial may take. Doubled at each replacement: grpc-js leaves the silent socket open. */
@@ -30,7 +31,8 @@ interface Connection {
 /**
  * One lazily opened gRPC channel an endpoint, handed out in turn. A member that is frozen or cut off
  * refuses nothing, it is only silent. As long as there are others, an endpoint is left out while it is
- * slow to connect, and after it has left a request unanswered: then single calls try it, with pauses.
+ * slow to connect, and after it has left a request unanswered: then single calls try it, with pauses,
+ * each after a `probe` has been answered.
  */
 export class Connections {
   readonly #options: ClientOptions;
@@ -170,14 +172,22 @@ export class Connections {
     return undefined;
   }
 
-  /** Whether a silent endpoint gets this call; the pause behind it is twice as long then. */
+  /** Whether a silent endpoint gets this call. After a pause it is probed, and the pause doubles. */
   #takeTry({ channel, silence }: Connection): boolean {
     const nowMs = this.#clock.nowMs();
-    if (silence === undefined || nowMs < silence.untilMs) return false;
+    if (silence === undefined || (!silence.isAlive && nowMs < silence.untilMs)) return false;
     if (channel?.getChannel().getConnectivityState(true) !== READY) return false;
+    if (silence.isAlive) {
+      silence.isAlive = false;
+      silence.untilMs = nowMs + silence.pauseMs;
+      return true;
+    }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
-    return true;
+    probe(channel, () => {
+      silence.isAlive = true;
+    });
+    return false;
   }
 
   #advance(): Connection {

@@ -27,6 +27,22 @@ async function frozenEndpoint(): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** A proxy, which accepts the first `ignored` connections and does nothing with them. */
+async function linkTo(target: string, { ignored = 0 } = {}) {
+  const sockets: Socket[] = [];
+  const proxy = createServer((socket) => {
+    if (sockets.push(socket.on("error", () => {})) <= ignored) return;
+    const far = connect(Number(target.split(":")[1]), "127.0.0.1");
+    socket.pipe(far.on("error", () => {})).pipe(socket);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  closers.push(() => {
+    for (const socket of sockets) socket.destroy();
+    proxy.close();
+  });
+  return { endpoint: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, sockets };
+}
+
 /** A member that counts what it is asked, and answers nothing while it `isSilent`. */
 async function member({ isSilent = false } = {}) {
   const state = { isSilent, asked: 0, streams: 0, endpoint: "" };
@@ -115,7 +131,20 @@ test("an endpoint that lets a call time out is tried ever more rarely, until it 
   for (const waitMs of [0, 999, 1, 1_999, 1]) asked.push(await askedAfter(waitMs));
   expect(asked).toEqual([1, 0, 1, 0, 1]);
   silent.isSilent = false;
-  expect(await askedAfter(4_000)).toBe(3);
+  expect(await askedAfter(4_000)).toBeGreaterThan(0);
+  expect(await askedAfter(0)).toBe(3);
+});
+
+test("no call is spent on finding out whether an endpoint is still frozen", async () => {
+  const [frozen, other] = [await member(), await member()];
+  const link = await linkTo(frozen.endpoint);
+  const { client, clock } = clientOf([link.endpoint, other.endpoint]);
+  const put = () => client.kv.put("a", "b", { timeoutMs: 1_000 });
+  while (frozen.asked === 0 || other.asked === 0) await put();
+  link.sockets[0]!.pause();
+  await expect(put().then(put)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  clock.advance(1_000);
+  for (let i = 0; i < 6; i++) await put();
 });
 
 test("a lease is renewed at another endpoint when its own falls silent", async () => {
@@ -200,22 +229,10 @@ test("a login is repeated at an endpoint that refused, and the call keeps off th
 });
 
 test("a connection that was accepted and stays silent is made anew", async () => {
-  const real = await member();
-  const sockets: Socket[] = [];
-  const proxy = createServer((socket) => {
-    if (sockets.push(socket.on("error", () => {})) === 1) return;
-    const far = connect(Number(real.endpoint.split(":")[1]), "127.0.0.1");
-    socket.pipe(far.on("error", () => {})).pipe(socket);
-  });
-  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const { endpoint, sockets } = await linkTo((await member()).endpoint, { ignored: 1 });
   const clock = new SimulatedClock();
-  const endpoints = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`];
-  const made = new Client({ endpoints, clock });
-  closers.push(() => {
-    made.close();
-    for (const socket of sockets) socket.destroy();
-    proxy.close();
-  });
+  const made = new Client({ endpoints: [endpoint], clock });
+  closers.push(() => made.close());
   const waiting = made.kv.put("a", "b");
   await expect.poll(() => sockets.length).toBe(1);
   clock.advance(20_000);
