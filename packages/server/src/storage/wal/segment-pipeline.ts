@@ -24,6 +24,8 @@ export class SegmentPipeline {
   #count = 0;
   #next: Promise<PreparedSegment> | undefined;
   #isClosed = false;
+  /** The log stands still until the segment is there. */
+  #isAwaited = false;
 
   constructor(options: SegmentPipelineOptions) {
     this.#options = options;
@@ -37,8 +39,12 @@ export class SegmentPipeline {
     this.#next.catch(() => undefined);
   }
 
-  /** The prepared segment, which is then the caller's. A failed preparation is tried once more. */
+  /**
+   * The prepared segment, which is then the caller's. What is not filled by now stays a hole: on a
+   * disk with slow syncs the rest would take seconds. A failed preparation is tried once more.
+   */
   async take(): Promise<PreparedSegment> {
+    this.#isAwaited = true;
     this.prepare();
     let taken: PreparedSegment | undefined;
     try {
@@ -48,6 +54,7 @@ export class SegmentPipeline {
     }
     taken ??= await this.#create();
     this.#next = undefined;
+    this.#isAwaited = false;
     this.#count++;
     return taken;
   }
@@ -66,7 +73,7 @@ export class SegmentPipeline {
     const { fs, directory, segmentBytes, isDurable } = this.#options;
     const path = join(directory, `${this.#count % 2}.tmp`);
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
-    const isCancelled = () => this.#isClosed;
+    const isCancelled = () => this.#isClosed || this.#isAwaited;
     const file = await createSegmentFile({
       fs,
       path,
