@@ -307,6 +307,14 @@ test("proposals that come during a write wait for its end and go together", asyn
   expect(node.proposed).toEqual([["p1", "p2"]]);
 });
 
+test("a follower passes proposals on during a write", async () => {
+  node.isLeader = false;
+  await turn(appending(1));
+  proposer.proposeEncoded(1, Buffer.from("p1"), { applied: () => {}, failed: () => {} });
+  await clock.run(0);
+  expect(node.proposed).toEqual([["p1"]]);
+});
+
 test("a failed write is a fault, once, and nothing is acknowledged any more", async () => {
   await turn(appending(1));
   await turn(appending(2));

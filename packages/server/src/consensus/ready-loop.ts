@@ -118,7 +118,8 @@ export class ReadyLoop {
     if (this.#stopped) return;
     const { proposer, reads, node } = this.#options;
     reads.flush();
-    if (!this.#saving) proposer.flush();
+    // Only a leader's proposals wait for the next write; a follower just passes them on.
+    if (!this.#saving || !node.isLeader) proposer.flush();
     while (node.hasReady()) this.#handle(node.ready());
   };
 
