@@ -17,10 +17,16 @@ function leading(others: readonly Other[]) {
   const progress = new Map([{ match: COMMITTED }, ...others].map((of, i) => [BigInt(i + 1), of]));
   const targets: bigint[] = [];
   const node = {
-    ...{ isLeader: true, leader: 1n, committedIndex: COMMITTED, status: () => ({ progress }) },
+    ...{
+      isLeader: true,
+      leader: 1n,
+      term: 1,
+      committedIndex: COMMITTED,
+      status: () => ({ progress }),
+    },
     transferLeader(target: bigint) {
       targets.push(target);
-      node.leader = target;
+      Object.assign(node, { leader: target, isLeader: false });
     },
   };
   const clock = new SimulatedClock();
@@ -55,6 +61,35 @@ test.each([
   );
   await clock.run(5_000);
   expect(await told).toBe(outcome);
+});
+
+test.each([
+  ["waits for a target that campaigns", { term: 2, leader: 0n, isLeader: false }, []],
+  ["leaves one that does not", {}, ["leadership transfer failed"]],
+])("a leader that stops %s", async (_, change, logged) => {
+  const { transfer, clock, node, lines } = leading([{ match: COMMITTED }]);
+  node.transferLeader = (target) => {
+    clock.after(500, () => Object.assign(node, change));
+    clock.after(1_300, () => Object.assign(node, { leader: target, isLeader: false }));
+  };
+  const handed = transfer.handOver();
+  await clock.run(5_000);
+  await handed;
+  expect(lines).toEqual(logged);
+});
+
+test("a leader whose successor stops with it hands over to the next", async () => {
+  const others: Other[] = [{ match: COMMITTED }, { match: COMMITTED }];
+  const { transfer, clock, node, targets, lines } = leading(others);
+  const { transferLeader } = node;
+  node.transferLeader = (target) => {
+    if (target === 2n) transferLeader(target);
+    else clock.after(50, () => Object.assign(others[1]!, { away: true }));
+  };
+  const handed = transfer.handOver();
+  await clock.run(1_000);
+  await handed;
+  expect({ targets, lines }).toEqual({ targets: [2n], lines: [] });
 });
 
 test("a leader gives way to a voter that is connected and has all entries", async () => {
@@ -94,8 +129,9 @@ test.each([
 });
 
 test("one that leads again gives way once a minute at most", async () => {
-  const { transfer, targets, clock } = leading([{ match: COMMITTED }]);
+  const { transfer, targets, clock, node } = leading([{ match: COMMITTED }]);
   for (const waitMs of [0, 59_000, 1_000]) {
+    Object.assign(node, { leader: 1n, isLeader: true });
     clock.advance(waitMs);
     await transfer.giveWay("unfit", {});
   }

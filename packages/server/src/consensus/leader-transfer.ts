@@ -53,31 +53,26 @@ export class LeaderTransfer {
 
   /**
    * Resolves when `target` leads.
-   * @param timeouts election time-outs to wait for that
    * @throws ApiError notLeader | badLeaderTransferee | timeoutLeaderTransfer
    */
-  async moveTo(target: MemberId, timeouts = CLIENT_TIMEOUTS): Promise<void> {
-    const { consensus, cluster, clock, electionTimeoutMs } = this.#options;
-    const { node } = consensus;
-    if (!node.isLeader) throw apiError("notLeader");
-    const member = cluster.member(target);
-    if (member === undefined || member.isLearner) throw apiError("badLeaderTransferee");
-    const deadlineMs = clock.nowMs() + timeouts * electionTimeoutMs;
-    node.transferLeader(target);
-    consensus.wake();
-    while (node.leader !== target) {
-      if (clock.nowMs() >= deadlineMs) throw apiError("timeoutLeaderTransfer");
-      await new Promise<void>((resolve) => {
-        clock.after(CHECK_MS, resolve);
-      });
-    }
+  moveTo(target: MemberId): Promise<void> {
+    const { node } = this.#options.consensus;
+    return this.#transfer(target, CLIENT_TIMEOUTS, () => node.leader === target);
   }
 
-  /** Before this member stops: if it is the leader, transfers leadership to the fittest voter. */
+  /**
+   * Before this member stops: if it is the leader, transfers leadership to the fittest voter, or to
+   * the next if that one is stopping, too.
+   */
   async handOver(): Promise<void> {
-    if (!this.#options.consensus.node.isLeader) return;
-    const [fittest] = this.#voters();
-    if (fittest !== undefined) await this.#tryMoveTo(fittest.id);
+    const tried = new Set<MemberId>();
+    while (this.#options.consensus.node.isLeader) {
+      const fittest = this.#voters().find(({ id }) => !tried.has(id));
+      if (fittest === undefined) return;
+      tried.add(fittest.id);
+      await this.#tryMoveTo(fittest.id);
+      if (!this.#hasLeft(fittest.id)) return;
+    }
   }
 
   /**
@@ -130,10 +125,40 @@ export class LeaderTransfer {
     );
   }
 
+  #hasLeft(id: MemberId): boolean {
+    return this.#options.peers.connectedSinceMs(id) === undefined;
+  }
+
+  /** Ends when any other member leads, or `target` has left without campaigning. */
   async #tryMoveTo(target: MemberId): Promise<void> {
-    await this.moveTo(target, 1).catch((error: unknown) => {
+    const { consensus, logger } = this.#options;
+    const { node } = consensus;
+    const isOver = () => (node.isLeader ? this.#hasLeft(target) : node.leader !== 0n);
+    await this.#transfer(target, 1, isOver).catch((error: unknown) => {
       rethrowInvariant(error);
-      this.#options.logger.warn("leadership transfer failed", { error: String(error) });
+      logger.warn("leadership transfer failed", { error: String(error) });
     });
+  }
+
+  /** @param timeouts election time-outs to wait for `isOver`, unless an election is under way */
+  async #transfer(target: MemberId, timeouts: number, isOver: () => boolean): Promise<void> {
+    const { consensus, cluster, clock, electionTimeoutMs } = this.#options;
+    const { node } = consensus;
+    if (!node.isLeader) throw apiError("notLeader");
+    const member = cluster.member(target);
+    if (member === undefined || member.isLearner) throw apiError("badLeaderTransferee");
+    const { term } = node;
+    const startMs = clock.nowMs();
+    node.transferLeader(target);
+    consensus.wake();
+    while (!isOver()) {
+      // The candidate's and the voters' syncs come one after the other.
+      const isElecting = node.term > term && node.leader === 0n;
+      const waitMs = (isElecting ? CLIENT_TIMEOUTS : timeouts) * electionTimeoutMs;
+      if (clock.nowMs() - startMs >= waitMs) throw apiError("timeoutLeaderTransfer");
+      await new Promise<void>((resolve) => {
+        clock.after(CHECK_MS, resolve);
+      });
+    }
   }
 }
