@@ -1,9 +1,10 @@
-import { describe, expect, test } from "vitest";
+import { SimulatedClock } from "@kvorum/base";
+import { describe, expect, test, vi } from "vitest";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import { memberId } from "../cluster/ids.js";
 import type { MemberOptions } from "../member-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { PeerClient } from "../peer/peer-client.js";
+import type { PeerClient, Target } from "../peer/peer-client.js";
 import { checkNotBootstrapped } from "./check-bootstrapped.js";
 import { checkCompatible } from "./check-compatible.js";
 import { findExistingCluster } from "./existing-cluster.js";
@@ -19,6 +20,7 @@ const SELF = memberId(["http://a:1"], TOKEN);
 function optionsWith(peerClient: Partial<PeerClient>): MemberOptions {
   const options: Partial<MemberOptions> = {
     ...{ name: "a", initialClusterToken: TOKEN, learnersMax: 1, logger: recordingLogger() },
+    clock: new SimulatedClock(),
     peerClient: peerClient as PeerClient,
   };
   return options as MemberOptions;
@@ -109,6 +111,39 @@ describe("a member that joins a cluster", () => {
     expect(lines).toEqual([
       ["failed to get version", { address: "http://1", error: "ECONNREFUSED" }],
     ]);
+  });
+
+  /** Of three members only the last answers. */
+  function checkBesideSilent(signal?: AbortSignal) {
+    const answering =
+      <Answer>(answer: Answer) =>
+      ({ url, signal: ended }: Target) =>
+        new Promise<Answer>((resolve, reject) => {
+          if (url === "http://3") resolve(answer);
+          ended?.addEventListener("abort", reject);
+        });
+    const options = optionsWith({
+      getVersion: answering({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
+      getDowngradeEnabled: answering(false),
+    });
+    const ended = vi.fn();
+    const others = [1n, 2n, 3n].map((id) => member(id));
+    checkCompatible({ ...options, signal }, others, 7_000).then(() => ended("may"), ended);
+    return { ended, clock: options.clock as SimulatedClock };
+  }
+
+  test("waits a second for each silent member, not a time-out", async () => {
+    const { ended, clock } = checkBesideSilent();
+    await clock.run(2_000);
+    expect(ended).toHaveBeenCalledWith("may");
+  });
+
+  test("waits for none when its start is given up", async () => {
+    const start = new AbortController();
+    const { ended, clock } = checkBesideSilent(start.signal);
+    start.abort();
+    await clock.run(1);
+    expect(ended).toHaveBeenCalled();
   });
 
   test("while a downgrade runs the cluster is one minor version above", async () => {

@@ -1,7 +1,9 @@
-import { hexId, messageOf } from "@kvorum/base";
+import { hexId, messageOf, type Timer } from "@kvorum/base";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import { etcdVersion } from "../config/version.js";
 import type { MemberOptions } from "../member-options.js";
+import { firstAnswer } from "../peer/first-answer.js";
+import { peerLimits } from "../peer/limits.js";
 
 /** The oldest cluster that can be joined. Source: etcd MinClusterVersion. */
 const LOWEST_VERSION = [3, 0] as const;
@@ -14,26 +16,25 @@ const LOWEST_VERSION = [3, 0] as const;
  * @throws Error that begins with etcd's text
  */
 export async function checkCompatible(
-  { peerClient, logger }: MemberOptions,
+  options: MemberOptions,
   others: readonly ClusterMember[],
   timeoutMs: number,
 ): Promise<void> {
-  const versionAt = (url: string) =>
-    peerClient.getVersion({ url, timeoutMs }).catch((error: unknown) => {
-      logger.warn("failed to get version", { address: url, error: messageOf(error) });
-      throw error;
-    });
-  const versions = await Promise.all(
-    others.map(async (member) => ({ member, version: await firstAnswer(member, versionAt) })),
-  );
-  const downgrading = await isDowngrading(others, (url) =>
-    peerClient.getDowngradeEnabled({ url, timeoutMs }),
-  );
+  const { peerClient, logger } = options;
+  const [versions, downgrading = false] = await Promise.all([
+    askVersions(options, others, timeoutMs),
+    // Any member's answer decides: it answers after a linearizable read.
+    firstAnswer(
+      others.flatMap(({ peerUrls }) => peerUrls),
+      (url, signal) => peerClient.getDowngradeEnabled({ url, timeoutMs, signal }),
+      options,
+    ),
+  ]);
   const [lowest, highest] = allowedVersions(downgrading);
   let isKnown = false;
   for (const { member, version } of versions) {
     if (version === undefined) continue;
-    const found = /^(\d+)\.(\d+)\.\d+/.exec(version.cluster);
+    const found = VERSION.exec(version.cluster);
     const fields = {
       "remote-member-id": hexId(member.id),
       "remote-member-cluster-version": version.cluster,
@@ -61,6 +62,7 @@ export async function checkCompatible(
   if (!isKnown) throw new Error(INCOMPATIBLE);
 }
 
+const VERSION = /^(\d+)\.(\d+)\.\d+/;
 const INCOMPATIBLE = "incompatible with current running cluster";
 const DOWNGRADING = "a downgrade is enabled; end it with `kvorumctl downgrade cancel`";
 type Version = readonly [major: number, minor: number];
@@ -76,28 +78,27 @@ function isBelow(left: Version, right: Version): boolean {
   return left[0] < right[0] || (left[0] === right[0] && left[1] < right[1]);
 }
 
-/** The first member that answers decides: it answers after a linearizable read. */
-async function isDowngrading(
+/** Once a member has told the cluster's version, the others get only a short time for theirs. */
+async function askVersions(
+  { peerClient, clock, logger, signal }: MemberOptions,
   others: readonly ClusterMember[],
-  ask: (url: string) => Promise<boolean>,
-): Promise<boolean> {
-  for (const member of others) {
-    const answer = await firstAnswer(member, ask);
-    if (answer !== undefined) return answer;
-  }
-  return false;
-}
-
-async function firstAnswer<Answer>(
-  { peerUrls }: ClusterMember,
-  ask: (url: string) => Promise<Answer>,
-): Promise<Answer | undefined> {
-  for (const url of peerUrls) {
-    try {
-      return await ask(url);
-    } catch {
-      // Unreachable or refused: the next URL may do.
-    }
-  }
-  return undefined;
+  timeoutMs: number,
+) {
+  const enough = new AbortController();
+  let timer: Timer | undefined;
+  const ask = (url: string, ended: AbortSignal) =>
+    peerClient.getVersion({ url, timeoutMs, signal: ended });
+  const onFailure = (address: string, error: unknown) =>
+    logger.warn("failed to get version", { address, error: messageOf(error) });
+  const ended = signal === undefined ? enough.signal : AbortSignal.any([signal, enough.signal]);
+  const versions = await Promise.all(
+    others.map(async (member) => {
+      const version = await firstAnswer(member.peerUrls, ask, { clock, signal: ended, onFailure });
+      if (version !== undefined && VERSION.test(version.cluster))
+        timer ??= clock.after(peerLimits.nextQuestionMs, () => enough.abort());
+      return { member, version };
+    }),
+  );
+  timer?.clear();
+  return versions;
 }

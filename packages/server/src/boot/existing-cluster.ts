@@ -52,13 +52,13 @@ export async function findExistingCluster(options: MemberOptions): Promise<Exist
 const ANSWER_TIMEOUT_MS = 10_000;
 
 async function askMembers(
-  { peerClient, logger }: MemberOptions,
+  { peerClient, logger, signal }: MemberOptions,
   urls: readonly string[],
 ): Promise<RemoteCluster> {
   const onFailure = (address: string, error: Error) =>
     logger.warn("failed to get cluster response", { address, error: error.message });
   try {
-    return await peerClient.getMembers(urls, ANSWER_TIMEOUT_MS, onFailure);
+    return await peerClient.getMembers(urls, ANSWER_TIMEOUT_MS, onFailure, signal);
   } catch (error) {
     const reason = messageOf(error);
     throw new Error(

@@ -16,12 +16,12 @@ export async function checkBeforeServing(
   { disk, opened, cluster }: Opened,
 ): Promise<void> {
   if (options.corruptionChecks?.initial !== true || !disk.dataDir.hasWal) return;
-  const { logger, peerClient } = options;
+  const { logger, peerClient, signal } = options;
   const { memberId: id, clusterId } = disk.log;
   const timeoutMs = requestTimeoutMsOf(options);
   const members = () => cluster.members();
   const { currentRevision, compactRevision } = opened.store.stat();
-  const caller = waiterOf(options.signal);
+  const caller = waiterOf(signal);
   await checkInitially({
     id,
     revision: currentRevision,
@@ -29,7 +29,7 @@ export async function checkBeforeServing(
     timeoutMs,
     logger,
     hashKv: (revision) => opened.store.hashKv(revision, caller),
-    askPeers: askPeerHashes({ id, clusterId, members, peerClient, timeoutMs, logger }),
+    askPeers: askPeerHashes({ id, clusterId, members, peerClient, timeoutMs, logger, signal }),
   });
 }
 

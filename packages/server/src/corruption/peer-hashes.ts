@@ -23,13 +23,15 @@ export function askPeerHashes(options: {
   /** For each URL. */
   readonly timeoutMs: number;
   readonly logger: Logger;
+  /** Makes the open questions fail. */
+  readonly signal?: AbortSignal | undefined;
 }): AskPeerHashes {
-  const { id, clusterId, members, peerClient, timeoutMs, logger } = options;
+  const { id, clusterId, members, peerClient, timeoutMs, logger, signal } = options;
   const ask = async (peer: ClusterMember, revision: MainRevision): Promise<PeerHash> => {
     let reply: HashKvReply = { kind: "failed", reason: "no peer URL" };
     for (const url of peer.peerUrls) {
       try {
-        reply = await peerClient.hashKv({ url, timeoutMs }, { clusterId, revision });
+        reply = await peerClient.hashKv({ url, timeoutMs, signal }, { clusterId, revision });
       } catch (error) {
         reply = { kind: "failed", reason: messageOf(error) };
       }

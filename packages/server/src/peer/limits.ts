@@ -60,6 +60,8 @@ export const peerLimits = {
   requestBodyBytesMax: 64 * 1024,
   /** Body of a lease answer, which may hold all keys of a lease. Source: etcd maxLeaseHTTPResponseSize. */
   leaseAnswerBytesMax: 100 * 1024 * 1024,
+  /** How long a joining member waits for a silent member before it relies on the others. */
+  nextQuestionMs: 1_000,
   /** Body of GET /members. */
   membersBytesMax: 4 * 1024 * 1024,
   /** A request whose body stalls this long has its connection closed; like `snapshotStallMs`. */

@@ -34,7 +34,7 @@ async function serve(handler: RequestListener): Promise<string> {
 
 describe("a question to another member", () => {
   it("is understood on both sides", async () => {
-    const one = await cluster.start({ id: 1n });
+    const one = await cluster.start({ id: 2n });
     const { host } = one;
     const target = { url: one.url, timeoutMs };
     host.memberList = members;
@@ -160,14 +160,11 @@ describe("an answer", () => {
     });
   });
 
-  it("without members ends the search", async () => {
-    const url = await serve((_, response) => {
-      response.setHeader("X-Etcd-Cluster-ID", "1");
-      response.end("[]");
-    });
-    await expect(client.getMembers([url], timeoutMs)).rejects.toMatchObject({
-      message: "failed to get raft cluster member(s) from the given URLs",
-    });
+  it("that is empty or never comes leads to the next URL", async () => {
+    const listing = (body: string) =>
+      serve((_, response) => response.setHeader("X-Etcd-Cluster-ID", "1").end(body));
+    const urls = [await serve(() => {}), await listing("[]"), await listing('[{"id":5}]')];
+    expect((await client.getMembers(urls, 3_600_000)).members).toMatchObject([{ id: 5n }]);
   });
 
   it("that is a refusal tells its status", async () => {

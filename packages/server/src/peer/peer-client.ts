@@ -12,6 +12,7 @@ import {
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { DialTls } from "../tls/dial-tls.js";
 import { Dialer, type KeptConnections } from "./dialer.js";
+import { firstAnswer } from "./first-answer.js";
 import { callPeer, type HttpAnswer } from "./http-call.js";
 import { peerLimits } from "./limits.js";
 import { parseMembers } from "./members-json.js";
@@ -55,7 +56,7 @@ export interface Target {
   readonly url: string;
   /** For the whole call. */
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Without them the call has a connection of its own. */
   readonly kept?: KeptConnections;
 }
@@ -86,24 +87,27 @@ export class PeerClient {
     urls: readonly string[],
     timeoutMs: number,
     onFailure: (address: string, error: PeerError) => void = () => {},
+    signal?: AbortSignal,
   ): Promise<RemoteCluster> {
-    for (const url of urls) {
-      try {
-        const { headers, body } = await this.#get({ url, timeoutMs }, "/members");
-        const members = parseMembers(body.toString("utf8"));
-        const clusterId = parseHexId(headerOf(headers, "x-etcd-cluster-id"));
-        if (clusterId === undefined) throw new PeerError("MALFORMED", "no cluster ID");
-        if (members.length > 0) return { clusterId, members };
-      } catch (error) {
-        onFailure(`${url}/members`, asPeerError(error));
-        continue;
-      }
-      // etcd asks no other member either when one has an empty list.
-      const text = "failed to get raft cluster member(s) from the given URLs";
-      throw new PeerError("REFUSED", text);
-    }
+    const ask = (url: string, ended: AbortSignal) =>
+      this.#getMembersAt({ url, timeoutMs, signal: ended });
+    const found = await firstAnswer(urls, ask, {
+      clock: this.#clock,
+      signal,
+      onFailure: (url, error) => onFailure(`${url}/members`, asPeerError(error)),
+    });
+    if (found !== undefined) return found;
     const text = "could not retrieve cluster information from the given URLs";
     throw new PeerError("UNREACHABLE", text);
+  }
+
+  async #getMembersAt(target: Target): Promise<RemoteCluster> {
+    const { headers, body } = await this.#get(target, "/members");
+    const members = parseMembers(body.toString("utf8"));
+    const clusterId = parseHexId(headerOf(headers, "x-etcd-cluster-id"));
+    if (clusterId === undefined) throw new PeerError("MALFORMED", "no cluster ID");
+    if (members.length === 0) throw new PeerError("REFUSED", "it knows no members yet");
+    return { clusterId, members };
   }
 
   async getVersion(target: Target): Promise<RemoteVersions> {

@@ -187,11 +187,16 @@ describe("other pages", () => {
       name: "s<1>",
       clientUrls: ["http://a:2"],
     },
-    { id: 2n, peerUrls: [], isLearner: true, name: "", clientUrls: [] },
+    { id: 0x4f9dn, peerUrls: [], isLearner: true, name: "", clientUrls: [] },
   ];
   const membersText =
     '[{"id":13328448381644391632,"peerURLs":["http://a:1"],"name":"s\\u003c1\\u003e","clientURLs":["http://a:2"]},' +
-    '{"id":2,"peerURLs":[],"isLearner":true}]\n';
+    '{"id":20381,"peerURLs":[],"isLearner":true}]\n';
+
+  it.each([0, 1])("a member that joins gives no list of %i without itself", async (count) => {
+    one.host.memberList = members.slice(0, count);
+    expect(await ask(`${one.url}/members`, { method: "GET" })).toMatchObject({ status: 503 });
+  });
 
   it.each([
     ["GET", "/", 404, "404 page not found\n"],

@@ -57,8 +57,13 @@ function serveProbe({ clock }: PeerPages, { response }: Exchange): void {
 
 function serveMembers({ local, host }: PeerPages, exchange: Exchange): void {
   if (refuseMethod(exchange, "GET")) return;
-  exchange.response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
-  respond(exchange.response, "application/json", membersToJson(host.members()));
+  const { response } = exchange;
+  const members = host.members();
+  response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
+  // A joining member's list is empty or outdated. After a refusal the asker tries another member.
+  if (members.some(({ id }) => id === local.memberId))
+    respond(response, "application/json", membersToJson(members));
+  else respondError(response, 503, "this member is not part of its cluster yet");
 }
 
 async function servePromote(

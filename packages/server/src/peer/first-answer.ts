@@ -1,0 +1,48 @@
+import type { Clock, Timer } from "@kvorum/base";
+import { peerLimits } from "./limits.js";
+
+export interface FirstAnswerOptions {
+  readonly clock: Clock;
+  /** Ends the questions, as if all had failed. */
+  readonly signal?: AbortSignal | undefined;
+  /** Not called for a question that was given up. */
+  readonly onFailure?: (url: string, error: unknown) => void;
+}
+
+/**
+ * Asks at one URL after the other until there is an answer; undefined if all fail. The next is asked
+ * at a failure, and beside one that has been silent for `nextQuestionMs`: a member that is frozen, or
+ * is itself asking before it starts, accepts connections and says nothing.
+ */
+export function firstAnswer<Answer>(
+  urls: readonly string[],
+  ask: (url: string, signal: AbortSignal) => Promise<Answer>,
+  { clock, signal, onFailure }: FirstAnswerOptions,
+): Promise<Answer | undefined> {
+  const over = new AbortController();
+  const ended = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
+  const unasked = [...urls];
+  let open = 0;
+  let timer: Timer | undefined;
+  return new Promise<Answer | undefined>((resolve) => {
+    const askNext = (): void => {
+      timer?.clear();
+      const url = ended.aborted ? undefined : unasked.shift();
+      if (url === undefined) {
+        if (open === 0) resolve(undefined);
+        return;
+      }
+      open++;
+      timer = clock.after(peerLimits.nextQuestionMs, askNext);
+      ask(url, ended).then(resolve, (error: unknown) => {
+        open--;
+        if (!ended.aborted) onFailure?.(url, error);
+        askNext();
+      });
+    };
+    askNext();
+  }).finally(() => {
+    timer?.clear();
+    over.abort();
+  });
+}
