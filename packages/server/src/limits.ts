@@ -12,6 +12,8 @@ export const serverLimits = {
   applyTurnMsMax: 100,
   /** Proposals of this member that are not applied yet; further requests wait for their turn. */
   proposalsUnderWayMax: 4_096,
+  /** A follower whose proposals under way stand still sends one more this often. Five heartbeats. */
+  proposalProbeMs: 500,
   /** Requests waiting for that, or for a leader; more are refused as too many requests. */
   proposalsWaitingMax: 100_000,
   /** Changes of members that clients of this member wait for; more are refused as too many requests. */
@@ -116,6 +118,8 @@ export const serverLimits = {
   leaseBatchRenewalsMax: 4_096,
   /** Such requests under way. */
   leaseBatchesMax: 16,
+  /** One without an answer is sent a second time after this: half of the shortest default TTL. */
+  leaseBatchRepeatMs: 1_000,
   /** How often what remains of a long lease is noted. Source: etcd lessor CheckpointInterval. */
   leaseCheckpointIntervalMs: 300_000,
   /** How often the storage version follows the cluster version. Source: etcd monitorVersionInterval. */

@@ -64,6 +64,19 @@ test("large requests wait until earlier ones are applied", () => {
   expect(ask(0), "the first was lost").toBe(ROOM + 2);
 });
 
+test.each([
+  ["large", ROOM, REQUEST_BYTES],
+  ["many", serverLimits.proposalsUnderWayMax, 1],
+])("a follower finds out that %s requests were lost before they time out", (_, room, bytes) => {
+  node.isLeader = false;
+  expect(ask(room + ROOM + 1, NOBODY, "x", bytes)).toBe(room);
+  clock.advance(serverLimits.proposalProbeMs);
+  ask(0);
+  expect(ask(0)).toBe(room + 1);
+  proposer.take(ids.high, lows().at(-1)!);
+  expect(ask(0)).toBe(room + 1 + ROOM);
+});
+
 test("at a leader, those that have timed out keep their room", () => {
   ask(ROOM);
   timeOut();

@@ -9,21 +9,33 @@ export function isLarge({ length }: Uint8Array): boolean {
 
 interface Batch {
   readonly lastId: number;
+  readonly count: number;
   readonly bytes: number;
   readonly largeBytes: number;
   readonly takenMs: number;
 }
 
 /**
- * Counts the bytes of this member's proposals that the core has taken and that are not applied yet.
+ * Counts this member's proposals that the core has taken and that are not applied yet, and their bytes.
  * They count even after their clients have been told of a time-out: their entries stay in memory.
  */
 export class BytesUnderWay {
   readonly #batches = new Fifo<Batch>();
   /** An entry is longer than its request, which alone decides on the lane. */
   readonly #large = new WeakSet<Uint8Array>();
+  #count = 0;
   #bytes = 0;
   #largeBytes = 0;
+  #lastTakenMs = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** When the newest of them was taken. */
+  get lastTakenMs(): number {
+    return this.#lastTakenMs;
+  }
 
   get bytes(): number {
     return this.#bytes;
@@ -42,7 +54,10 @@ export class BytesUnderWay {
   add({ ids, data, bytes }: Proposals, takenMs: number): void {
     let largeBytes = 0;
     for (const each of data) if (isLarge(each) && this.#large.has(each)) largeBytes += each.length;
-    this.#batches.push({ lastId: ids[ids.length - 1]!, bytes, largeBytes, takenMs });
+    const count = ids.length;
+    this.#batches.push({ lastId: ids[count - 1]!, count, bytes, largeBytes, takenMs });
+    this.#lastTakenMs = takenMs;
+    this.#count += count;
     this.#bytes += bytes;
     this.#largeBytes += largeBytes;
   }
@@ -58,7 +73,8 @@ export class BytesUnderWay {
   }
 
   #shift(): void {
-    const { bytes, largeBytes } = this.#batches.shift()!;
+    const { count, bytes, largeBytes } = this.#batches.shift()!;
+    this.#count -= count;
     this.#bytes -= bytes;
     this.#largeBytes -= largeBytes;
   }

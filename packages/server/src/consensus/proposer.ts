@@ -223,7 +223,9 @@ export class Proposer {
   }
 
   #hasRoom(large: boolean): boolean {
-    if (this.#pending.size >= serverLimits.proposalsUnderWayMax) return false;
+    // Those that were lost on the way stay pending until they time out.
+    const count = Math.min(this.#pending.size, this.#queuedIds.length + this.#underWay.count);
+    if (count >= serverLimits.proposalsUnderWayMax) return false;
     const bytesMax = this.#underWayBytesMax;
     if (large) return this.#queuedBytes + this.#underWay.largeBytes < bytesMax;
     // Small ones have as much again, beyond what large ones can take.
@@ -233,14 +235,22 @@ export class Proposer {
   /** Fills the room that applied proposals have left, from both lanes in turn. */
   #proposeWaiting(): void {
     for (let goesOn = true; goesOn; ) {
-      const tookLarge = this.#proposeNext(true);
-      goesOn = this.#proposeNext(false) || tookLarge;
+      const tookLarge = this.#hasRoom(true) && this.#proposeNext(true);
+      goesOn = (this.#hasRoom(false) && this.#proposeNext(false)) || tookLarge;
     }
+    if (this.#mayBeLost() && !this.#proposeNext(false)) this.#proposeNext(true);
   }
 
-  /** @returns false if the lane has no room, or is empty */
+  /** What fills a follower's room may never have arrived. Only a later proposal can show that. */
+  #mayBeLost(): boolean {
+    const { node, clock } = this.#options;
+    if (node.isLeader || this.#queuedIds.length > 0) return false;
+    return clock.nowMs() - this.#underWay.lastTakenMs >= serverLimits.proposalProbeMs;
+  }
+
+  /** @returns false if the lane is empty */
   #proposeNext(large: boolean): boolean {
-    const next = this.#hasRoom(large) ? this.#waiting.take(large) : undefined;
+    const next = this.#waiting.take(large);
     if (next === undefined) return false;
     try {
       this.#propose(next.field, next.request, next.owner, next.user);

@@ -32,6 +32,15 @@ test("renewals gather behind a request, and leave with its answer or a moment la
   expect(sent.map(({ ids }) => ids)).toEqual([[1n, 2n], [3n], [4n, 5n]]);
 });
 
+test("a request that hangs is sent once more, and the first answer counts", async () => {
+  const { clock, sent, batches } = batching();
+  const renewed = batches.renew(1n, 7_000);
+  await clock.run(5_000);
+  expect(sent.map(({ ids }) => ids)).toEqual([[1n], [1n]]);
+  sent[1]!.answer();
+  expect(await renewed).toBe(1);
+});
+
 test("no more requests are under way than their bound", async () => {
   const { clock, sent, batches } = batching();
   const { leaseBatchesMax } = serverLimits;

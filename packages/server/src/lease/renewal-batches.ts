@@ -62,10 +62,20 @@ export class RenewalBatches {
     const ids = batch.map(({ id }) => id);
     // Use the latest deadline: an earlier one that has passed would fail the whole batch.
     const deadlineMs = Math.max(...batch.map((renewal) => renewal.deadlineMs));
+    const { send, clock } = this.#options;
+    const settle = (outcomes: readonly number[] | undefined): void => {
+      for (const [i, { resolve }] of batch.entries()) resolve(outcomes?.[i]);
+    };
+    // A stream is answered in order, so one connection that hangs would cost it all its leases.
+    let repeated: Promise<void> | undefined;
+    const timer = clock.after(serverLimits.leaseBatchRepeatMs, () => {
+      repeated = send(ids, deadlineMs).then((outcomes) => outcomes && settle(outcomes));
+    });
     this.#underWay++;
-    const outcomes = await this.#options.send(ids, deadlineMs);
+    settle(await send(ids, deadlineMs));
+    timer.clear();
+    await repeated;
     this.#underWay--;
-    for (const [i, { resolve }] of batch.entries()) resolve(outcomes?.[i]);
     this.#plan();
   }
 }
