@@ -1,15 +1,22 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
-import { lastingCopy } from "@kvorum/base";
+import { type Clock, lastingCopy, type Timer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { ClientError, canceledError } from "./client-error.js";
 import type { CallOptions } from "./client-options.js";
 import { despiteOverload } from "./despite-overload.js";
 import { withHedging } from "./hedged.js";
+import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import { type Bytes, type GetOptions, toBytes } from "./ops.js";
 import type { ResponseHeader } from "./responses.js";
 import type { RecipeClient } from "./session.js";
 
 const { DELETE } = mvccpb.Event_EventType;
+
+interface Place {
+  readonly key: Buffer;
+  readonly createRevision: number;
+}
 
 /**
  * The keys of those who want a lock, or to lead: `name/` and the lease's id in hexadecimal. They
@@ -20,8 +27,10 @@ export class KeyQueue {
   /** What all keys of the queue begin with. */
   readonly prefix: Buffer;
   readonly #client: RecipeClient;
+  readonly #clock: Clock;
 
-  constructor(client: RecipeClient, name: Bytes) {
+  constructor(client: RecipeClient, name: Bytes, clock: Clock = nodeClock) {
+    this.#clock = clock;
     this.#client = client;
     this.prefix = lastingCopy(toBytes(name), Buffer.from("/"));
   }
@@ -38,7 +47,7 @@ export class KeyQueue {
     for (;;) {
       const { header, kvs } = await despiteOverload(() => this.#client.kv.get(this.prefix, last));
       if (kvs.length === 0) return;
-      await this.#waitForDeletion(kvs[0]!.key, header.revision + 1, signal);
+      await this.#waitForDeletion(kvs[0]!, header.revision + 1, signal);
     }
   }
 
@@ -59,17 +68,35 @@ export class KeyQueue {
   }
 
   /** Resolves when the key was deleted, or when that can be learnt by reading anew only. */
-  async #waitForDeletion(key: Buffer, startRevision: number, signal: AbortSignal): Promise<void> {
+  async #waitForDeletion(place: Place, startRevision: number, signal: AbortSignal): Promise<void> {
+    const watcher = this.#client.watch(place.key, { startRevision, without: ["put"] });
+    const checks = this.#checkMeanwhile(place, signal, () => watcher.cancel());
     try {
-      for await (const { events } of abortable(
-        this.#client.watch(key, { startRevision, without: ["put"] }),
-        signal,
-      )) {
+      for await (const { events } of abortable(watcher, signal)) {
         if (events.some(({ type }) => type === DELETE)) return;
       }
     } catch (error) {
       if (!isCompacted(error)) throw error;
+    } finally {
+      checks.clear();
     }
+  }
+
+  /**
+   * A member that hears its leader but gets no entries keeps a watch open without events. The waiter
+   * would hold up all behind it, since its lease is renewed elsewhere.
+   * @param onDoubt the key is gone, or could not be read: reading the queue anew tells which
+   */
+  #checkMeanwhile({ key, createRevision }: Place, signal: AbortSignal, onDoubt: () => void): Timer {
+    let isReading = false;
+    return this.#clock.every(limits.queueCheckMs, () => {
+      if (isReading) return;
+      isReading = true;
+      this.#client.kv.get(key, { keysOnly: true, ...patiently(signal) }).then(({ kvs }) => {
+        isReading = false;
+        if (kvs[0]?.createRevision !== createRevision) onDoubt();
+      }, onDoubt);
+    });
   }
 }
 

@@ -24,6 +24,8 @@ export const limits = {
   /** An endpoint that was silent is left out for this long; doubled with each try that fails. */
   silentPauseMs: 1_000,
   silentPauseMsMax: 30_000,
+  /** How often a waiting lock or campaign reads the key that it also watches. */
+  queueCheckMs: 15_000,
   /** For the answer to a silent endpoint's health check, which keeps the process alive meanwhile. */
   probeTimeoutMs: 2_000,
   /** clientv3's defaultClientMaxSendSize */
