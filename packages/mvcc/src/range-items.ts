@@ -14,7 +14,7 @@ export interface RangeItem extends IndexedItem {
   readonly bare: RawKeyValue | undefined;
 }
 
-export type ItemOrder = (left: RangeItem, right: RangeItem) => number;
+export type ItemOrder = (left: Readonly<FoundRevision>, right: Readonly<FoundRevision>) => number;
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;

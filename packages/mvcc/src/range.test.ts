@@ -45,6 +45,20 @@ describe("order", () => {
     expect(keys(read({ sortTarget, sortOrder: Order.NONE }))).toBe(ascending);
   });
 
+  test.each([By.VERSION, By.CREATE, By.MOD])(
+    "one by target %d is the first of all",
+    (sortTarget) => {
+      for (const sortOrder of [Order.ASCEND, Order.DESCEND]) {
+        // At revision 4 all versions are equal.
+        for (const revision of [4, 9]) {
+          const first = keys(read({ sortTarget, sortOrder, revision }))[0];
+          const one = read({ sortTarget, sortOrder, revision, limit: 1 });
+          expect([keys(one), one.more, one.count]).toEqual([first, true, 3]);
+        }
+      }
+    },
+  );
+
   test("without an order only the first keys beyond the limit are sorted", () => {
     const response = read({ sortTarget: By.VALUE, limit: 1 });
     expect([keys(response), response.more, response.count]).toEqual(["b", true, 3]);

@@ -11,6 +11,7 @@ import type { KeyRange } from "./packed/key-tree.js";
 import {
   hasRevisionFilters,
   type IndexedItem,
+  type ItemOrder,
   isDefaultOrdering,
   keepFirst,
   keyOnly,
@@ -118,6 +119,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #itemsMax: number;
   readonly #readsDirectly: boolean;
   readonly #byValue: ValueSort | undefined;
+  /** Set if only the first by revision or version is wanted, as of a lock's queue: no other is kept. */
+  readonly #orderOfOne: ItemOrder | undefined;
   readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
   #items: RangeItem[] = [];
   /** Set after the walk, until the items are sorted and their records can be read. */
@@ -155,7 +158,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     if (request.sortTarget === SortTarget.VALUE) {
       const isDescending = request.sortOrder === SortOrder.DESCEND;
       this.#byValue = new ValueSort({ reader: state.reader, isDescending, itemsMax: this.#limit });
-    }
+    } else if (!isSortedByKey && this.#limit === 1) this.#orderOfOne = orderOfItems(request);
     if (request.countOnly) this.#fetchMax = 0;
     else if (this.#readsDirectly) this.#fetchMax = this.#limit;
     else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit + 1;
@@ -266,6 +269,10 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     }
     if (!passesFilters(this.#request, this.#found)) return false;
     this.#noted++;
+    if (this.#orderOfOne !== undefined && this.#items.length > 0) {
+      if (this.#orderOfOne(this.#found, this.#items[0]!) >= 0) return false;
+      this.#items.pop();
+    }
     const record = this.#byValue && this.#state.reader.read(main, sub, true);
     const bare = record && keysOnly ? withoutValue(record) : undefined;
     const item = { key: keysOnly ? key() : "", main, sub, created, version, bare };
