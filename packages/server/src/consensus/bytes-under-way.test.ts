@@ -77,6 +77,15 @@ test.each([
   expect(ask(0)).toBe(room + 1 + ROOM);
 });
 
+test("requests that a new leader gets again keep their room", () => {
+  const room = serverLimits.proposalsUnderWayMax;
+  expect(ask(room + 1, NOBODY, "x", 1)).toBe(room);
+  node.term++;
+  expect(ask(0)).toBe(room);
+  proposer.termBegan(node.term);
+  expect(ask(0)).toBe(2 * room);
+});
+
 test("at a leader, those that have timed out keep their room", () => {
   ask(ROOM);
   timeOut();

@@ -69,6 +69,8 @@ export class Proposer {
   #stopped = false;
   /** Term of the leader that accepted the newest proposals. */
   #term: Term = 0;
+  /** An earlier leader has accepted proposals that may yet be applied, or have to be repeated. */
+  #hasUnsettled = false;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -150,12 +152,14 @@ export class Proposer {
 
   /** The first entry of a term was applied. */
   termBegan(term: Term): void {
+    this.#hasUnsettled = false;
     this.#lost = this.#lost.concat(this.#sent.takeBefore(term));
     if (this.#lost.length > 0) this.#options.wake();
   }
 
   /** A leader's snapshot has come: nobody knows any more which proposals were lost. */
   snapshotCame(): void {
+    this.#hasUnsettled = false;
     this.#sent.forget();
   }
 
@@ -223,13 +227,18 @@ export class Proposer {
   }
 
   #hasRoom(large: boolean): boolean {
-    // Those that were lost on the way stay pending until they time out.
-    const count = Math.min(this.#pending.size, this.#queuedIds.length + this.#underWay.count);
-    if (count >= serverLimits.proposalsUnderWayMax) return false;
+    if (this.#countUnderWay() >= serverLimits.proposalsUnderWayMax) return false;
     const bytesMax = this.#underWayBytesMax;
     if (large) return this.#queuedBytes + this.#underWay.largeBytes < bytesMax;
     // Small ones have as much again, beyond what large ones can take.
     return this.#queuedBytes + this.#underWay.bytes < 2 * bytesMax + this.#options.requestBytesMax;
+  }
+
+  /** Proposals that were lost on their way to the present leader stay pending, but take no room. */
+  #countUnderWay(): number {
+    const { size } = this.#pending;
+    if (this.#hasUnsettled || this.#lost.length > 0) return size;
+    return Math.min(size, this.#queuedIds.length + this.#underWay.count);
   }
 
   /** Fills the room that applied proposals have left, from both lanes in turn. */
@@ -303,6 +312,7 @@ export class Proposer {
 
   #beginTerm(term: Term): void {
     this.#term = term;
+    this.#hasUnsettled ||= this.#underWay.count > 0;
     this.#underWay.forgetBefore(Number.POSITIVE_INFINITY);
     this.#pending.endTerm((owner) => owner.failed(apiError("leaderChanged")));
   }

@@ -307,10 +307,13 @@ test("proposals that come during a write wait for its end and go together", asyn
   expect(node.proposed).toEqual([["p1", "p2"]]);
 });
 
-test("a follower passes proposals on during a write", async () => {
+test("a follower passes proposals on during a write, until that seems to hang", async () => {
   node.isLeader = false;
   await turn(appending(1));
   proposer.proposeEncoded(1, Buffer.from("p1"), { applied: () => {}, failed: () => {} });
+  await clock.run(0);
+  await clock.run(1_000);
+  proposer.proposeEncoded(2, Buffer.from("p2"), { applied: () => {}, failed: () => {} });
   await clock.run(0);
   expect(node.proposed).toEqual([["p1"]]);
 });

@@ -81,6 +81,7 @@ export class ReadyLoop {
   readonly #options: ReadyLoopOptions;
   readonly #stop = new AbortController();
   #saving = false;
+  #savingSinceMs = 0;
   #installing = false;
   /** Accepted and not yet durable, in order; those of the write under way are not among them. */
   #toSave: Ready[] = [];
@@ -118,10 +119,18 @@ export class ReadyLoop {
     if (this.#stopped) return;
     const { proposer, reads, node } = this.#options;
     reads.flush();
-    // Only a leader's proposals wait for the next write; a follower just passes them on.
-    if (!this.#saving || !node.isLeader) proposer.flush();
+    if (!this.#saving || this.#passesOn()) proposer.flush();
     while (node.hasReady()) this.#handle(node.ready());
   };
+
+  /**
+   * A follower's proposals need not wait for its write, unless the disk hangs: it could not answer
+   * them then, and their Readys would pile up.
+   */
+  #passesOn(): boolean {
+    const { node, clock } = this.#options;
+    return !node.isLeader && clock.nowMs() - this.#savingSinceMs < serverLimits.passOnMsMax;
+  }
 
   #handle(ready: Ready): void {
     const { node, reads, send, apply, onLogging, onSoftState } = this.#options;
@@ -170,6 +179,7 @@ export class ReadyLoop {
       return;
     }
     this.#saving = true;
+    this.#savingSinceMs = this.#options.clock.nowMs();
     this.#write(readies).then(
       () => this.#saved(batch),
       (error: unknown) => {
