@@ -20,7 +20,7 @@ function leading(others: readonly Other[]) {
     ...{
       isLeader: true,
       leader: 1n,
-      term: 1,
+
       committedIndex: COMMITTED,
       status: () => ({ progress }),
     },
@@ -64,19 +64,18 @@ test.each([
 });
 
 test.each([
-  ["waits for a target that campaigns", { term: 2, leader: 0n, isLeader: false }, []],
-  ["leaves one that does not", {}, ["leadership transfer failed"]],
-])("a leader that stops %s", async (_, change, logged) => {
-  const { transfer, clock, node, lines } = leading([{ match: COMMITTED }]);
-  node.transferLeader = (target) => {
-    clock.after(500, () => Object.assign(node, change));
-    clock.after(1_300, () => Object.assign(node, { leader: target, isLeader: false }));
-  };
-  const handed = transfer.handOver();
-  await clock.run(5_000);
-  await handed;
-  expect(lines).toEqual(logged);
-});
+  ["campaigns", { leader: 0n, isLeader: false }, "no successor is elected yet"],
+  ["does nothing", {}, "leadership transfer failed"],
+])(
+  "a leader that stops waits one election time-out for a target that %s",
+  async (_, change, logged) => {
+    const { transfer, clock, node, lines } = leading([{ match: COMMITTED }]);
+    node.transferLeader = () => void clock.after(500, () => Object.assign(node, change));
+    void transfer.handOver();
+    await clock.run(1_100);
+    expect(lines).toEqual([expect.stringContaining(logged)]);
+  },
+);
 
 test("a leader whose successor stops with it hands over to the next", async () => {
   const others: Other[] = [{ match: COMMITTED }, { match: COMMITTED }];

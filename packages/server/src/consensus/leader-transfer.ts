@@ -57,7 +57,7 @@ export class LeaderTransfer {
    */
   moveTo(target: MemberId): Promise<void> {
     const { node } = this.#options.consensus;
-    return this.#transfer(target, CLIENT_TIMEOUTS, () => node.leader === target);
+    return this.#transfer(target, this.#deadlineMs(CLIENT_TIMEOUTS), () => node.leader === target);
   }
 
   /**
@@ -66,11 +66,12 @@ export class LeaderTransfer {
    */
   async handOver(): Promise<void> {
     const tried = new Set<MemberId>();
+    const deadlineMs = this.#deadlineMs(1);
     while (this.#options.consensus.node.isLeader) {
       const fittest = this.#voters().find(({ id }) => !tried.has(id));
       if (fittest === undefined) return;
       tried.add(fittest.id);
-      await this.#tryMoveTo(fittest.id);
+      await this.#tryMoveTo(fittest.id, deadlineMs);
       if (!this.#hasLeft(fittest.id)) return;
     }
   }
@@ -93,7 +94,7 @@ export class LeaderTransfer {
     });
     if (target === undefined) return;
     this.#givesWayFromMs = nowMs + GIVE_WAY_INTERVAL_MS;
-    await this.#tryMoveTo(target);
+    await this.#tryMoveTo(target, this.#deadlineMs(1));
   }
 
   /** The fittest voter that has all committed entries and has applied `appliedMin`, if there is one. */
@@ -130,32 +131,33 @@ export class LeaderTransfer {
   }
 
   /** Ends when any other member leads, or `target` has left without campaigning. */
-  async #tryMoveTo(target: MemberId): Promise<void> {
+  async #tryMoveTo(target: MemberId, deadlineMs: number): Promise<void> {
     const { consensus, logger } = this.#options;
     const { node } = consensus;
     const isOver = () => (node.isLeader ? this.#hasLeft(target) : node.leader !== 0n);
-    await this.#transfer(target, 1, isOver).catch((error: unknown) => {
+    await this.#transfer(target, deadlineMs, isOver).catch((error: unknown) => {
       rethrowInvariant(error);
-      logger.warn("leadership transfer failed", { error: String(error) });
+      // An election takes two syncs in a row, which on a slow disk outlast the deadline.
+      if (node.isLeader) logger.warn("leadership transfer failed", { error: String(error) });
+      else logger.warn("gave up leadership, but no successor is elected yet");
     });
   }
 
-  /** @param timeouts election time-outs to wait for `isOver`, unless an election is under way */
-  async #transfer(target: MemberId, timeouts: number, isOver: () => boolean): Promise<void> {
-    const { consensus, cluster, clock, electionTimeoutMs } = this.#options;
+  #deadlineMs(electionTimeouts: number): number {
+    const { clock, electionTimeoutMs } = this.#options;
+    return clock.nowMs() + electionTimeouts * electionTimeoutMs;
+  }
+
+  async #transfer(target: MemberId, deadlineMs: number, isOver: () => boolean): Promise<void> {
+    const { consensus, cluster, clock } = this.#options;
     const { node } = consensus;
     if (!node.isLeader) throw apiError("notLeader");
     const member = cluster.member(target);
     if (member === undefined || member.isLearner) throw apiError("badLeaderTransferee");
-    const { term } = node;
-    const startMs = clock.nowMs();
     node.transferLeader(target);
     consensus.wake();
     while (!isOver()) {
-      // The candidate's and the voters' syncs come one after the other.
-      const isElecting = node.term > term && node.leader === 0n;
-      const waitMs = (isElecting ? CLIENT_TIMEOUTS : timeouts) * electionTimeoutMs;
-      if (clock.nowMs() - startMs >= waitMs) throw apiError("timeoutLeaderTransfer");
+      if (clock.nowMs() >= deadlineMs) throw apiError("timeoutLeaderTransfer");
       await new Promise<void>((resolve) => {
         clock.after(CHECK_MS, resolve);
       });
