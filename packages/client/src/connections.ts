@@ -22,6 +22,8 @@ interface Connection {
   wasSlow: boolean;
   /** Since it left a request unanswered; undefined once it has answered again. */
   silence: { pauseMs: number; untilMs: number; isAlive?: boolean } | undefined;
+  /** The latest; closing its channel would not end it. */
+  probe?: { cancel(): void };
   /** Runs from when it was wanted without a connection until it has answered. */
   dialTimer: Timer | undefined;
   /** How long a dial may take. Doubled at each replacement: grpc-js leaves the silent socket open. */
@@ -122,6 +124,7 @@ export class Connections {
     this.#isClosed = true;
     for (const connection of this.#connections) {
       clearDialTimer(connection);
+      connection.probe?.cancel();
       if (connection.channel !== undefined) closeChannel(connection.channel);
     }
   }
@@ -173,7 +176,8 @@ export class Connections {
   }
 
   /** Whether a silent endpoint gets this call. After a pause it is probed, and the pause doubles. */
-  #takeTry({ channel, silence }: Connection): boolean {
+  #takeTry(connection: Connection): boolean {
+    const { channel, silence } = connection;
     const nowMs = this.#clock.nowMs();
     if (silence === undefined || (!silence.isAlive && nowMs < silence.untilMs)) return false;
     if (channel?.getChannel().getConnectivityState(true) !== READY) return false;
@@ -184,7 +188,7 @@ export class Connections {
     }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
-    probe(channel, () => {
+    connection.probe = probe(channel, () => {
       silence.isAlive = true;
     });
     return false;

@@ -10,8 +10,11 @@ const TIMED_OUT = new ClientError("UNAVAILABLE", "etcdserver: request timed out"
 const BUSY = new ClientError("RESOURCE_EXHAUSTED", "etcdserver: too many requests");
 const NO_AUTH = new ClientError("FAILED_PRECONDITION", "etcdserver: authentication is not enabled");
 
-/** Hedges a call without a deadline over members that each answer or fail after so many ms. */
-async function outcomeOver(members: readonly (readonly [number, string | ClientError])[]) {
+/**
+ * Hedges a call without a deadline over members that each answer or fail after so many ms; a second
+ * answer holds from 7 s on.
+ */
+async function outcomeOver(members: readonly (readonly [number, string | ClientError, string?])[]) {
   const clock = new SimulatedClock();
   const silent: unknown[] = [];
   const connections = {
@@ -22,7 +25,8 @@ async function outcomeOver(members: readonly (readonly [number, string | ClientE
   const attempt = async (call: Call): Promise<string> => {
     const at = channels.findIndex((channel) => !call.isBusy!(channel));
     call.channel = channels[at];
-    const [waitMs, answer] = members[at]!;
+    const [waitMs, first, later = first] = members[at]!;
+    const answer = clock.nowMs() < 7_000 ? first : later;
     await new Promise<void>((resolve) => clock.after(waitMs, resolve));
     if (answer instanceof ClientError) throw answer;
     return answer;
@@ -42,6 +46,11 @@ async function outcomeOver(members: readonly (readonly [number, string | ClientE
 test.each([2_500, 7_000])("a call ends when every member fails after %i ms", async (waitMs) => {
   const failing = [waitMs, TIMED_OUT] as const;
   expect((await outcomeOver([failing, failing, failing])).outcome).toBe(TIMED_OUT);
+});
+
+test("one late failure does not leave a call to a frozen member", async () => {
+  const failing = [6_000, TIMED_OUT, "answer"] as const;
+  expect((await outcomeOver([failing, [90_000, "frozen"]])).outcome).toBe("answer");
 });
 
 test("a busy member does not end the attempt at a slow one", async () => {

@@ -23,7 +23,8 @@ export function isHedged(options: CallOptions): boolean {
  * Sends a request, and every `limits.hedgeMs` without an answer to an endpoint that does not have it
  * yet. It is for requests that much else waits for, such as a login, and that a frozen member must
  * not keep. Earlier attempts go on until there is an answer, since the cluster may only be slow.
- * @throws what `attempt` throws; that an endpoint is unavailable or busy only if no other attempt is open
+ * @throws what `attempt` throws; that an endpoint is unavailable or busy only if no other attempt is
+ *   open, or the time for retries is up
  */
 export function hedged<Response>(
   call: Call,
@@ -44,6 +45,7 @@ export function hedged<Response>(
     }
   };
   let timer: Timer;
+  let failures = 0;
   return new Promise<Response>((resolve, reject) => {
     const send = async (): Promise<void> => {
       if (open.length === connections.count) return;
@@ -58,9 +60,9 @@ export function hedged<Response>(
         if (isFinal && error.refusal !== undefined) noteOvertaken(one);
         // Slow failures overlap, so that one attempt would always be open.
         const isLate = call.deadlineMs === undefined && clock.nowMs() >= call.dialDeadlineMs;
-        if (isLate && one === open[0]) timer.clear();
+        const isSpent = ++failures >= connections.count && isLate && one === open[0];
         open.splice(open.indexOf(one), 1);
-        if (open.length === 0 || isFinal) reject(cause);
+        if (open.length === 0 || isFinal || isSpent) reject(cause);
       }
     };
     timer = clock.every(limits.hedgeMs, () => void send());

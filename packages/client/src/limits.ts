@@ -26,7 +26,7 @@ export const limits = {
   silentPauseMsMax: 30_000,
   /** How often a waiting lock or campaign reads the key that it also watches. */
   queueCheckMs: 15_000,
-  /** For the answer to a silent endpoint's health check, which keeps the process alive meanwhile. */
+  /** For the answer to a silent endpoint's health check; at most the pause behind it. */
   probeTimeoutMs: 2_000,
   /** clientv3's defaultClientMaxSendSize */
   sendBytesMax: 2 * 1024 ** 2,
