@@ -241,10 +241,11 @@ export class BufferedBackend implements RecordStore {
     });
   }
 
-  roomForDeletions(): Promise<void> {
+  roomForDeletions(isHurried = false): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
     const { blindDeletes = false } = this.#backend.capabilities;
-    if (blindDeletes || this.#sealed.length < 2) return Promise.resolve();
+    const hasRoom = isHurried ? this.#takesHurriedDeletions : this.#sealed.length < 2;
+    if (blindDeletes || hasRoom) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
 
@@ -306,6 +307,12 @@ export class BufferedBackend implements RecordStore {
   get #isFull(): boolean {
     const { bytes, deletedBytes } = this.#active;
     return bytes >= limits.commitBytesMax || deletedBytes >= this.#deletedBytesMax;
+  }
+
+  get #takesHurriedDeletions(): boolean {
+    const queued = this.#sealed.reduce((sum, { generation }) => sum + generation.deletedBytes, 0);
+    const { commits, perWrittenByte } = limits.hurriedDeletions;
+    return queued <= Math.max(commits * this.#deletedBytesMax, perWrittenByte * this.bufferedBytes);
   }
 
   #written(): void {

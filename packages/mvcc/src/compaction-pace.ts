@@ -10,27 +10,28 @@ import { pause, turn } from "./turn.js";
  * the length of the pause itself. Requests have had that extra time, so the next slice is longer
  * and its pause shorter.
  *
- * The compaction speeds up as the store moves far past its revision, and eventually stops pausing.
+ * The compaction speeds up as many revisions follow its request, and eventually stops pausing.
  * Otherwise a busy store would grow without bound, since each compaction has to deal with what was
  * written during the previous one.
  */
 export class CompactionPace {
   readonly #state: StoreState;
-  readonly #revision: number;
+  readonly #askedAt: number;
   #isBusy = false;
   #operationsSeen: number;
   #seenMs: number;
   /** How far the last pause, or the last few, overran the intended length. */
   #lateMs = 0;
 
-  constructor(state: StoreState, revision: number) {
+  /** @param askedAt the store's revision then; the compaction's own may be an hour older */
+  constructor(state: StoreState, askedAt: number) {
     this.#state = state;
-    this.#revision = revision;
+    this.#askedAt = askedAt;
     this.#operationsSeen = this.#operations();
     this.#seenMs = state.clock.nowMs();
   }
 
-  /** Whether the compaction is too far behind to wait for anyone. */
+  /** Whether the compaction is too far behind to give way. */
   get isHurried(): boolean {
     return this.#calm() <= 0;
   }
@@ -104,6 +105,6 @@ export class CompactionPace {
   #calm(): number {
     const { currentRevision, index } = this.#state;
     const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
-    return Math.min(1, 2 - (currentRevision - this.#revision) / patience);
+    return Math.min(1, 2 - (currentRevision - this.#askedAt) / patience);
   }
 }

@@ -6,7 +6,6 @@ import { limits } from "./limits.js";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "./restore.js";
 import { decodeMetaRevision } from "./revision-key.js";
 import type { StoreOptions } from "./store.js";
-import { ManualBackend, turns } from "./testing/manual-backend.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
@@ -289,6 +288,15 @@ describe("beside other work", () => {
     expect((await stored())[0]).toBe("10000.0");
   });
 
+  test("pauses although its revision lay far back when it was asked for", async () => {
+    const working = new WorkingClock();
+    await openWorking(working, { compactionHashBytes: 0 });
+    put(10_000 + 2 * limits.compactionPatienceMin);
+    working.duringPause = vi.fn(() => put(limits.compactionIdleOperations + 1));
+    await opened.store.compact(10_000).done;
+    expect(working.duringPause).toHaveBeenCalled();
+  });
+
   test("does those together that are asked for while one goes on", async () => {
     const revisions: unknown[] = [];
     await opened.close();
@@ -340,47 +348,3 @@ describe("beside other work", () => {
 
 /** Of the memory engine, as every engine's at most. */
 const SCAN_BATCH_RECORDS = 4_096;
-
-test.each([false, true])("only blind deletions queue up: %s", async (blindDeletes) => {
-  const manual = await ManualBackend.open();
-  const backend = {
-    ...manual.backend,
-    capabilities: { ...manual.backend.capabilities, deletedBytesMax: 1, blindDeletes },
-  };
-  const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
-  for (let i = 0; i <= 5_000; i++) slow.store.put(putOf("a", "1"));
-  let isDone = false;
-  void slow.store
-    .compact(slow.store.currentRevision)
-    .done.then(() => slow.close())
-    .then(() => {
-      isDone = true;
-    });
-  let commitsMax = 0;
-  while (!isDone) {
-    await turns(50);
-    commitsMax = Math.max(commitsMax, slow.buffered.unsettled().length - 1);
-    if (manual.underWay > 0) await manual.settle();
-  }
-  expect(slow.store.counters.compactedRecords).toBe(5_000);
-  expect(commitsMax > 2).toBe(blindDeletes);
-});
-
-test("deletions have a part in each commit, however many writes keep waiting", async () => {
-  const manual = await ManualBackend.open();
-  const { store, buffered, close } = await openStore({ buffer: { backend: manual.backend } });
-  for (let i = 0; i < 3; i++) {
-    store.put(putOf("a", "1".repeat(limits.commitBytesMax)));
-    await turns();
-  }
-  const room = vi.fn();
-  void buffered.roomForDeletions().then(room);
-  await turns();
-  expect(room).not.toHaveBeenCalled();
-  await manual.settle();
-  await turns();
-  expect([room.mock.calls.length, buffered.unsettled().length - 1]).toEqual([1, 2]);
-  const closed = close();
-  for (; manual.underWay > 0; await turns()) await manual.settle();
-  await closed;
-});

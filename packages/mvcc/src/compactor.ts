@@ -30,6 +30,8 @@ export interface CompactorOptions {
 
 interface Job {
   revision: number;
+  /** The store's own revision when this one was asked for. */
+  askedAt: number;
   readonly previousRevision: number;
   /** Whether the compaction before this one had finished: only then is the hash comparable. */
   isPreviousDone: boolean;
@@ -86,6 +88,7 @@ export class Compactor {
     void this.#options.checkpoints?.noteCompactions();
     return this.#enqueue({
       revision,
+      askedAt: this.#state.currentRevision,
       previousRevision,
       isPreviousDone: scheduled === finished,
     });
@@ -110,6 +113,7 @@ export class Compactor {
   #enqueue(job: Job): Compaction {
     if (this.#waiting !== undefined) {
       this.#waiting.job.revision = job.revision;
+      this.#waiting.job.askedAt = job.askedAt;
       this.#waiting.job.isPreviousDone = false;
       return this.#waiting;
     }
@@ -141,7 +145,7 @@ export class Compactor {
     await records.flush();
     await pins.released(job.revision);
     this.#checkRunning();
-    const pace = new CompactionPace(this.#state, job.revision);
+    const pace = new CompactionPace(this.#state, job.askedAt);
     const hash = await this.#hash(job, pace);
     const dead = await this.#compactIndex(job.revision, pace);
     await this.#deleteRecords(dead, pace);
@@ -217,7 +221,7 @@ export class Compactor {
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
         // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
-        if (!pace.isHurried) await records.roomForDeletions();
+        await records.roomForDeletions(pace.isHurried);
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);

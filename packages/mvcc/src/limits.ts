@@ -175,11 +175,16 @@ export const limits = {
    */
   compactionDeletionMs: 0.002,
   /**
-   * A compaction takes its time until as many revisions have come since its own as there are keys,
-   * or this many; after twice as many it pauses no more. So the history of a busy store stays at a
-   * few times its keys.
+   * A compaction takes its time until as many revisions have come since its request as there are
+   * keys, or this many; after twice as many it pauses no more. So the history of a busy store exceeds
+   * what is retained by a few times its keys at most.
    */
   compactionPatienceMin: 100_000,
+  /**
+   * What such a compaction may queue for the engine, since later writes wait behind it: this many full
+   * commits, or this multiple of the writes that wait, which it has to outrun.
+   */
+  hurriedDeletions: { commits: 4, perWrittenByte: 2 },
   /** A compaction treats the store as idle at up to this many operations per `compactionIdleMs`. */
   compactionIdleOperations: 20,
   compactionIdleMs: 10,

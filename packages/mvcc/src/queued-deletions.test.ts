@@ -1,0 +1,65 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { CompactionPace } from "./compaction-pace.js";
+import { limits } from "./limits.js";
+import { ManualBackend, turns } from "./testing/manual-backend.js";
+import { openStore } from "./testing/open-store.js";
+import { putOf } from "./testing/requests.js";
+
+const STEPS = 12;
+const DEAD = STEPS * limits.compactionStepRecords;
+const VALUE = "v".repeat(1_000);
+const STEP_BYTES = limits.compactionStepRecords * VALUE.length;
+
+afterEach(() => vi.restoreAllMocks());
+
+test.each([
+  { blindDeletes: false, isHurried: false, queued: 2 },
+  { blindDeletes: false, isHurried: true, queued: limits.hurriedDeletions.commits },
+  { blindDeletes: true, isHurried: false, queued: STEPS },
+])("commits of deletions queue up: %j", async ({ blindDeletes, isHurried, queued }) => {
+  vi.spyOn(CompactionPace.prototype, "isHurried", "get").mockReturnValue(isHurried);
+  const manual = await ManualBackend.open();
+  const backend = {
+    ...manual.backend,
+    capabilities: { ...manual.backend.capabilities, deletedBytesMax: STEP_BYTES, blindDeletes },
+  };
+  const slow = await openStore({ buffer: { backend }, store: { compactionBatchLimit: 1e6 } });
+  for (let i = 0; i <= DEAD; i++) slow.store.put(putOf("a", VALUE));
+  const flushed = slow.buffered.flush();
+  for (await turns(); manual.underWay > 0; await turns()) await manual.settle();
+  await flushed;
+  let isDone = false;
+  void slow.store
+    .compact(slow.store.currentRevision)
+    .done.then(() => slow.close())
+    .then(() => {
+      isDone = true;
+    });
+  let commitsMax = 0;
+  while (!isDone) {
+    await turns(50);
+    commitsMax = Math.max(commitsMax, slow.buffered.unsettled().length - 1);
+    if (manual.underWay > 0) await manual.settle();
+  }
+  expect(slow.store.counters.compactedRecords).toBe(DEAD);
+  expect(commitsMax).toBe(queued);
+});
+
+test("deletions have a part in each commit, however many writes keep waiting", async () => {
+  const manual = await ManualBackend.open();
+  const { store, buffered, close } = await openStore({ buffer: { backend: manual.backend } });
+  for (let i = 0; i < 3; i++) {
+    store.put(putOf("a", "1".repeat(limits.commitBytesMax)));
+    await turns();
+  }
+  const room = vi.fn();
+  void buffered.roomForDeletions().then(room);
+  await turns();
+  expect(room).not.toHaveBeenCalled();
+  await manual.settle();
+  await turns();
+  expect([room.mock.calls.length, buffered.unsettled().length - 1]).toEqual([1, 2]);
+  const closed = close();
+  for (; manual.underWay > 0; await turns()) await manual.settle();
+  await closed;
+});
