@@ -39,7 +39,8 @@ async function workBeside({ turnMs, requestsOfMs, revisions = 0 }: Load) {
     nowMs += STEP_MS;
     return ++steps === STEPS;
   };
-  await new CompactionPace(state as StoreState, 0).repeat(step, (ms) => slices.push(ms));
+  const job = { revision: 0, askedAt: 0 };
+  await new CompactionPace(state as StoreState, job).repeat(step, (ms) => slices.push(ms));
   return { longestMs: Math.max(...slices), share: (STEPS * STEP_MS) / nowMs };
 }
 

@@ -2,6 +2,12 @@ import { limits } from "./limits.js";
 import type { StoreState } from "./store-state.js";
 import { pause, turn } from "./turn.js";
 
+interface Asked {
+  readonly revision: number;
+  /** The store's own revision at the request. */
+  readonly askedAt: number;
+}
+
 /**
  * How the compaction of one revision shares the event loop with requests.
  *
@@ -10,23 +16,22 @@ import { pause, turn } from "./turn.js";
  * the length of the pause itself. Requests have had that extra time, so the next slice is longer
  * and its pause shorter.
  *
- * The compaction speeds up as many revisions follow its request, and eventually stops pausing.
+ * The compaction speeds up as the store moves far past its revision, and eventually stops pausing.
  * Otherwise a busy store would grow without bound, since each compaction has to deal with what was
  * written during the previous one.
  */
 export class CompactionPace {
   readonly #state: StoreState;
-  readonly #askedAt: number;
+  readonly #job: Asked;
   #isBusy = false;
   #operationsSeen: number;
   #seenMs: number;
   /** How far the last pause, or the last few, overran the intended length. */
   #lateMs = 0;
 
-  /** @param askedAt the store's revision then; the compaction's own may be an hour older */
-  constructor(state: StoreState, askedAt: number) {
+  constructor(state: StoreState, job: Asked) {
     this.#state = state;
-    this.#askedAt = askedAt;
+    this.#job = job;
     this.#operationsSeen = this.#operations();
     this.#seenMs = state.clock.nowMs();
   }
@@ -105,6 +110,8 @@ export class CompactionPace {
   #calm(): number {
     const { currentRevision, index } = this.#state;
     const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
-    return Math.min(1, 2 - (currentRevision - this.#askedAt) / patience);
+    // A revision may be an hour old when it is asked for; that is no delay of the compaction.
+    const from = Math.max(this.#job.revision, this.#job.askedAt - patience);
+    return Math.min(1, 2 - (currentRevision - from) / patience);
   }
 }

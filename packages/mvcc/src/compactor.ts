@@ -145,7 +145,7 @@ export class Compactor {
     await records.flush();
     await pins.released(job.revision);
     this.#checkRunning();
-    const pace = new CompactionPace(this.#state, job.askedAt);
+    const pace = new CompactionPace(this.#state, job);
     const hash = await this.#hash(job, pace);
     const dead = await this.#compactIndex(job.revision, pace);
     await this.#deleteRecords(dead, pace);

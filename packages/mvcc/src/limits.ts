@@ -175,9 +175,9 @@ export const limits = {
    */
   compactionDeletionMs: 0.002,
   /**
-   * A compaction takes its time until as many revisions have come since its request as there are
-   * keys, or this many; after twice as many it pauses no more. So the history of a busy store exceeds
-   * what is retained by a few times its keys at most.
+   * A compaction takes its time until as many revisions have come since its own as there are keys,
+   * or this many, and at least until its request; after as many again it pauses no more. So the history
+   * of a busy store exceeds what is retained by a multiple of its keys at most.
    */
   compactionPatienceMin: 100_000,
   /**
