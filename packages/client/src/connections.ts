@@ -1,12 +1,12 @@
-import { connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
+import { type ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import type { Call } from "./call.js";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions } from "./client-options.js";
 import { credentials } from "./credentials.js";
-import { isDialing, stateOf } from "./dialing.js";
-import { type Endpoint, parseEndpoint } from "./endpoint.js";
+import { isDialing, stateOf, watchLosses } from "./dialing.js";
+import { type Endpoint, mayMove, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
 import { probe } from "./probe.js";
 
@@ -18,6 +18,8 @@ export type Use = "call" | "stream";
 interface Connection {
   readonly endpoint: Endpoint;
   channel: GrpcClient | undefined;
+  /** The same for all its channels: only then grpc-js remembers that a server wants fewer pings. */
+  credentials?: ChannelCredentials;
   /** It has once been slow to connect, so nobody waits for its next connection either. */
   wasSlow: boolean;
   /** Since it left a request unanswered; undefined once it has answered again. */
@@ -40,6 +42,8 @@ export class Connections {
   readonly #options: ClientOptions;
   readonly #clock: Clock;
   readonly #connections: Connection[];
+  /** Of replaced channels, too. */
+  readonly #ownerOf = new WeakMap<GrpcClient, Connection>();
   #next = 0;
   #isClosed = false;
 
@@ -84,14 +88,14 @@ export class Connections {
   pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): GrpcClient {
     if (this.#isClosed) throw closedError();
     const connection = endpoint === undefined ? this.#inTurn(use, isBusy) : this.#named(endpoint);
-    connection.channel ??= this.#open(connection.endpoint);
+    if (connection.channel === undefined) this.#renew(connection);
     this.#boundDial(connection);
-    return connection.channel;
+    return connection.channel!;
   }
 
   /** The next turn is that of the endpoint behind this channel's. */
   goOnBehind(channel: GrpcClient): void {
-    const at = this.#connections.findIndex((one) => one.channel === channel);
+    const at = this.#connections.indexOf(this.#ownerOf.get(channel)!);
     this.#next = (at + 1) % this.#connections.length;
   }
 
@@ -144,8 +148,35 @@ export class Connections {
       if (state === READY) connection.dialMs = limits.connectTimeoutMs;
       if (state === READY || state === IDLE) return;
       connection.dialMs = Math.min(2 * connection.dialMs, limits.connectTimeoutMsMax);
-      closeChannel(connection.channel!);
-      connection.channel = this.#open(connection.endpoint, { isApart: true });
+      this.#renew(connection, { isApart: true });
+    });
+  }
+
+  /** Gives it a new channel, which dials at its first use. */
+  #renew(connection: Connection, { isApart = false } = {}): void {
+    clearDialTimer(connection);
+    if (connection.channel !== undefined) closeChannel(connection.channel);
+    const channel = this.#open(connection, isApart);
+    connection.channel = channel;
+    this.#ownerOf.set(channel, connection);
+    if (mayMove(connection.endpoint)) this.#followName(connection, channel);
+  }
+
+  /**
+   * grpc-js goes on dialing the addresses that it has once looked up, although they may be silent by
+   * now, or belong to another cluster. Only a new channel looks the name up before it dials.
+   */
+  #followName(connection: Connection, channel: GrpcClient): void {
+    let timer: Timer | undefined;
+    const renew = (): void => {
+      timer?.clear();
+      timer = undefined;
+      const isCurrent = !this.#isClosed && connection.channel === channel;
+      if (isCurrent && stateOf(channel) !== READY) this.#renew(connection);
+    };
+    watchLosses(channel, (kind) => {
+      if (kind === "ended") renew();
+      else timer ??= this.#clock.every(limits.redialWaitMsMax, renew);
     });
   }
 
@@ -206,10 +237,12 @@ export class Connections {
     throw new ClientError("OPTIONS", `${endpoint} is not an endpoint of this client`);
   }
 
-  #open(endpoint: Endpoint, { isApart = false } = {}): GrpcClient {
+  #open(connection: Connection, isApart: boolean): GrpcClient {
     const options = this.#options;
+    const { endpoint } = connection;
+    connection.credentials ??= credentials(endpoint, options.tls);
     const serverName = options.tls?.serverName ?? endpoint.serverName;
-    return new GrpcClient(endpoint.target, credentials(endpoint, options.tls), {
+    return new GrpcClient(endpoint.target, connection.credentials, {
       "grpc.keepalive_time_ms": Math.max(options.keepaliveTimeMs ?? 0, limits.keepaliveTimeMs),
       // grpc-js bounds the time above by itself, but not this one.
       "grpc.keepalive_timeout_ms": Math.min(

@@ -37,3 +37,17 @@ export async function whileDialing(channel: GrpcClient, waitMs: number): Promise
     });
   }
 }
+
+/**
+ * Tells each time that the channel's connection has ended or its addresses have all failed, before any
+ * call can make it dial again. It keeps no process alive.
+ */
+export function watchLosses(channel: GrpcClient, onLoss: (kind: "ended" | "failed") => void): void {
+  if (isShutDown(channel)) return;
+  channel.getChannel().watchConnectivityState(stateOf(channel), Number.POSITIVE_INFINITY, () => {
+    const state = stateOf(channel);
+    watchLosses(channel, onLoss);
+    if (state === IDLE) onLoss("ended");
+    else if (state === TRANSIENT_FAILURE) onLoss("failed");
+  });
+}

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { basename } from "node:path";
 
 /** An endpoint as etcd writes it, taken apart. */
@@ -31,6 +32,12 @@ export function parseEndpoint(text: string): Endpoint {
     return { text, target: withHost(url[2]!), tls, serverName: undefined };
   }
   return { text, target: withHost(text), tls: "if-configured", serverName: undefined };
+}
+
+/** Whether its host is a name that may stand for other addresses later. */
+export function mayMove({ target }: Endpoint): boolean {
+  const host = target.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  return !target.startsWith("unix:") && isIP(host) === 0 && host !== "localhost";
 }
 
 /** For Go ":2379" is a port of this machine. */

@@ -53,8 +53,11 @@ const SERVICES = [
   etcdserverpb.AuthDefinition,
 ];
 
-/** Starts a server on a free port of this machine. */
-export async function startFakeServer(handlers: FakeHandlers): Promise<FakeServer> {
+/** Starts a server on this machine, by default on a free port. */
+export async function startFakeServer(
+  handlers: FakeHandlers,
+  at = "127.0.0.1:0",
+): Promise<FakeServer> {
   const server = new Server();
   for (const { fullName, methods } of SERVICES) {
     const definition: Record<string, ServiceDefinition[string]> = {};
@@ -78,12 +81,12 @@ export async function startFakeServer(handlers: FakeHandlers): Promise<FakeServe
   }
   const port = await new Promise<number>((resolve, reject) => {
     const credentials = ServerCredentials.createInsecure();
-    server.bindAsync("127.0.0.1:0", credentials, (error, bound) => {
+    server.bindAsync(at, credentials, (error, bound) => {
       if (error) reject(error);
       else resolve(bound);
     });
   });
-  return { endpoint: `127.0.0.1:${port}`, stop: () => server.forceShutdown() };
+  return { endpoint: at.replace(/\d+$/, String(port)), stop: () => server.forceShutdown() };
 }
 
 interface AnyCodec {

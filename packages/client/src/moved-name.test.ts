@@ -1,0 +1,47 @@
+import { promises as dns } from "node:dns";
+import { etcdserverpb } from "@kvorum/api";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { Client } from "./client.js";
+import { headerAt, startFakeServer } from "./test-support.js";
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Answers puts with `revision`, which tells the servers apart. */
+async function serverAt(at: string, revision: number) {
+  const response = etcdserverpb.PutResponse.create({ header: headerAt(revision) });
+  const server = await startFakeServer({ put: (_call, done) => done(null, response) }, at);
+  onTestFinished(server.stop);
+  return server;
+}
+
+test.for(["at once", "after a time without an address"])(
+  "a name that moves %s is followed, although its old address answers",
+  async (when, { skip }) => {
+    skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
+    let address: string | undefined = "127.0.0.1";
+    const lookup = vi.spyOn(dns, "lookup").mockImplementation((async () => {
+      if (address === undefined) throw new Error("ENOTFOUND");
+      return [{ address, family: 4 }];
+    }) as never);
+    const first = await serverAt("127.0.0.1:0", 1);
+    const port = first.endpoint.split(":")[1];
+    const client = new Client({ endpoints: [`member.test:${port}`], dialTimeoutMs: 20_000 });
+    onTestFinished(() => client.close());
+    const put = async () => (await client.kv.put("a", "b")).header.revision;
+    expect(await put()).toBe(1);
+    first.stop();
+    let answer: Promise<number> | undefined;
+    if (when !== "at once") {
+      await client.kv.put("a", "b", { timeoutMs: 300 }).catch(() => {});
+      address = undefined;
+      answer = put();
+      lookup.mockClear();
+      await expect.poll(() => lookup.mock.calls.length, { timeout: 10_000 }).toBeGreaterThan(0);
+    }
+    await serverAt(first.endpoint, 2);
+    await serverAt(`127.0.0.2:${port}`, 3);
+    address = "127.0.0.2";
+    // The first may still meet the end of the old connection.
+    expect(await (answer ?? put().catch(put))).toBe(3);
+  },
+);
