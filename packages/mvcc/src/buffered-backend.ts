@@ -241,7 +241,7 @@ export class BufferedBackend implements RecordStore {
     });
   }
 
-  roomForDeletions(isHurried = false): Promise<void> {
+  roomForDeletions({ isHurried = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
     const { blindDeletes = false } = this.#backend.capabilities;
     const hasRoom = isHurried ? this.#takesHurriedDeletions : this.#sealed.length < 2;

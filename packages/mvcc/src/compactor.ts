@@ -221,7 +221,7 @@ export class Compactor {
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
         // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
-        await records.roomForDeletions(pace.isHurried);
+        await records.roomForDeletions(pace);
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + limits.compactionStepRecords);

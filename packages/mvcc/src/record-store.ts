@@ -37,10 +37,10 @@ export interface RecordStore extends BufferedStore {
    * Resolves when the commit under way has settled; at once if no other waits for its turn, or if the
    * engine deletes without reading. Not when all have: where writes keep many waiting, a compaction
    * would get nowhere.
-   * @param isHurried then it waits only beyond `limits.hurriedDeletions`
+   * @param pace a hurried compaction waits only beyond `limits.hurriedDeletions`
    * @throws MvccError "CLOSED" when the engine has failed
    */
-  roomForDeletions(isHurried?: boolean): Promise<void>;
+  roomForDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
   /**
    * Begins no further commit, since what is buffered may be half of a change, and tells the owner. Only
    * the first call counts.
