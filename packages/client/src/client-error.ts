@@ -53,11 +53,13 @@ export class ClientError extends Error {
 const UNSENT =
   /^(No connection established|Name resolution failed|Channel has been shut down|Stream refused by server|Write error: .* NGHTTP2_REFUSED_STREAM$)/;
 
+/** What grpc-js makes of ENHANCE_YOUR_CALM, which answers pings below --grpc-keepalive-min-time. */
+export const TOO_MANY_PINGS = "Bandwidth exhausted or memory limit exceeded";
+
 /** What grpc-js makes of codes of HTTP/2 that say nothing against another try, and what they mean. */
 const BROKEN: ReadonlyMap<string, string> = new Map([
-  // ENHANCE_YOUR_CALM, for pings below --grpc-keepalive-min-time. grpc-js then pings half as often.
   [
-    "RESOURCE_EXHAUSTED Bandwidth exhausted or memory limit exceeded",
+    `RESOURCE_EXHAUSTED ${TOO_MANY_PINGS}`,
     "the server has closed the connection, perhaps for too many pings",
   ],
   // CANCEL, as from HAProxy when its server is gone. The client's own has another text.

@@ -1,13 +1,13 @@
-import { type ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
+import { connectivityState, type Client as GrpcClient } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
-import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
+import { nodeClock } from "@kvorum/base/node";
 import type { Call } from "./call.js";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions } from "./client-options.js";
-import { credentials } from "./credentials.js";
 import { isDialing, stateOf, watchLosses } from "./dialing.js";
 import { type Endpoint, mayMove, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
+import { closeChannel, openChannel } from "./open-channel.js";
 import { probe } from "./probe.js";
 
 const { IDLE, READY } = connectivityState;
@@ -18,8 +18,8 @@ export type Use = "call" | "stream";
 interface Connection {
   readonly endpoint: Endpoint;
   channel: GrpcClient | undefined;
-  /** The same for all its channels: only then grpc-js remembers that a server wants fewer pings. */
-  credentials?: ChannelCredentials;
+  /** For its next channel. */
+  keepaliveMs: number;
   /** It has once been slow to connect, so nobody waits for its next connection either. */
   wasSlow: boolean;
   /** Since it left a request unanswered; undefined once it has answered again. */
@@ -42,8 +42,8 @@ export class Connections {
   readonly #options: ClientOptions;
   readonly #clock: Clock;
   readonly #connections: Connection[];
-  /** Of replaced channels, too. */
-  readonly #ownerOf = new WeakMap<GrpcClient, Connection>();
+  /** For whom each channel was opened, and how; replaced ones, too. */
+  readonly #opened = new WeakMap<GrpcClient, { connection: Connection; keepaliveMs: number }>();
   #next = 0;
   #isClosed = false;
 
@@ -58,6 +58,7 @@ export class Connections {
       return {
         endpoint: parseEndpoint(text),
         channel: undefined,
+        keepaliveMs: Math.max(options.keepaliveTimeMs ?? 0, limits.keepaliveTimeMs),
         wasSlow: false,
         silence: undefined,
         dialTimer: undefined,
@@ -95,7 +96,7 @@ export class Connections {
 
   /** The next turn is that of the endpoint behind this channel's. */
   goOnBehind(channel: GrpcClient): void {
-    const at = this.#connections.indexOf(this.#ownerOf.get(channel)!);
+    const at = this.#connections.indexOf(this.#opened.get(channel)!.connection);
     this.#next = (at + 1) % this.#connections.length;
   }
 
@@ -117,6 +118,14 @@ export class Connections {
     if (connection === undefined) return;
     connection.silence = undefined;
     clearDialTimer(connection);
+  }
+
+  /** Its server wants fewer pings. grpc-js halves their rate, but only for as long as a channel lasts. */
+  hasPingedTooOften(channel: GrpcClient): void {
+    const { connection, keepaliveMs } = this.#opened.get(channel)!;
+    if (this.#isClosed || connection.keepaliveMs > keepaliveMs) return;
+    connection.keepaliveMs *= 2;
+    if (mayMove(connection.endpoint)) this.#renew(connection);
   }
 
   /** An endpoint is unavailable, so those that were only silent may be the better ones. */
@@ -156,10 +165,11 @@ export class Connections {
   #renew(connection: Connection, { isApart = false } = {}): void {
     clearDialTimer(connection);
     if (connection.channel !== undefined) closeChannel(connection.channel);
-    const channel = this.#open(connection, isApart);
+    const { endpoint, keepaliveMs } = connection;
+    const channel = openChannel(endpoint, this.#options, { keepaliveMs, isApart });
     connection.channel = channel;
-    this.#ownerOf.set(channel, connection);
-    if (mayMove(connection.endpoint)) this.#followName(connection, channel);
+    this.#opened.set(channel, { connection, keepaliveMs });
+    if (mayMove(endpoint)) this.#followName(connection, channel);
   }
 
   /**
@@ -167,16 +177,20 @@ export class Connections {
    * now, or belong to another cluster. Only a new channel looks the name up before it dials.
    */
   #followName(connection: Connection, channel: GrpcClient): void {
+    const isCurrent = () => !this.#isClosed && connection.channel === channel;
     let timer: Timer | undefined;
-    const renew = (): void => {
+    const afterFailure = (): void => {
       timer?.clear();
       timer = undefined;
-      const isCurrent = !this.#isClosed && connection.channel === channel;
-      if (isCurrent && stateOf(channel) !== READY) this.#renew(connection);
+      if (!isCurrent() || stateOf(channel) === READY) return;
+      // No call shall wait for the lookup while another endpoint serves.
+      connection.wasSlow = true;
+      // A shared attempt that has failed before would not tell its error.
+      this.#renew(connection, { isApart: true });
     };
     watchLosses(channel, (kind) => {
-      if (kind === "ended") renew();
-      else timer ??= this.#clock.every(limits.redialWaitMsMax, renew);
+      if (kind === "failed") timer ??= this.#clock.every(limits.redialWaitMsMax, afterFailure);
+      else if (isCurrent()) this.#renew(connection);
     });
   }
 
@@ -236,47 +250,9 @@ export class Connections {
     if (known) return known;
     throw new ClientError("OPTIONS", `${endpoint} is not an endpoint of this client`);
   }
-
-  #open(connection: Connection, isApart: boolean): GrpcClient {
-    const options = this.#options;
-    const { endpoint } = connection;
-    connection.credentials ??= credentials(endpoint, options.tls);
-    const serverName = options.tls?.serverName ?? endpoint.serverName;
-    return new GrpcClient(endpoint.target, connection.credentials, {
-      "grpc.keepalive_time_ms": Math.max(options.keepaliveTimeMs ?? 0, limits.keepaliveTimeMs),
-      // grpc-js bounds the time above by itself, but not this one.
-      "grpc.keepalive_timeout_ms": Math.min(
-        options.keepaliveTimeoutMs ?? limits.keepaliveTimeoutMs,
-        TIMER_MS_MAX,
-      ),
-      "grpc.keepalive_permit_without_calls": 0,
-      "grpc.max_send_message_length": options.sendBytesMax ?? limits.sendBytesMax,
-      "grpc.max_receive_message_length": options.receiveBytesMax ?? -1,
-      "grpc-node.flow_control_window": limits.receiveWindowBytes,
-      "grpc.per_rpc_retry_buffer_size": limits.callBufferBytes,
-      "grpc.initial_reconnect_backoff_ms": limits.reopenWaitMs,
-      "grpc.max_reconnect_backoff_ms": limits.redialWaitMsMax,
-      "grpc.use_local_subchannel_pool": isApart ? 1 : 0,
-      // The client fails over by itself; a proxy of the environment is not for a store's port.
-      "grpc.enable_http_proxy": 0,
-      "grpc.service_config_disable_resolution": 1,
-      ...(serverName === undefined || endpoint.tls === "never"
-        ? {}
-        : { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": serverName }),
-    });
-  }
 }
 
 function clearDialTimer(connection: Connection): void {
   connection.dialTimer?.clear();
   connection.dialTimer = undefined;
-}
-
-/**
- * grpc-js resolves an IP address in the turn after a channel's first call, whatever the client's
- * clock. A channel that was closed in between comes back to life, and dials for ever.
- */
-function closeChannel(channel: GrpcClient): void {
-  if (stateOf(channel) === READY) channel.close();
-  else nodeClock.soon(() => channel.close());
 }

@@ -1,7 +1,7 @@
 import { connectivityState, type Client as GrpcClient } from "@grpc/grpc-js";
 import { nodeClock } from "@kvorum/base/node";
 
-const { IDLE, CONNECTING, SHUTDOWN, TRANSIENT_FAILURE } = connectivityState;
+const { IDLE, CONNECTING, READY, SHUTDOWN, TRANSIENT_FAILURE } = connectivityState;
 
 export function stateOf(channel: GrpcClient): connectivityState {
   return channel.getChannel().getConnectivityState(false);
@@ -44,10 +44,12 @@ export async function whileDialing(channel: GrpcClient, waitMs: number): Promise
  */
 export function watchLosses(channel: GrpcClient, onLoss: (kind: "ended" | "failed") => void): void {
   if (isShutDown(channel)) return;
-  channel.getChannel().watchConnectivityState(stateOf(channel), Number.POSITIVE_INFINITY, () => {
+  const before = stateOf(channel);
+  channel.getChannel().watchConnectivityState(before, Number.POSITIVE_INFINITY, () => {
     const state = stateOf(channel);
     watchLosses(channel, onLoss);
-    if (state === IDLE) onLoss("ended");
+    // A channel also falls back to IDLE while a slow lookup is under way.
+    if (before === READY && state === IDLE) onLoss("ended");
     else if (state === TRANSIENT_FAILURE) onLoss("failed");
   });
 }

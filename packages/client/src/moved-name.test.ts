@@ -1,8 +1,14 @@
 import { promises as dns } from "node:dns";
+import { setTimeout } from "node:timers/promises";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "./client.js";
+import { Connections } from "./connections.js";
+import { limits } from "./limits.js";
 import { headerAt, startFakeServer } from "./test-support.js";
+
+/** Longer than the first pause between two dials, after which grpc-js calls the channel idle. */
+const SLOW_LOOKUP_MS = 3 * limits.reopenWaitMs;
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -20,6 +26,7 @@ test.for(["at once", "after a time without an address"])(
     skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
     let address: string | undefined = "127.0.0.1";
     const lookup = vi.spyOn(dns, "lookup").mockImplementation((async () => {
+      await setTimeout(SLOW_LOOKUP_MS);
       if (address === undefined) throw new Error("ENOTFOUND");
       return [{ address, family: 4 }];
     }) as never);
@@ -35,8 +42,8 @@ test.for(["at once", "after a time without an address"])(
       await client.kv.put("a", "b", { timeoutMs: 300 }).catch(() => {});
       address = undefined;
       answer = put();
-      lookup.mockClear();
-      await expect.poll(() => lookup.mock.calls.length, { timeout: 10_000 }).toBeGreaterThan(0);
+      const hasFailed = () => lookup.mock.settledResults.some(({ type }) => type === "rejected");
+      await expect.poll(hasFailed, { timeout: 10_000 }).toBe(true);
     }
     await serverAt(first.endpoint, 2);
     await serverAt(`127.0.0.2:${port}`, 3);
@@ -45,3 +52,14 @@ test.for(["at once", "after a time without an address"])(
     expect(await (answer ?? put().catch(put))).toBe(3);
   },
 );
+
+test("a name's later channels ping half as often once a server has complained", () => {
+  const connections = new Connections({ endpoints: ["member.test:1"] });
+  onTestFinished(() => connections.close());
+  const first = connections.pick(undefined);
+  // Each call of the connection says so.
+  for (let i = 0; i < 3; i++) connections.hasPingedTooOften(first);
+  expect(connections.pick(undefined).getChannel()).toMatchObject({
+    internalChannel: { keepaliveTime: 2 * limits.keepaliveTimeMs },
+  });
+});

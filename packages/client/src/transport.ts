@@ -17,6 +17,7 @@ import {
   canceledError,
   closedError,
   deadlineError,
+  TOO_MANY_PINGS,
 } from "./client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "./client-options.js";
 import { Connections, type Use } from "./connections.js";
@@ -43,6 +44,9 @@ export interface RelayedOptions extends EndpointCallOptions {
 
 const OWN_METADATA = { "client-api-version": "3.7" } as const;
 const WITH_LEADER = { ...OWN_METADATA, hasleader: "true" } as const;
+
+type CallEnd = Pick<ServiceError, "code" | "details">;
+const ANSWERED: CallEnd = { code: status.OK, details: "" };
 
 /**
  * Sends requests to the endpoints in turn, with deadline, token and failover. Everything above it
@@ -197,7 +201,7 @@ export class Transport {
       grpcOptions(call),
     );
     deferCancel(stream);
-    stream.once("status", ({ code }) => this.#note(channel, code, call));
+    stream.once("status", (end) => this.#note(channel, end, call));
     // A reader that leaves early destroys the stream, which alone would not end the call.
     stream.once("close", () => stream.on("error", () => undefined).cancel());
     this.#watchOver(stream, call.signal);
@@ -228,7 +232,7 @@ export class Transport {
     const stream = channel.makeBidiStreamRequest(path, serialize, deserialize, metadata);
     deferCancel(stream);
     this.#channelOf.set(stream, channel);
-    stream.once("status", ({ code }) => this.#note(channel, code));
+    stream.once("status", (end) => this.#note(channel, end));
     return stream;
   }
 
@@ -322,7 +326,7 @@ export class Transport {
         metadata,
         grpcOptions(call),
         (error: ServiceError | null, response?: Response) => {
-          this.#note(channel, error?.code ?? status.OK, call);
+          this.#note(channel, error ?? ANSWERED, call);
           if (error) reject(error);
           else resolve(response!);
         },
@@ -332,12 +336,13 @@ export class Transport {
   }
 
   /** What the end of a call says about its endpoint, and about the cluster. */
-  #note(channel: GrpcClient, code: status, call?: Call): void {
+  #note(channel: GrpcClient, { code, details }: CallEnd, call?: Call): void {
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
     if (isTelling && isAnswer(code)) this.#retries.open();
     if (code === status.OK) this.#connections.hasAnswered(channel);
     else if (hasTimedOut(code, call?.signal)) this.#connections.wasSilent(channel);
     else if (code === status.UNAVAILABLE) this.#connections.forgetSilences();
+    else if (details === TOO_MANY_PINGS) this.#connections.hasPingedTooOften(channel);
   }
 
   /** Ends a call when the transport is closed or `signal` fires, unless it has ended before. */
