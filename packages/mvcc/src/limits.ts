@@ -86,8 +86,10 @@ export const limits = {
   unreadRecordBytes: 16,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
-  /** Pages whose count of remaining keys is cached: this many clients can list at the same time. */
-  listedRestsMax: 256,
+  /** Pages whose count of remaining keys is cached: half as many clients can list at a time. */
+  listedRestsMax: 512,
+  /** Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages. */
+  listedGapKeysMax: 80_000,
   /**
    * Records of one range behind which the others don't displace what the value cache holds. Source:
    * well below a page of Kubernetes' lists, which has 500.
@@ -180,6 +182,8 @@ export const limits = {
    * of a busy store exceeds what is retained by a multiple of its keys at most.
    */
   compactionPatienceMin: 100_000,
+  /** The same as a share of the revisions that it covers: an hour's history takes minutes. */
+  compactionPatienceShare: 1 / 8,
   /**
    * What such a compaction may queue for the engine, since later writes wait behind it: this many full
    * commits, or this multiple of the writes that wait, which it has to outrun.

@@ -1,29 +1,56 @@
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
+import type { TreeIndex } from "./tree-index.js";
+
+/** How many keys a range had from `start` on. */
+interface Rest {
+  readonly start: string;
+  readonly count: number;
+}
 
 /**
  * Caches how many keys remain after recently read pages. Each reply counts the keys of its whole
  * range, so listing 150,000 keys in pages of 500 would count 22 million. But the next page begins
- * where the last one ended, and at the same revision, whose keys never change.
+ * where the last one ended, and at the same revision, whose keys never change. A client with several
+ * endpoints reads the pages between from other members; then only their keys are counted.
  */
 export class ListedRests {
-  readonly #counts = new Map<string, number>();
+  readonly #index: Pick<TreeIndex, "count">;
+  /** By revision and range; the latest of each revision and end also by those alone. */
+  readonly #rests = new Map<string, Rest>();
+
+  constructor(index: Pick<TreeIndex, "count">) {
+    this.#index = index;
+  }
 
   /** How many keys the range had at revision `at`; undefined when nobody knows. */
   find(at: number, range: KeyRange): number | undefined {
-    return this.#counts.get(nameOf(at, range));
+    if (range.end !== undefined && range.start >= range.end) return undefined;
+    const known = this.#rests.get(nameOf(at, range)) ?? this.#rests.get(nameOfEnd(at, range));
+    if (known === undefined || known.start === range.start) return known?.count;
+    const isBehind = known.start < range.start;
+    const [start, end] = isBehind ? [known.start, range.start] : [range.start, known.start];
+    const { count, next } = this.#index.count({ start, end }, at, limits.listedGapKeysMax);
+    if (next !== undefined) return undefined;
+    return isBehind ? known.count - count : known.count + count;
   }
 
   /** @param at a revision to which nothing can be added any more */
   note(at: number, range: KeyRange, count: number): void {
     const name = nameOf(at, range);
     if (name.length > NAME_LENGTH_MAX) return;
+    const rest = { start: range.start, count };
+    this.#set(name, rest);
+    this.#set(nameOfEnd(at, range), rest);
+  }
+
+  #set(name: string, rest: Rest): void {
     // The one noted last is the last to go.
-    this.#counts.delete(name);
-    this.#counts.set(name, count);
-    if (this.#counts.size <= limits.listedRestsMax) return;
-    const [oldest] = this.#counts.keys();
-    this.#counts.delete(oldest!);
+    this.#rests.delete(name);
+    this.#rests.set(name, rest);
+    if (this.#rests.size <= limits.listedRestsMax) return;
+    const [oldest] = this.#rests.keys();
+    this.#rests.delete(oldest!);
   }
 }
 
@@ -32,4 +59,8 @@ const NAME_LENGTH_MAX = 4_096;
 
 function nameOf(at: number, { start, end = "" }: KeyRange): string {
   return `${at} ${start.length} ${start}${end}`;
+}
+
+function nameOfEnd(at: number, { end = "" }: KeyRange): string {
+  return `${at} to ${end}`;
 }

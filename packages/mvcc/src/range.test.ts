@@ -207,6 +207,22 @@ describe("a listing in pages", () => {
     listed.close();
   });
 
+  test("whose other pages were read elsewhere counts only their keys", async () => {
+    const listed = await fill();
+    const { store } = listed;
+    const revision = store.currentRevision;
+    store.deleteRange(deleteOf({ key: "p115" }));
+    store.put(putOf("p1155", "new"));
+    const counts = vi.spyOn(TreeIndex.prototype, "count");
+    for (const from of [0, 21, 14, 35]) {
+      const request = rangeOf({ key: `p${100 + from}`, rangeEnd: "q" }, { limit: LIMIT, revision });
+      expect(await store.range(request)).toMatchObject({ count: KEYS - from, more: true });
+    }
+    expect(counts.mock.calls.filter(([{ end }]) => end === "q")).toHaveLength(1);
+    counts.mockRestore();
+    listed.close();
+  });
+
   test("is not mistaken for another one", async () => {
     const listed = await fill();
     const { store } = listed;
@@ -218,6 +234,8 @@ describe("a listing in pages", () => {
     const { revision } = (await store.range(first)) as RawRangeResponse;
     expect(await count("q", revision)).toBe(39);
     expect(await count("p120", revision)).toBe(9);
+    const inverted = rangeOf({ key: "p130", rangeEnd: "p120" }, { countOnly: true, revision });
+    expect(await store.range(inverted)).toMatchObject({ count: 0 });
     expect(await count("q", revision - 1)).toBe(38);
     store.put(putOf("p999", "new"));
     expect(await count("q", 0)).toBe(40);

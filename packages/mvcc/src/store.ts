@@ -105,7 +105,7 @@ export class Store implements WatchSource {
       watchSink: options.watchSink,
       clock,
       pins: new Pins(clock),
-      rests: new ListedRests(),
+      rests: new ListedRests(restored.index),
       txnListsBytesMax: options.txnListsBytesMax ?? Number.POSITIVE_INFINITY,
       slab: new Slab(),
       counters: options.counters ?? noCounts(),
