@@ -14,10 +14,12 @@ interface Load {
   readonly requestsOfMs: number;
   /** Revisions that have come since the compaction's own. */
   readonly revisions?: number;
+  /** Revisions between the compaction before and this one. */
+  readonly covered?: number;
 }
 
 /** Work of 500 ms beside a load, on a clock that only the two of them move. */
-async function workBeside({ turnMs, requestsOfMs, revisions = 0 }: Load) {
+async function workBeside({ turnMs, requestsOfMs, revisions = 0, covered = 0 }: Load) {
   let nowMs = 0;
   const counters = { puts: 0, deletes: 0, ranges: 0, txns: 0 };
   const after = (delayMs: number, callback: () => void) => {
@@ -30,7 +32,7 @@ async function workBeside({ turnMs, requestsOfMs, revisions = 0 }: Load) {
   const state = {
     clock: clock as Clock,
     counters,
-    currentRevision: revisions,
+    currentRevision: covered + revisions,
     index: { liveKeys: 1 },
   };
   const slices: number[] = [];
@@ -39,7 +41,7 @@ async function workBeside({ turnMs, requestsOfMs, revisions = 0 }: Load) {
     nowMs += STEP_MS;
     return ++steps === STEPS;
   };
-  const job = { revision: 0, askedAt: 0 };
+  const job = { revision: covered, previousRevision: 0, askedAt: covered };
   await new CompactionPace(state as StoreState, job).repeat(step, (ms) => slices.push(ms));
   return { longestMs: Math.max(...slices), share: (STEPS * STEP_MS) / nowMs };
 }
@@ -63,4 +65,10 @@ test("far behind the writes it takes whole slices, and pauses no more", async ()
   const { longestMs, share } = await workBeside({ turnMs: 1, requestsOfMs: 100, revisions });
   expect(longestMs).toBe(limits.compactionSliceSteps * STEP_MS);
   expect(share).toBe(longestMs / (longestMs + 1));
+});
+
+test("the compaction of a long history has more time", async () => {
+  const load = { turnMs: 1, requestsOfMs: 10, revisions: 2 * limits.compactionPatienceMin };
+  expect((await workBeside(load)).share).toBeGreaterThan(0.5);
+  expect((await workBeside({ ...load, covered: 3_600_000 })).share).toBeLessThan(0.2);
 });

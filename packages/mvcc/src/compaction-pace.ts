@@ -4,6 +4,7 @@ import { pause, turn } from "./turn.js";
 
 interface Asked {
   readonly revision: number;
+  readonly previousRevision: number;
   /** The store's own revision at the request. */
   readonly askedAt: number;
 }
@@ -109,9 +110,11 @@ export class CompactionPace {
   /** 1 while the compaction has time; 0 or less when it has none. */
   #calm(): number {
     const { currentRevision, index } = this.#state;
-    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys);
+    const { revision, previousRevision, askedAt } = this.#job;
+    const ofSize = (revision - previousRevision) * limits.compactionPatienceShare;
+    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys, ofSize);
     // A revision may be an hour old when it is asked for; that is no delay of the compaction.
-    const from = Math.max(this.#job.revision, this.#job.askedAt - patience);
+    const from = Math.max(revision, askedAt - patience);
     return Math.min(1, 2 - (currentRevision - from) / patience);
   }
 }
