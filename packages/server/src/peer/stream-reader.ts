@@ -119,7 +119,8 @@ export class StreamReader {
       return;
     }
     attempt.isAnswered = true;
-    this.#options.status.answersSinceMs ??= this.#options.clock.nowMs();
+    attempt.lastByteMs = this.#options.clock.nowMs();
+    this.#options.status.answersSinceMs ??= attempt.lastByteMs;
     if (response.statusCode === 200) this.#read(attempt, response);
     else void this.#takeRefusal(attempt, response);
   }
