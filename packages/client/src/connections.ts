@@ -1,9 +1,14 @@
-import { connectivityState, type Client as GrpcClient } from "@grpc/grpc-js";
+import {
+  type ChannelCredentials,
+  connectivityState,
+  type Client as GrpcClient,
+} from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { Call } from "./call.js";
 import { ClientError, closedError } from "./client-error.js";
 import type { ClientOptions } from "./client-options.js";
+import { credentials } from "./credentials.js";
 import { isDialing, stateOf, watchLosses } from "./dialing.js";
 import { type Endpoint, mayMove, parseEndpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
@@ -18,7 +23,9 @@ export type Use = "call" | "stream";
 interface Connection {
   readonly endpoint: Endpoint;
   channel: GrpcClient | undefined;
-  /** For its next channel. */
+  /** Made once: with a system's bundle of authorities that takes a tenth of a second or more. */
+  credentials?: ChannelCredentials;
+  /** The ping interval of its next channel. */
   keepaliveMs: number;
   /** It has once been slow to connect, so nobody waits for its next connection either. */
   wasSlow: boolean;
@@ -166,7 +173,9 @@ export class Connections {
     clearDialTimer(connection);
     if (connection.channel !== undefined) closeChannel(connection.channel);
     const { endpoint, keepaliveMs } = connection;
-    const channel = openChannel(endpoint, this.#options, { keepaliveMs, isApart });
+    connection.credentials ??= credentials(endpoint, this.#options.tls);
+    const settings = { credentials: connection.credentials, keepaliveMs, isApart };
+    const channel = openChannel(endpoint, this.#options, settings);
     connection.channel = channel;
     this.#opened.set(channel, { connection, keepaliveMs });
     if (mayMove(endpoint)) this.#followName(connection, channel);

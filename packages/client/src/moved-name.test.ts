@@ -1,5 +1,6 @@
 import { promises as dns } from "node:dns";
 import { setTimeout } from "node:timers/promises";
+import { ChannelCredentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "./client.js";
@@ -62,4 +63,14 @@ test("a name's later channels ping half as often once a server has complained", 
   expect(connections.pick(undefined).getChannel()).toMatchObject({
     internalChannel: { keepaliveTime: 2 * limits.keepaliveTimeMs },
   });
+});
+
+test("a name's channels share their TLS context", () => {
+  const made = vi.spyOn(ChannelCredentials, "createSsl");
+  const connections = new Connections({ endpoints: ["https://member.test:1"] });
+  onTestFinished(() => connections.close());
+  const first = connections.pick(undefined);
+  connections.hasPingedTooOften(first);
+  expect(connections.pick(undefined)).not.toBe(first);
+  expect(made).toHaveBeenCalledTimes(1);
 });

@@ -1,26 +1,26 @@
-import { connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
+import { type ChannelCredentials, connectivityState, Client as GrpcClient } from "@grpc/grpc-js";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import type { ClientOptions } from "./client-options.js";
-import { credentials } from "./credentials.js";
 import { stateOf } from "./dialing.js";
 import type { Endpoint } from "./endpoint.js";
 import { limits } from "./limits.js";
 
 export interface ChannelSettings {
+  readonly credentials: ChannelCredentials;
   /** Between two pings. */
   readonly keepaliveMs: number;
   /** It shares no connection, and no attempt at one, with other channels of the process. */
   readonly isApart: boolean;
 }
 
-/** A channel that dials at its first use. @throws ClientError "OPTIONS" */
+/** A channel that dials at its first use. */
 export function openChannel(
   endpoint: Endpoint,
   options: ClientOptions,
-  { keepaliveMs, isApart }: ChannelSettings,
+  { credentials, keepaliveMs, isApart }: ChannelSettings,
 ): GrpcClient {
   const serverName = options.tls?.serverName ?? endpoint.serverName;
-  return new GrpcClient(endpoint.target, credentials(endpoint, options.tls), {
+  return new GrpcClient(endpoint.target, credentials, {
     "grpc.keepalive_time_ms": keepaliveMs,
     // grpc-js bounds the time above by itself, but not this one.
     "grpc.keepalive_timeout_ms": Math.min(
