@@ -30,8 +30,8 @@ interface Connection {
   /** It has once been slow to connect, so nobody waits for its next connection either. */
   wasSlow: boolean;
   /** Since it left a request unanswered; undefined once it has answered again. */
-  silence: { pauseMs: number; untilMs: number; isAlive?: boolean } | undefined;
-  /** The latest; closing its channel would not end it. */
+  silence: { pauseMs: number; untilMs: number; hasAnsweredProbe?: boolean } | undefined;
+  /** The latest probe, kept because closing the channel does not cancel it. */
   probe?: { cancel(): void };
   /** Runs from when it was wanted without a connection until it has answered. */
   dialTimer: Timer | undefined;
@@ -194,7 +194,7 @@ export class Connections {
       if (!isCurrent() || stateOf(channel) === READY) return;
       // No call shall wait for the lookup while another endpoint serves.
       connection.wasSlow = true;
-      // A shared attempt that has failed before would not tell its error.
+      // A dial shared with other channels would not report an earlier failure.
       this.#renew(connection, { isApart: true });
     };
     watchLosses(channel, (kind) => {
@@ -233,17 +233,18 @@ export class Connections {
   #takeTry(connection: Connection): boolean {
     const { channel, silence } = connection;
     const nowMs = this.#clock.nowMs();
-    if (silence === undefined || (!silence.isAlive && nowMs < silence.untilMs)) return false;
+    if (silence === undefined || (!silence.hasAnsweredProbe && nowMs < silence.untilMs))
+      return false;
     if (channel?.getChannel().getConnectivityState(true) !== READY) return false;
-    if (silence.isAlive) {
-      silence.isAlive = false;
+    if (silence.hasAnsweredProbe) {
+      silence.hasAnsweredProbe = false;
       silence.untilMs = nowMs + silence.pauseMs;
       return true;
     }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
     connection.probe = probe(channel, () => {
-      silence.isAlive = true;
+      silence.hasAnsweredProbe = true;
     });
     return false;
   }

@@ -58,7 +58,7 @@ export function hedged<Response>(
         const error = asClientError(cause);
         const isFinal = !mayPassElsewhere(error);
         if (isFinal && error.refusal !== undefined) noteOvertaken(one);
-        // Slow failures overlap, so that one attempt would always be open.
+        // Slow failures overlap, so waiting until no attempt is open might never end.
         const isLate = call.deadlineMs === undefined && clock.nowMs() >= call.dialDeadlineMs;
         const isSpent = ++failures >= connections.count && isLate && one === open[0];
         open.splice(open.indexOf(one), 1);

@@ -21,12 +21,12 @@ export const limits = {
   connectTimeoutMsMax: 320_000,
   /** How long an endpoint may take to connect before the next one is dialed beside it; RFC 8305. */
   nextDialMs: 250,
-  /** An endpoint that was silent is left out for this long; doubled with each try that fails. */
+  /** A silent endpoint is left out for this long; doubled with each probe. */
   silentPauseMs: 1_000,
   silentPauseMsMax: 30_000,
   /** How often a waiting lock or campaign reads the key that it also watches. */
   queueCheckMs: 15_000,
-  /** For the answer to a silent endpoint's health check; at most the pause behind it. */
+  /** Time-out of a probe; no longer than the pause that follows it. */
   probeTimeoutMs: 2_000,
   /** clientv3's defaultClientMaxSendSize */
   sendBytesMax: 2 * 1024 ** 2,

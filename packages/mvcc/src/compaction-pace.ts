@@ -37,7 +37,7 @@ export class CompactionPace {
     this.#seenMs = state.clock.nowMs();
   }
 
-  /** Whether the compaction is too far behind to give way. */
+  /** Whether the compaction is so far behind that it no longer pauses. */
   get isHurried(): boolean {
     return this.#calm() <= 0;
   }
@@ -113,7 +113,7 @@ export class CompactionPace {
     const { revision, previousRevision, askedAt } = this.#job;
     const ofSize = (revision - previousRevision) * limits.compactionPatienceShare;
     const patience = Math.max(limits.compactionPatienceMin, index.liveKeys, ofSize);
-    // A revision may be an hour old when it is asked for; that is no delay of the compaction.
+    // The revision may be an hour old when requested; that does not make the compaction late.
     const from = Math.max(revision, askedAt - patience);
     return Math.min(1, 2 - (currentRevision - from) / patience);
   }

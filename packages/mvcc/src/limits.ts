@@ -86,7 +86,7 @@ export const limits = {
   unreadRecordBytes: 16,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
-  /** Pages whose count of remaining keys is cached: half as many clients can list at a time. */
+  /** Cached counts of remaining keys. A page takes two, so half as many clients can list at once. */
   listedRestsMax: 512,
   /** Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages. */
   listedGapKeysMax: 80_000,
@@ -177,16 +177,16 @@ export const limits = {
    */
   compactionDeletionMs: 0.002,
   /**
-   * A compaction takes its time until as many revisions have come since its own as there are keys,
-   * or this many, and at least until its request; after as many again it pauses no more. So the history
-   * of a busy store exceeds what is retained by a multiple of its keys at most.
+   * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up once
+   * the store is that far past its revision, but not before it is requested. After as many revisions
+   * again it stops pausing, so the history of a busy store levels off.
    */
   compactionPatienceMin: 100_000,
-  /** The same as a share of the revisions that it covers: an hour's history takes minutes. */
+  /** Patience is at least this share of the revisions covered: an hour's history takes minutes. */
   compactionPatienceShare: 1 / 8,
   /**
-   * What such a compaction may queue for the engine, since later writes wait behind it: this many full
-   * commits, or this multiple of the writes that wait, which it has to outrun.
+   * Deletions that a hurried compaction may queue, with later writes waiting behind them: this many
+   * full commits, or this multiple of the buffered bytes if larger, since it has to outrun the writes.
    */
   hurriedDeletions: { commits: 4, perWrittenByte: 2 },
   /** A compaction treats the store as idle at up to this many operations per `compactionIdleMs`. */

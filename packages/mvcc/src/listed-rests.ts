@@ -16,7 +16,7 @@ interface Rest {
  */
 export class ListedRests {
   readonly #index: Pick<TreeIndex, "count">;
-  /** By revision and range; the latest of each revision and end also by those alone. */
+  /** Keyed by revision and range. The latest is also keyed by revision and range end alone. */
   readonly #rests = new Map<string, Rest>();
 
   constructor(index: Pick<TreeIndex, "count">) {

@@ -119,7 +119,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #itemsMax: number;
   readonly #readsDirectly: boolean;
   readonly #byValue: ValueSort | undefined;
-  /** Set if only the first by revision or version is wanted, as of a lock's queue: no other is kept. */
+  /** Set for limit 1 sorted by revision or version, as locks ask: only the best item is kept. */
   readonly #orderOfOne: ItemOrder | undefined;
   readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
   #items: RangeItem[] = [];

@@ -14,8 +14,8 @@ export const serverLimits = {
   proposalsUnderWayMax: 4_096,
   /** A follower whose proposals under way stand still sends one more this often. Five heartbeats. */
   proposalProbeMs: 500,
-  /** A follower passes proposals on during a write of its log for so long. Source: etcd's slow sync. */
-  passOnMsMax: 1_000,
+  /** How long into a log write a follower still forwards proposals. Source: etcd's slow sync. */
+  forwardingMsMax: 1_000,
   /** Requests waiting for that, or for a leader; more are refused as too many requests. */
   proposalsWaitingMax: 100_000,
   /** Changes of members that clients of this member wait for; more are refused as too many requests. */

@@ -250,7 +250,7 @@ export class Proposer {
     if (this.#mayBeLost() && !this.#proposeNext(false)) this.#proposeNext(true);
   }
 
-  /** What fills a follower's room may never have arrived. Only a later proposal can show that. */
+  /** A follower's proposals may never have reached the leader. Only a later one can show that. */
   #mayBeLost(): boolean {
     const { node, clock } = this.#options;
     if (node.isLeader || this.#queuedIds.length > 0) return false;

@@ -67,7 +67,8 @@ export interface ReadyLoopOptions {
  * While one batch is being synced the next one gathers (group commit). Two writes are never in
  * flight at once: the second would only wait behind the first in the file system, and a torn tail
  * could then hide an acknowledged batch behind a hole. A Ready that arrives during a write (with a
- * read state, say) is handled at once; only its part for the log waits.
+ * read state, say) is handled at once; only its part for the log waits. A follower also forwards
+ * proposals during a write.
  *
  * A membership change is applied only once its commit index is in the log. Otherwise a restarted
  * member would need a quorum of the old members to learn that index again, and a removed member is
@@ -129,7 +130,7 @@ export class ReadyLoop {
    */
   #passesOn(): boolean {
     const { node, clock } = this.#options;
-    return !node.isLeader && clock.nowMs() - this.#savingSinceMs < serverLimits.passOnMsMax;
+    return !node.isLeader && clock.nowMs() - this.#savingSinceMs < serverLimits.forwardingMsMax;
   }
 
   #handle(ready: Ready): void {

@@ -66,7 +66,7 @@ export class RenewalBatches {
     const settle = (outcomes: readonly number[] | undefined): void => {
       for (const [i, { resolve }] of batch.entries()) resolve(outcomes?.[i]);
     };
-    // A stream is answered in order, so one connection that hangs would cost it all its leases.
+    // A stream's keep-alives are answered in order, so one hung request would end all its leases.
     let repeated: Promise<void> | undefined;
     const timer = clock.after(serverLimits.leaseBatchRepeatMs, () => {
       repeated = send(ids, deadlineMs).then((outcomes) => outcomes && settle(outcomes));

@@ -10,9 +10,9 @@ export interface FirstAnswerOptions {
 }
 
 /**
- * Asks at one URL after the other until there is an answer; undefined if all fail. The next is asked
- * at a failure, and beside one that has been silent for `nextQuestionMs`: a member that is frozen, or
- * is itself asking before it starts, accepts connections and says nothing.
+ * Returns the first answer; undefined if all URLs fail. The next URL is asked after a failure or
+ * `nextQuestionMs` of silence, while earlier requests stay open. A frozen or joining member accepts
+ * connections but does not answer.
  */
 export function firstAnswer<Answer>(
   urls: readonly string[],

@@ -80,7 +80,7 @@ export class PeerClient {
   }
 
   /**
-   * The cluster as described by the first of `urls` that answers; `timeoutMs` applies per URL.
+   * The cluster as described by the first of `urls` to list members; `timeoutMs` applies per URL.
    * @param onFailure called for each URL that fails
    */
   async getMembers(

@@ -4,8 +4,9 @@ export const SEGMENT_BYTES = 64_000_000;
 /**
  * How much of a new or reopened tail is filled with real zeros before it is used. The rest of the
  * first segment is a hole, whose blocks the file system allocates as they are written. Later
- * segments are filled whole, in the background. Source: measured; a batch of 140 kB takes 190 us on
- * zeros and 340 us on a hole, and filling 8 MiB about 10 ms, which a start may take.
+ * segments are filled in the background, until the log needs them. Source: measured; a batch of
+ * 140 kB takes 190 us on zeros and 340 us on a hole, and filling 8 MiB about 10 ms, which a start may
+ * take.
  */
 export const ZERO_AT_START_BYTES = 8 * 1024 * 1024;
 
