@@ -21,12 +21,11 @@ export class RecordSizes {
     return this.#put.bytes - this.#removed.bytes;
   }
 
-  /** Of all records that were ever put. */
-  get putBytes(): number {
-    return this.#put.bytes;
+  get heldCount(): number {
+    return this.#put.count - this.#removed.count;
   }
 
-  /** The same with their number. */
+  /** All records that were ever put. */
   get totalPut(): RecordTotal {
     return { ...this.#put };
   }

@@ -147,10 +147,10 @@ async function scanRest(
   const { sizes } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
   const { position, revision } = loaded.appendix;
-  const { putBytes } = sizes;
+  const put = sizes.totalPut;
   const restorer = new Restorer(sizes, loaded, finished);
   const appendixEnd = { position, revision, put: sizes.totalPut };
-  const checkpoint = { header, sizeBytes, tombstonesEnd, putBytes, appendixEnd };
+  const checkpoint = { header, sizeBytes, tombstonesEnd, put, appendixEnd };
   const index = await restorer.scan(view, signal);
   if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
   if (Math.max(restorer.lastMain, scheduled) < loaded.engineRevision) return undefined;

@@ -7,6 +7,7 @@ import { SCHEDULED_COMPACT_KEY } from "../restore.js";
 import { Restorer } from "../restorer.js";
 import { decodeMetaRevision } from "../revision-key.js";
 import { type CheckpointPlace, FORMAT_VERSION } from "./checkpoint-place.js";
+import { readingBytes } from "./due-work.js";
 import { limits } from "./limits.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
@@ -58,7 +59,7 @@ export class ArrivingIndex {
    *   find and that the checkpoint files can't represent
    */
   async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
-    if (this.#isDamaged || this.#sizes.heldBytes < heldBytesMin) return false;
+    if (this.#isDamaged || readingBytes(this.#sizes.totalPut) < heldBytesMin) return false;
     const index = this.#restorer.end();
     // A compaction under way needs no notes: the index has all that it has yet to delete.
     const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));

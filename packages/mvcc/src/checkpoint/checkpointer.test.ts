@@ -245,9 +245,9 @@ describe("an orderly stop", () => {
     expect(await restored()).toBe(21);
   });
 
-  test("writes none for small records, which are read as quickly", async () => {
-    await stopAfter(20, 1);
-    expect(await fs.list("/")).toEqual([]);
+  test("writes one for small records too, which a start reads one by one", async () => {
+    await (await open(await stopAfter(20, 1), atStop)).close();
+    expect(await restored()).toBe(21);
   });
 
   test("hurries a checkpoint that is under way", async () => {

@@ -1,5 +1,6 @@
 import { rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Tombstone } from "../key-index.js";
+import type { RecordTotal } from "../record-sizes.js";
 import type { StoreState } from "../store-state.js";
 import { pause, turn } from "../turn.js";
 import { Appendix, type AppendixEnd } from "./appendix.js";
@@ -44,8 +45,8 @@ export interface CurrentCheckpoint {
   readonly sizeBytes: number;
   /** The file position at which the next tombstone notes are written. */
   readonly tombstonesEnd: number;
-  /** `RecordSizes.putBytes` at its revision. */
-  readonly putBytes: number;
+  /** `RecordSizes.totalPut` at its revision. */
+  readonly put: RecordTotal;
   /** As it was found or written. */
   readonly appendixEnd: AppendixEnd;
 }
@@ -94,8 +95,8 @@ export class Checkpointer {
    * less, or run ahead of the compaction.
    */
   #passedOver = 0;
-  /** `RecordSizes.putBytes` at the last failure: as much must come again before the next try. */
-  #failedAtPutBytes = 0;
+  /** `RecordSizes.totalPut` at the last failure: as much must come again before the next try. */
+  #failedAtPut: RecordTotal = { count: 0, bytes: 0 };
   /** The same of the current notes. */
   #failedAtNotesBytes = 0;
   #isStopped = false;
@@ -259,7 +260,7 @@ export class Checkpointer {
     this.#underWay = this.#write({ goesFirst })
       .catch((error: unknown) => {
         rethrowInvariant(error);
-        this.#failedAtPutBytes = this.#state.records.sizes.putBytes;
+        this.#failedAtPut = this.#state.records.sizes.totalPut;
         this.#failedAtNotesBytes = this.#current?.notes.sizeBytes ?? 0;
         // Which of the two files has the name is not known then.
         if (this.#isReplacing) this.#appendix = undefined;
@@ -288,13 +289,13 @@ export class Checkpointer {
   }
 
   #standing(): Standing {
-    const { putBytes = 0, sizeBytes: checkpointBytes = 0 } = this.#current ?? {};
-    const checkpointPutBytes = Math.max(putBytes, this.#failedAtPutBytes);
+    const { put = this.#failedAtPut, sizeBytes: checkpointBytes = 0 } = this.#current ?? {};
+    const checkpointPut = put.count > this.#failedAtPut.count ? put : this.#failedAtPut;
     const { sizes } = this.#state.records;
     const { place: options } = this.#options;
     const notesBytes = (this.#current?.notes.sizeBytes ?? 0) - this.#failedAtNotesBytes;
     const appendix = this.#appendix;
-    return { sizes, checkpointBytes, checkpointPutBytes, notesBytes, appendix, options };
+    return { sizes, checkpointBytes, checkpointPut, notesBytes, appendix, options };
   }
 
   #isDueBeforeStop(): boolean {
@@ -346,7 +347,7 @@ export class Checkpointer {
     const replaced = this.#current;
     const { sizeBytes, ...end } = written;
     const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
-    this.#use({ header, sizeBytes, putBytes: put.bytes, tombstonesEnd: 0, appendixEnd });
+    this.#use({ header, sizeBytes, put, tombstonesEnd: 0, appendixEnd });
     // Compactions that were asked for meanwhile stand in the notes of the old one.
     await this.noteCompactions();
     await replaced?.notes.close();

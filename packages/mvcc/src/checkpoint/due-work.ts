@@ -18,8 +18,8 @@ export interface Standing {
   readonly sizes: RecordSizes;
   /** Of the checkpoint without its appendix; 0 when there is none. */
   readonly checkpointBytes: number;
-  /** `RecordSizes.putBytes` at its revision, or at the last failure: as much must come again. */
-  readonly checkpointPutBytes: number;
+  /** `RecordSizes.totalPut` at its revision, or at the last failure: as much must come again. */
+  readonly checkpointPut: RecordTotal;
   /** Of the notes on deleted keys, without those that were there at the last failure. */
   readonly notesBytes: number;
   readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
@@ -28,18 +28,19 @@ export interface Standing {
 
 /** Whether writing the index anew is worth what it saves a start. */
 export function isCheckpointDue(standing: Standing): boolean {
-  const { sizes, checkpointBytes, checkpointPutBytes, appendix, options } = standing;
+  const { sizes, checkpointBytes, checkpointPut, appendix, options } = standing;
   if (hasLongNotes(standing)) return true;
   const { sinceBytesMin = limits.sinceBytesMin } = options;
   const worthwhileBytes = Math.max(
-    sinceBytesMin,
     checkpointBytes * limits.sinceOfCheckpoint,
     sizes.heldBytes * limits.sinceShare,
   );
-  if (sizes.putBytes - checkpointPutBytes < worthwhileBytes) return false;
+  const isWorthwhile = (records: RecordTotal) =>
+    records.bytes >= worthwhileBytes && readingBytes(records) >= sinceBytesMin;
+  if (!isWorthwhile(putSince(sizes, checkpointPut))) return false;
   if (appendix === undefined) return true;
   if (appendix.sizeBytes >= checkpointBytes * limits.appendixShareMax) return true;
-  return unreadOf(standing).bytes >= worthwhileBytes && !hasLargeRecords(standing);
+  return isWorthwhile(unreadOf(standing)) && !hasLargeRecords(standing);
 }
 
 /** Whether there is enough data after the appendix, in records so large that heads save time. */
@@ -60,14 +61,19 @@ export function appendixPauseFactor(standing: Standing): number {
  * @param keys that are alive
  */
 export function isDueBeforeStop(standing: Standing, keys: number): boolean {
-  const { checkpointBytes, appendix, options } = standing;
+  const { sizes, checkpointBytes, appendix, options } = standing;
   const { stopSinceBytesMin = limits.stopSinceBytesMin } = options;
-  const sizeBytes = keys * limits.keyBytes;
+  const sizeBytes = keys * limits.keyBytes + (sizes.heldCount - keys) * limits.olderRecordBytes;
   if (sizeBytes * limits.msOfByte >= limits.stopMsMax) return false;
   const isLong = (appendix?.sizeBytes ?? 0) > sizeBytes * limits.stopAppendixShareMax;
   if (hasLongNotes(standing) || (isLong && isCheckpointDue(standing))) return true;
   const worthwhileBytes = (checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
-  return unreadOf(standing).bytes >= Math.max(stopSinceBytesMin, worthwhileBytes);
+  return readingBytes(unreadOf(standing)) >= Math.max(stopSinceBytesMin, worthwhileBytes);
+}
+
+/** What records cost a start, in bytes of large ones: small records count by their number. */
+export function readingBytes({ count, bytes }: RecordTotal): number {
+  return Math.max(bytes, count * limits.readRecordBytesMin);
 }
 
 /** Deletions store few bytes, but a start would load their keys only to drop them again. */
@@ -82,8 +88,11 @@ function hasLargeRecords(standing: Standing): boolean {
   );
 }
 
-/** What a start would read from the engine; without an appendix nobody counts the records. */
-function unreadOf({ sizes, checkpointPutBytes, appendix }: Standing): RecordTotal {
-  const { count, bytes } = appendix?.end.put ?? { count: 0, bytes: checkpointPutBytes };
-  return { count: sizes.totalPut.count - count, bytes: sizes.putBytes - bytes };
+/** What a start would read from the engine. */
+function unreadOf({ sizes, checkpointPut, appendix }: Standing): RecordTotal {
+  return putSince(sizes, appendix?.end.put ?? checkpointPut);
+}
+
+function putSince({ totalPut }: RecordSizes, { count, bytes }: RecordTotal): RecordTotal {
+  return { count: totalPut.count - count, bytes: totalPut.bytes - bytes };
 }

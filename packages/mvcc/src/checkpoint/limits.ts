@@ -5,7 +5,12 @@ export const limits = {
    * before the first): a start reads that much within a second.
    */
   sinceBytesMin: 256 * 1024 ** 2,
-  /** The same as a share of the store, so that a larger store is checkpointed less often. */
+  /**
+   * Towards `sinceBytesMin` and the bounds of a stop, a smaller record counts as this many bytes.
+   * Source: a start took 1.5 to 3.5 µs for each record of 70 bytes.
+   */
+  readRecordBytesMin: 256,
+  /** `sinceBytesMin` as a share of the store, so that a larger store is checkpointed less often. */
   sinceShare: 1 / 32,
   /** The same as a multiple of the last checkpoint's size, since each is written in full. */
   sinceOfCheckpoint: 2,
@@ -59,6 +64,8 @@ export const limits = {
   appendixBehindPauseFactor: 1 / 4,
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
+  /** The same of each record beside its key's newest. Source: as above. */
+  olderRecordBytes: 6,
   /** Time to write one byte of a checkpoint when nothing else runs. Source: as above. */
   msOfByte: 25e-6,
   /**
