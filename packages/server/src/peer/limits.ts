@@ -44,6 +44,11 @@ export const peerLimits = {
   snapshotStallMs: 30_000,
   /** From a snapshot's last byte to the answer: the receiver syncs the file first. */
   snapshotAnswerTimeoutMs: 300_000,
+  /**
+   * After this much silence the system asks whether the receiver's machine is still there. Source:
+   * Node then gives it ten seconds to answer, which makes `snapshotStallMs`.
+   */
+  snapshotSilenceMs: 20_000,
   /** Members known only from the headers of their requests. */
   remotesMax: 128,
   /** Body of an answer that is either empty or an error's text. */

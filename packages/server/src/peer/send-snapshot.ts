@@ -99,6 +99,7 @@ async function attempt(
   const target = { url, path, method: "POST", headers, signal } as const;
   try {
     const request = dialer.open(target);
+    request.setSocketKeepAlive(true, peerLimits.snapshotSilenceMs);
     try {
       const response = await upload(request, { head: frameMessage(message), content, options });
       const body = await readBody(response, peerLimits.answerBytesMax);

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import { createServer, type Server } from "node:net";
+import { createServer, type Server, Socket } from "node:net";
 import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MessageType } from "@kvorum/raft";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { peerLimits } from "./limits.js";
 import type { SnapshotContent } from "./send-snapshot.js";
 import { readableSize } from "./send-snapshot.js";
@@ -106,6 +106,14 @@ describe("a snapshot", () => {
     goOn();
     await expect.poll(() => two.host.dbBytes, { timeout: 20_000 }).toBe(TOTAL_BYTES);
   }, 30_000);
+
+  it("lets the system look for a receiver's machine that has gone silent", async () => {
+    const setKeepAlive = vi.spyOn(Socket.prototype, "setKeepAlive");
+    onTestFinished(() => setKeepAlive.mockRestore());
+    one.transport.sendSnapshot(message, dbOf(CHUNK_BYTES).db);
+    await expect.poll(() => one.host.snapshots).toHaveLength(1);
+    expect(setKeepAlive).toHaveBeenCalledWith(true, peerLimits.snapshotSilenceMs);
+  });
 
   it("that can't be saved is reported, and read no further than needed", async () => {
     const { db, read } = dbOf(TOTAL_BYTES);
