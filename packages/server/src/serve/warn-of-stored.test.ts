@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { AuthRecords } from "../auth/auth-records.js";
 import { startEmbedded } from "../embed.js";
 
 test("a start names a stored alarm, and stored peer URLs that differ from those given", async () => {
@@ -23,4 +24,21 @@ test("a start names a stored alarm, and stored peer URLs that differ from those 
   const raised = { action: "ACTIVATE", alarm: "NOSPACE", memberID: 255 };
   expect(await warningsOf("http://127.0.0.1:1", raised)).toBe("");
   expect(await warningsOf("http://127.0.0.1:1")).toContain('"alarm":"NOSPACE","member-id":"ff"');
+});
+
+test("a start names a role that has a permission with an empty key", async () => {
+  const roleOf = (name: string, key: string) => ({
+    name: Buffer.from(name),
+    keyPermission: [{ permType: 1, key: Buffer.from(key), rangeEnd: Buffer.from([0]) }],
+  });
+  // No request can store such a permission.
+  const roles = vi.spyOn(AuthRecords.prototype, "roles");
+  onTestFinished(() => roles.mockRestore());
+  roles.mockReturnValue([roleOf("sound", "a"), roleOf("inherited", "")]);
+  const lines: string[] = [];
+  const server = await startEmbedded({ backend: "memory", onLogLine: (line) => lines.push(line) });
+  await server.stop();
+  expect(lines.filter((line) => line.includes("empty key"))).toEqual([
+    expect.stringContaining('"role":"inherited"'),
+  ]);
 });

@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { hexId } from "@kvorum/base";
+import { hexId, utf8Text } from "@kvorum/base";
 import type { Config } from "../config/config.js";
 import { flagNamed } from "../config/flags.js";
 import type { Member } from "../member/member.js";
@@ -12,6 +12,10 @@ import type { Logger } from "../observe/logger.js";
 export function warnOfStored({ id, cluster, store }: Member, config: Config, logger: Logger): void {
   for (const { alarm, memberID } of store.alarms.list()) {
     logger.warn(ALARM, { alarm: etcdserverpb.AlarmType[alarm], "member-id": hexId(memberID) });
+  }
+  for (const { name, keyPermission } of store.auth.records.roles()) {
+    const hasEmptyKey = keyPermission.some(({ key }) => key.length === 0);
+    if (hasEmptyKey) logger.warn(EMPTY_KEY, { role: utf8Text(name) });
   }
   const [own, ...others] = cluster.members();
   // With other members a wrong URL shows at once.
@@ -26,6 +30,10 @@ export function warnOfStored({ id, cluster, store }: Member, config: Config, log
 
 const ALARM =
   "the store has an alarm, which refuses writes; once its cause is gone, run `kvorumctl alarm disarm`";
+
+const EMPTY_KEY =
+  "a role has a permission with an empty key, which allows nothing here but does in Kvorum's " +
+  "first release, so such members' data can differ; delete the role, then add and grant it again";
 
 const OTHER_URLS =
   "the stored peer URLs differ from --initial-advertise-peer-urls, and the stored ones count; " +
