@@ -1,12 +1,13 @@
 import { promises as dns } from "node:dns";
 import { setTimeout } from "node:timers/promises";
-import { ChannelCredentials } from "@grpc/grpc-js";
+import { ChannelCredentials, connectivityState } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Client } from "./client.js";
 import { Connections } from "./connections.js";
 import { limits } from "./limits.js";
-import { headerAt, startFakeServer } from "./test-support.js";
+import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
 
 /** Longer than the first pause between two dials, after which grpc-js calls the channel idle. */
 const SLOW_LOOKUP_MS = 3 * limits.reopenWaitMs;
@@ -53,6 +54,21 @@ test.for(["at once", "after a time without an address"])(
     expect(await (answer ?? put().catch(put))).toBe(3);
   },
 );
+
+test("a name whose dial has failed is left out while it is looked up again", async () => {
+  vi.spyOn(dns, "lookup").mockResolvedValue([{ address: "127.0.0.1", family: 4 }] as never);
+  const dead = (await deadEndpoint()).replace("127.0.0.1", "member.test");
+  const clock = new SimulatedClock();
+  const connections = new Connections({ endpoints: [dead, "127.0.0.1:1"], clock });
+  onTestFinished(() => connections.close());
+  const first = connections.pick(dead);
+  const stateOfFirst = () => first.getChannel().getConnectivityState(true);
+  await expect.poll(stateOfFirst).toBe(connectivityState.TRANSIENT_FAILURE);
+  clock.advance(limits.redialWaitMsMax);
+  expect(connections.pick(dead)).not.toBe(first);
+  const other = connections.pick("127.0.0.1:1");
+  expect([1, 2].map(() => connections.pick(undefined) === other)).toEqual([true, true]);
+});
 
 test("a name's later channels ping half as often once a server has complained", () => {
   const connections = new Connections({ endpoints: ["member.test:1"] });

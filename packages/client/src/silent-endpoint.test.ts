@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { status } from "@grpc/grpc-js";
+import { Client as GrpcClient, status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { Client } from "./client.js";
 import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "./test-support.js";
 
@@ -145,6 +145,24 @@ test("no call is spent on finding out whether an endpoint is still frozen", asyn
   await expect(put().then(put)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
   clock.advance(1_000);
   for (let i = 0; i < 6; i++) await put();
+});
+
+test("closing the client ends a probe, which would keep the process alive", async () => {
+  const [frozen, other] = [await member(), await member()];
+  const link = await linkTo(frozen.endpoint);
+  const { client, clock } = clientOf([link.endpoint, other.endpoint]);
+  const put = () => client.kv.put("a", "b", { timeoutMs: 1_000 });
+  while (frozen.asked === 0 || other.asked === 0) await put();
+  link.sockets[0]!.pause();
+  await expect(put().then(put)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  const requests = vi.spyOn(GrpcClient.prototype, "makeUnaryRequest");
+  closers.push(() => requests.mockRestore());
+  clock.advance(1_000);
+  await put().then(put);
+  const at = requests.mock.calls.findIndex(([path]) => path.includes("Health"));
+  const ended = once(requests.mock.results[at]!.value, "status");
+  await client.close();
+  expect(await ended).toMatchObject([{ code: status.CANCELLED }]);
 });
 
 test("a lease is renewed at another endpoint when its own falls silent", async () => {

@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import type { Waiter } from "../waiting-room.js";
+import { checkBeforeServing } from "./check-before-serving.js";
+
+test("a signal ends both the question to a peer and the own hash", async () => {
+  const stop = new AbortController();
+  const hashes = { hash: 1, revision: 5, compactRevision: -1 };
+  let question: AbortSignal | undefined;
+  let caller: Waiter | undefined;
+  const peerClient = {
+    async hashKv({ signal }: { signal: AbortSignal }) {
+      question = signal;
+      return { kind: "hash", ...hashes };
+    },
+  };
+  const store = {
+    stat: () => ({ currentRevision: 5, compactRevision: -1 }),
+    async hashKv(_revision: number, given: Waiter) {
+      caller = given;
+      return hashes;
+    },
+  };
+  const options = {
+    ...{ corruptionChecks: { initial: true }, signal: stop.signal, peerClient },
+    ...{ logger: { info() {} }, heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
+  };
+  await checkBeforeServing(options as never, {
+    disk: { dataDir: { hasWal: true }, log: { memberId: 1n, clusterId: 9n } },
+    opened: { store } as never,
+    cluster: { members: () => [{ id: 2n, peerUrls: ["http://127.0.0.1:1"] }] } as never,
+  });
+  expect([question?.aborted, caller?.cancelled]).toEqual([false, false]);
+  stop.abort();
+  expect([question?.aborted, caller?.cancelled]).toEqual([true, true]);
+});
