@@ -1,5 +1,6 @@
 import { type LogIndex, type MemberId, violated } from "@kvorum/base";
 import { Inflights } from "./inflights.js";
+import { raftLimits } from "./limits.js";
 import { payloadBytes } from "./messages.js";
 import type { FollowerState } from "./raw-node.js";
 import type { Entry } from "./types.js";
@@ -37,6 +38,8 @@ export class FollowerProgress {
   readAcknowledged = 0;
   readonly inflights: Inflights;
   #flowPaused = false;
+  /** The first index of the entries that a large probe has carried; 0 before there was one. */
+  #probedAt: LogIndex = 0;
 
   constructor(
     id: MemberId,
@@ -56,6 +59,14 @@ export class FollowerProgress {
 
   get paused(): boolean {
     return this.state === "snapshot" || this.#flowPaused;
+  }
+
+  /**
+   * Whether the next MsgApp may carry entries. An empty one tests whether those in flight were lost;
+   * copies of them would fill a slow link.
+   */
+  get takesEntries(): boolean {
+    return this.state === "probe" ? this.#probedAt !== this.next : !this.inflights.full;
   }
 
   /** Starts anew, for a new term. */
@@ -95,6 +106,7 @@ export class FollowerProgress {
     if (this.state === "snapshot") violated(`MsgApp to ${this.id} during its snapshot`);
     if (this.state === "probe") {
       this.#flowPaused = true;
+      if (payloadBytes(entries) > raftLimits.repeatedProbeBytesMax) this.#probedAt = this.next;
     } else {
       if (entries.length > 0) {
         this.next += entries.length;
@@ -149,6 +161,7 @@ export class FollowerProgress {
   #enter(state: FollowerState): void {
     this.state = state;
     this.#flowPaused = false;
+    this.#probedAt = 0;
     this.pendingSnapshot = 0;
     this.inflights.clear();
   }

@@ -4,4 +4,9 @@ export const raftLimits = {
   pendingReadsMax: 65_536,
   /** Slots of compacted entries the log keeps before it moves the rest. Source: measured, 8 KiB. */
   deadSlotsMin: 1_024,
+  /**
+   * A probe with more entries than this is repeated without them. Source: own choice; ten copies a
+   * second take a third of a link of 1 Mbit/s.
+   */
+  repeatedProbeBytesMax: 4_096,
 } as const;

@@ -39,9 +39,8 @@ export function handleHeartbeatResponse(core: Core, response: Message): void {
   const progress = tracker.progress.get(response.from)!;
   progress.recentActive = true;
   const isProbed = progress.state === "probe";
-  // A probe carries entries: probing on each read's heartbeat would fill a slow link with copies.
+  // Heartbeats for reads come far more often than a probe needs repeating.
   if (!isProbed || progress.mayRetry) progress.resume();
-  // With a full window the MsgApp is empty: it tests whether all messages in flight were lost.
   if ((isProbed || progress.match < log.lastIndex) && progress.mayRetry) {
     progress.mayRetry = false;
     want(core, progress);
@@ -162,8 +161,7 @@ function replicateTo(core: Core, progress: FollowerProgress): void {
       sendSnapshot(core, progress);
       return;
     }
-    const isFull = progress.state === "replicate" && progress.inflights.full;
-    const entries = isFull ? noEntries : entriesFrom(core, progress.next);
+    const entries = progress.takesEntries ? entriesFrom(core, progress.next) : noEntries;
     if (entries === undefined) {
       progress.sendWanted = isForced;
       return;
