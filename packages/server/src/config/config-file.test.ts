@@ -165,6 +165,10 @@ peer-transport-security:
   it.each([
     ["UTF-8 with a mark", Buffer.from("\ufeffname: büro")],
     ["UTF-16 of Notepad", Buffer.from("\ufeffname: büro\r\n", "utf16le")],
+    [
+      "in an older encoding in its comments",
+      Buffer.concat([Buffer.from("# für den Test\r\n", "latin1"), Buffer.from("name: büro")]),
+    ],
     ["a final Ctrl-Z", Buffer.from("name: büro\r\n\x1a")],
   ])("may be %s", (_, bytes) => {
     expect(parse(bytes)).toMatchObject({ kind: "run", config: { member: { name: "büro" } } });

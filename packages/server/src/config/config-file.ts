@@ -1,5 +1,6 @@
 import { createRequire } from "node:module";
-import { decodeText, goQuote } from "@kvorum/base";
+import { isDeepStrictEqual } from "node:util";
+import { decodeText, goQuote, utf8Text } from "@kvorum/base";
 import {
   type FlagValue,
   FlagValues,
@@ -42,18 +43,34 @@ class FileProblem extends Error {
  */
 export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResult {
   const decoded = decodeText(bytes);
-  if (decoded.kind === "error") {
-    return { kind: "error", message: `${path} ${decoded.message}`, plain: false };
-  }
   try {
+    const text =
+      decoded.kind === "text" ? decoded.text : withOddComments(bytes, `${path} ${decoded.message}`);
     const repeatedKeys: string[] = [];
-    const document = toDocument(decoded.text, repeatedKeys);
+    const document = toDocument(text, repeatedKeys);
     const values = readValues(document);
     return { kind: "values", values, unknownKeys: unknownKeys(document), repeatedKeys };
   } catch (error) {
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
   }
+}
+
+/**
+ * The text of a file that is UTF-8 but for its comments.
+ * @throws FileProblem with `refusal` if it is no text, or the other bytes are in a key or a value
+ */
+function withOddComments(bytes: Uint8Array, refusal: string): string {
+  const decoded = decodeText(Buffer.from(utf8Text(bytes)));
+  if (decoded.kind === "error") throw new FileProblem(refusal);
+  const documentWith = (letter: string) =>
+    toDocument(decoded.text.replaceAll("\ufffd", letter), []);
+  try {
+    if (isDeepStrictEqual(documentWith("a"), documentWith("b"))) return decoded.text;
+  } catch (error) {
+    if (!(error instanceof FileProblem)) throw error;
+  }
+  throw new FileProblem(refusal);
 }
 
 /** Behind a key's colon or before a key, where a space is meant: as copied from a web page. */

@@ -11,7 +11,7 @@ import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
 import type { Logger } from "../observe/logger.js";
 import { PeerClient } from "../peer/peer-client.js";
-import { createDialTls } from "../tls/dial-tls.js";
+import { createDialTls, type DialTls } from "../tls/dial-tls.js";
 import { readConfiguredFile } from "../tls/watched-files.js";
 import { memorySharesOf, sharedMemoryBytes } from "./memory-shares.js";
 
@@ -57,7 +57,7 @@ export function memberOptionsOf(config: Config, parts: HostParts): MemberOptions
 /** Who this member is, and how it finds the others. */
 function clusterOptions(config: Config, { logger, signal }: HostParts) {
   const { member, clustering, raft } = config;
-  const dialTls = dialsOverTls(config) ? createDialTls(config.peerTls, logger) : undefined;
+  const dialTls = dialTlsOf(config, logger);
   return {
     name: member.name,
     initialCluster: () => initialClusterOf(config, logger, signal),
@@ -79,10 +79,13 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
   };
 }
 
-/** Whether other members are called over TLS: some have https URLs, or files for it are given. */
-function dialsOverTls({ peerTls, clustering }: Config): boolean {
+/** For calling other members over TLS, if some have https URLs or files for it are given. */
+function dialTlsOf({ peerTls, clustering }: Config, logger: Logger): DialTls | undefined {
   const hasFiles = peerTls.certFile !== undefined || peerTls.trustedCaFile !== undefined;
-  return hasFiles || peerTls.autoTls || clustering.initialCluster.includes("https://");
+  const urls = [clustering.initialCluster, ...hrefsOf(clustering.advertisePeerUrls)];
+  const isIdle = !urls.some((url) => url.includes("https://"));
+  const isWanted = hasFiles || peerTls.autoTls || clustering.initialCluster.includes("https://");
+  return isWanted ? createDialTls(peerTls, logger, { isIdle }) : undefined;
 }
 
 function consensusOptions({ member, raft }: Config) {

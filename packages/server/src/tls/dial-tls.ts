@@ -9,7 +9,7 @@ import type { Logger } from "../observe/logger.js";
 import { checkedContext } from "./checked-context.js";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { nodeVersion, warnOfOldFiles } from "./server-tls.js";
-import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
+import { readAuthorities, readConfiguredFile, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a member needs to call others over TLS. */
 export interface DialTls {
@@ -22,9 +22,11 @@ export interface DialTls {
  * certificate, and verifies the peer against the CA file, or else Node's authorities. Common name,
  * host name and revocation are checked as for clients. With `--peer-auto-tls` the certificates are
  * self-signed, so nothing is verified.
+ * @param isIdle no member is known to use TLS. The CA file may then be empty, as an optional secret
+ *   is, and nobody is trusted until it is filled.
  * @throws Error when files are missing or don't fit together, with etcd's message where it has one
  */
-export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
+export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = false } = {}): DialTls {
   const certFile = config.clientCertFile ?? config.certFile;
   const keyFile = config.clientKeyFile ?? config.keyFile;
   const { trustedCaFile } = config;
@@ -45,12 +47,14 @@ export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
     },
     ...(ciphers === undefined ? {} : { ciphers }),
   };
+  const authorities = (path: string) =>
+    isIdle && readConfiguredFile(path).length === 0 ? [] : readAuthorities(path);
   const read = (): ConnectionOptions => {
     const options = {
       ...fixed,
       ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
       ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
-      ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
+      ...(trustedCaFile === undefined ? {} : { ca: authorities(trustedCaFile) }),
     };
     // Node would parse key and certificates for each connection, which costs more than the handshake.
     const secureContext = checkedContext(options, [certFile, keyFile, trustedCaFile]);
