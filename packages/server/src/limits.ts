@@ -105,6 +105,11 @@ export const serverLimits = {
    */
   leaseRevokesPendingMax: 128,
   /**
+   * No further one is proposed while their leases have this many keys, since every write and
+   * linearizable read waits behind them. Source: four of Kubernetes' leases for events.
+   */
+  leaseRevokeKeysPendingMax: 4_000,
+  /**
    * Questions about single leases that a follower has under way to the leader, a connection each.
    * After an election all clients wait, and a handshake for each would hold up the new leader.
    */

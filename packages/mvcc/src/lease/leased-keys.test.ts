@@ -28,6 +28,7 @@ test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
     for (const [each, wanted] of model) {
       const sorted = [...wanted].sort();
       expect([...keys.of(each)].join()).toBe(sorted.join());
+      expect(keys.countOf(each)).toBe(sorted.length);
       const span = sorted.length === 0 ? undefined : { first: sorted[0], last: sorted.at(-1) };
       expect(keys.spanOf(each)).toEqual(span);
     }

@@ -52,6 +52,16 @@ export class LeasedKeys {
     }
   }
 
+  /** Counted leaf by leaf; no key is read. */
+  countOf(lease: LeaseId): number {
+    let count = 0;
+    this.#tree.walk(this.#rangeOf(lease), (_leaf, from, to) => {
+      count += to - from;
+      return true;
+    });
+    return count;
+  }
+
   /** Of the lease's keys from `from` on; undefined if there are none. */
   spanOf(lease: LeaseId, from = ""): KeySpan | undefined {
     const { start, end } = this.#rangeOf(lease);

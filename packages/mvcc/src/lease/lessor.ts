@@ -197,6 +197,11 @@ export class Lessor implements LeaseAttachments {
     return [...this.#keys.of(id)];
   }
 
+  /** 0 for an unknown lease. */
+  keyCountOf(id: LeaseId): number {
+    return this.#keys.countOf(id);
+  }
+
   /** The lease's first key from `from` on, and its last; undefined if there is no such key. */
   spanOf(id: LeaseId, from?: string): KeySpan | undefined {
     return this.#keys.spanOf(id, from);

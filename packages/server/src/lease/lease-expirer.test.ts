@@ -1,5 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
+import type { ProposalOwner } from "../apply/pending-proposals.js";
 import { ProposalIds } from "../consensus/proposal-ids.js";
 import { Proposer } from "../consensus/proposer.js";
 import { FakeNode } from "../consensus/testing/fake-node.js";
@@ -19,7 +20,7 @@ test.each([
   });
   const opened = {
     leaseTime: clock,
-    lessor: { expired: () => [5n] },
+    lessor: { expired: () => [5n], keyCountOf: () => 1 },
     auth: { rootInfo: () => undefined },
   } as unknown as OpenedStore;
   new LeaseExpirer({ opened, proposer, clock, node });
@@ -49,7 +50,7 @@ test("a revocation is made in the name of root, and is not carried into the next
   const root = { username: "root", revision: 3 };
   const opened = {
     leaseTime: clock,
-    lessor: { expired: () => [5n] },
+    lessor: { expired: () => [5n], keyCountOf: () => 1 },
     auth: { rootInfo: () => root },
   } as unknown as OpenedStore;
   const proposed: unknown[] = [];
@@ -69,7 +70,7 @@ test.each(["appliedIndex", "term"] as const)(
       ...{ node, clock, ids: new ProposalIds({ memberId: 1n, wallMs: 0 }) },
       ...{ requestBytesMax: 1_000, requestTimeoutMs: 7_000, wake: () => {} },
     });
-    const lessor = { expired: () => [5n] };
+    const lessor = { expired: () => [5n], keyCountOf: () => 1 };
     const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;
     new LeaseExpirer({ opened, proposer, clock, node });
     const proposedAfter = (looks: number) => {
@@ -90,7 +91,10 @@ test.each(["appliedIndex", "term"] as const)(
 test("with commits of 100 ms a thousand leases expire in a second, as in etcd", () => {
   const clock = new SimulatedClock();
   let next = 0n;
-  const lessor = { expired: (most: number) => Array.from({ length: most }, () => next++) };
+  const lessor = {
+    keyCountOf: () => 1,
+    expired: (most: number) => Array.from({ length: most }, () => next++),
+  };
   const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;
   const propose: Proposer["propose"] = (_field, _request, owner) => {
     clock.after(100, () => owner.applied(undefined as never));
@@ -99,4 +103,25 @@ test("with commits of 100 ms a thousand leases expire in a second, as in etcd", 
   const expirer = new LeaseExpirer({ opened, proposer, clock, node: new FakeNode() });
   clock.advance(serverLimits.leaseExpiryCheckMs + 1_000);
   expect(expirer.expired).toBeGreaterThanOrEqual(1_000);
+});
+
+test.each([
+  [1, serverLimits.leaseRevokesPendingMax],
+  [1_000, serverLimits.leaseRevokeKeysPendingMax / 1_000],
+  [1_000_000, 1],
+])("of leases with %d keys, %d are revoked at a time", (keys, atOnce) => {
+  const clock = new SimulatedClock();
+  let last = 0n;
+  const lessor = {
+    expired: (count: number) => Array.from({ length: count }, () => ++last),
+    keyCountOf: () => keys,
+  };
+  const opened = { leaseTime: clock, lessor, auth: { rootInfo() {} } } as unknown as OpenedStore;
+  const owners: ProposalOwner[] = [];
+  const propose: Proposer["propose"] = (_field, _request, owner) => void owners.push(owner);
+  new LeaseExpirer({ opened, proposer: { propose } as Proposer, clock, node: new FakeNode() });
+  clock.advance(2 * serverLimits.leaseExpiryCheckMs);
+  expect([owners.length, last]).toEqual([atOnce, BigInt(atOnce)]);
+  owners[0]!.applied(undefined as never);
+  expect(owners).toHaveLength(atOnce + 1);
 });

@@ -10,9 +10,9 @@ type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
 
 /**
  * Revokes expired leases: the leader looks every 500 ms and proposes a revocation for each, up to
- * `leaseRevokesPendingMax` at a time. One that fails (no quorum, say) is found expired again and
- * retried, but only once the log is applied that far: it may be in the log, and its repetition would
- * then revoke a lease that was granted again with the same id.
+ * `leaseRevokesPendingMax` at a time, and fewer if they have many keys. One that fails (no quorum,
+ * say) is found expired again and retried, but only once the log is applied that far: it may be in
+ * the log, and its repetition would then revoke a lease that was granted again with the same id.
  */
 export class LeaseExpirer {
   readonly #opened: OpenedStore;
@@ -20,6 +20,8 @@ export class LeaseExpirer {
   readonly #node: Node;
   readonly #timer: Timer;
   readonly #revoking = new Set<LeaseId>();
+  /** Of their leases, when each was proposed. */
+  #revokingKeys = 0;
   /** The end of the log when a revocation last failed. */
   #failedAt: { readonly term: Term; readonly index: LogIndex } | undefined;
   /** Revocations that were applied, for the metrics. */
@@ -49,18 +51,22 @@ export class LeaseExpirer {
     const { isLeader, term, appliedIndex } = this.#node;
     if (!isLeader || (this.#failedAt?.term === term && appliedIndex < this.#failedAt.index)) return;
     // The lessor won't return these again for some seconds, so take only as many as can start now.
-    const free = serverLimits.leaseRevokesPendingMax - this.#revoking.size;
-    if (free <= 0) return;
-    for (const id of this.#opened.lessor.expired(free)) {
+    for (let free = serverLimits.leaseRevokesPendingMax - this.#revoking.size; free > 0; free--) {
+      if (this.#revokingKeys >= serverLimits.leaseRevokeKeysPendingMax) return;
+      const [id] = this.#opened.lessor.expired(1);
+      if (id === undefined) return;
       if (!this.#revoking.has(id)) this.#revoke(id);
     }
   }
 
   #revoke(id: LeaseId): void {
+    const keys = this.#opened.lessor.keyCountOf(id);
     this.#revoking.add(id);
+    this.#revokingKeys += keys;
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: id }).finish();
     const done = () => {
       this.#revoking.delete(id);
+      this.#revokingKeys -= keys;
     };
     const node = this.#node;
     try {
