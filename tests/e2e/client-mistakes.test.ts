@@ -1,5 +1,5 @@
 import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.js";
 
 /** What a program gets wrong fails that call, and no other. */
@@ -31,11 +31,16 @@ test("a time-out that is no number, and a deletion with two ends, are refused", 
   await expect(client.kv.delete("a", twoEnds)).rejects.toMatchObject(refused);
 });
 
-test("a second loop over a watcher fails, and the first does not hang", async () => {
-  const watcher = client.watch("none");
-  const first = watcher.changes().next();
-  await expect(watcher.changes().next()).rejects.toThrow("another loop");
-  expect((await first).done).toBe(true);
+test("a second read of a watcher takes the place of the first, with a warning", async () => {
+  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warning.mockRestore());
+  const { header } = await client.kv.get("polled");
+  await using watcher = client.watch("polled", { startRevision: header.revision + 1 });
+  void watcher.changes().next();
+  const second = watcher.changes().next();
+  await client.kv.put("polled", "1");
+  expect((await second).done).toBe(false);
+  expect(String(warning.mock.calls)).toContain("give each loop its own watcher");
 });
 
 test("a watcher tells nothing more once it is cancelled", async () => {

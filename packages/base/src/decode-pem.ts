@@ -61,7 +61,7 @@ const LABELS_OF: Readonly<Record<PemContent, RegExp>> = {
 
 function withoutBlock(text: string, wanted: PemContent): DecodedPem {
   if (!/[\u2010-\u2015\u2212]+ ?BEGIN /.test(text)) {
-    const lines = `its first line is -----BEGIN ${EXAMPLES[wanted]}-----`;
+    const lines = `expected a line -----BEGIN ${EXAMPLES[wanted]}-----`;
     return { kind: "none", message: `holds no ${wanted} in PEM; ${lines}` };
   }
   const message =

@@ -56,11 +56,14 @@ interface GrpcConnector {
 
 /** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
 export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
-  const given = tls?.[name];
-  if (given === undefined) return null;
-  const decoded = decodePem(given, name === "key" ? "private key" : "certificate");
+  const given: unknown = tls?.[name];
+  // As from `cert: path && readFileSync(path)`.
+  if (!given || (name === "ca" && skipsVerification(tls))) return null;
   const refusal = (reason: string) =>
     new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${reason}`);
+  const bytes = typeof given === "string" ? Buffer.from(given) : given;
+  if (!ArrayBuffer.isView(bytes)) throw refusal("is no Buffer: give the content of a PEM file");
+  const decoded = decodePem(bytes as Uint8Array, name === "key" ? "private key" : "certificate");
   if (decoded.kind !== "pem") throw refusal(decoded.message);
   try {
     return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;

@@ -1,3 +1,5 @@
+import { warnOfMisuse } from "@kvorum/base/node";
+
 /**
  * The listeners of each signal, behind one of Node's. A signal may bound any number of calls, and Node
  * walks its list for each that is added, and warns of a leak at the eleventh.
@@ -11,7 +13,11 @@ interface Listeners {
 
 /** Has `listener` called when the signal is aborted; see `stopListening`. */
 export function listenForAbort(signal: AbortSignal | undefined, listener: () => void): void {
-  if (signal === undefined) return;
+  if (!signal) return;
+  if (typeof signal.addEventListener !== "function") {
+    warnOfMisuse("a `signal` that is no AbortSignal is ignored: give the controller's `signal`");
+    return;
+  }
   let listeners = listenersOf.get(signal);
   if (listeners === undefined) {
     const all = new Set<() => void>();

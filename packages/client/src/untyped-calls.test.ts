@@ -142,3 +142,21 @@ test.each([
   const made = credentials(parseEndpoint("https://a:1"), { insecureSkipVerify: untyped(given) });
   expect(made).toMatchObject({ verifyOptions: { rejectUnauthorized } });
 });
+
+test("a signal that is null is none, and one of another kind is ignored aloud", async () => {
+  await client.kv.get("a", { signal: untyped(null) });
+  expect(warnings).toEqual([]);
+  await client.kv.get("a", { signal: untyped(new AbortController()) });
+  expect(warnings.join()).toContain("no AbortSignal");
+});
+
+test("TLS files that are left out or unused may be anything empty", () => {
+  const secure = (tls: object) =>
+    credentials(parseEndpoint("https://a:1"), untyped(tls))._isSecure();
+  for (const none of [null, "", false])
+    expect(secure({ ca: none, cert: none, key: none })).toBe(true);
+  expect(secure({ ca: Buffer.alloc(0), insecureSkipVerify: true })).toBe(true);
+  expect(() => secure({ ca: Buffer.alloc(0) })).toThrow("ca holds no certificate");
+  expect(() => secure({ ca: "/etc/ca.pem" })).toThrow("ca holds no certificate");
+  expect(() => secure({ ca: [] })).toThrow("ca is no Buffer");
+});

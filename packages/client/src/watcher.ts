@@ -1,7 +1,8 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
+import { warnOfMisuse } from "@kvorum/base/node";
 import { type Change, changesOf } from "./change.js";
-import { ClientError } from "./client-error.js";
+import type { ClientError } from "./client-error.js";
 import type { KeyPrefix } from "./key-prefix.js";
 import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
@@ -138,17 +139,16 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
     if (this.#end?.error !== undefined) return Promise.reject(this.#end.error);
     if (this.#end !== undefined) return Promise.resolve(undefined);
-    if (this.#waiting !== undefined) {
-      throw new ClientError(
-        "FAILED_PRECONDITION",
-        "another loop reads this watcher: make a second",
-      );
-    }
+    // No error: a program that races each read against a time-out has given up the earlier one.
+    if (this.#waiting !== undefined) warnOfMisuse(SECOND_READER);
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };
     });
   }
 }
+
+const SECOND_READER =
+  "a watcher is read while an earlier read waits, which will never end: give each loop its own watcher";
 
 function bytesOf({ events }: WatchResponse): number {
   let bytes = events.length * limits.watchEventBytes;

@@ -135,6 +135,7 @@ export class CtlContext {
       cacert: flags.cacert,
       insecureTransport: flags["insecure-transport"],
       insecureSkipVerify: flags["insecure-skip-tls-verify"],
+      isPlain: flags.endpoints.every((endpoint) => endpoint.trim().startsWith("http://")),
     });
   }
 

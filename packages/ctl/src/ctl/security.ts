@@ -12,6 +12,8 @@ export interface TlsFlags {
   readonly cacert: string;
   readonly insecureTransport: boolean;
   readonly insecureSkipVerify: boolean;
+  /** Every endpoint is known to be `http://`. */
+  readonly isPlain?: boolean;
 }
 
 /** Undefined without TLS. @throws CtlError "badArguments" */
@@ -25,9 +27,12 @@ export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> 
     );
   }
   const files = await Promise.all(names.map(readIfNamed));
-  const [cert, key, ca] = files.map(
-    (file, i) => file && pemOf(file, i === 1 ? "key" : "certificate"),
-  );
+  const [certFile, keyFile, caFile] = files;
+  const cert = certFile && pemOf(certFile, "certificate");
+  const key = keyFile && pemOf(keyFile, "key");
+  // An idle CA file may hold anything; the client refuses it if it comes to be used.
+  const isIdle = flags.isPlain || flags.insecureSkipVerify;
+  const ca = caFile && (isIdle ? caFile.bytes : pemOf(caFile, "certificate"));
   if (cert !== undefined && key !== undefined) checkKeyPair(cert, key);
   return {
     ...(ca === undefined ? {} : { ca }),

@@ -3,7 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.js";
 import { run } from "../test-support.js";
 import { kvorumctl } from "./kvorumctl-tool.js";
@@ -67,6 +67,19 @@ describe("a server with a certificate of its own making", () => {
       expect(stdout).toBe("OK\n");
     }
   });
+});
+
+test("an empty CA file does no harm where nothing is verified", async () => {
+  const empty = join(node.directory, "empty.pem");
+  await writeFile(empty, "");
+  const put = (...flags: string[]) =>
+    run(kvorumctl, [`--cacert=${empty}`, ...flags, "put", "a", "b"]);
+  const secure = `--endpoints=https://${node.endpoint}`;
+  expect(await put(secure, "--insecure-skip-tls-verify")).toMatchObject({ code: 0 });
+  expect((await put(secure)).err).toContain("failed to find any PEM data");
+  const plain = await startTestNode();
+  onTestFinished(() => plain.stop());
+  expect(await put(`--endpoints=http://${plain.endpoint}`)).toMatchObject({ code: 0 });
 });
 
 describe("files that can't be used", () => {

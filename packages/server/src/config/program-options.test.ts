@@ -61,3 +61,11 @@ test("a secret is not shown", () => {
   const { commandLine } = readProgramOptions({ flags: { "discovery-password": "pw" } });
   expect(commandLine).toEqual(["--discovery-password=(hidden)"]);
 });
+
+test("null, idle flags of the executable and a library's path objects are taken", () => {
+  const flags = { "initial-cluster-token": null, "config-file": "", version: false };
+  const unset = readProgramOptions({ dataDir: null, backend: "memory", flags } as never);
+  expect([unset.hasDataDir, unset.commandLine]).toEqual([false, ["--backend=memory"]]);
+  const { config } = readProgramOptions({ dataDir: { toString: () => "/kept" } } as never);
+  expect(config.member.dataDir).toBe("/kept");
+});

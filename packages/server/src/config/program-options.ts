@@ -47,12 +47,13 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
   const settings = new Map<FlagName, FlagSetting>();
   const written = new Map<string, string>();
   for (const [option, name] of OWN_NAMES) {
-    if (options[option] === undefined) continue;
-    settings.set(name, options[option]);
+    const setting = options[option];
+    if (setting === undefined || setting === null) continue;
+    settings.set(name, setting);
     written.set(name, option);
   }
   for (const [name, setting] of Object.entries(options.flags ?? {})) {
-    if (setting === undefined) continue;
+    if (setting === undefined || setting === null || isIdle(name, setting)) continue;
     settings.set(knownFlag(name), setting);
     written.delete(name);
   }
@@ -78,6 +79,13 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
     ([name, setting]) => `--${name}=${shown(flagNamed(name), setting)}`,
   );
   return { config: settled.config, hasDataDir, commandLine };
+}
+
+/** A flag that only the executable has, at a value that asks for nothing. */
+function isIdle(name: string, setting: FlagSetting): boolean {
+  return (
+    (name === "config-file" && setting === "") || (name === "version" && `${setting}` === "false")
+  );
 }
 
 function knownFlag(name: string): FlagName {
@@ -119,7 +127,7 @@ const FORMS: Partial<Record<FlagType, string>> = {
 
 function flagValue(flag: Flag, setting: FlagSetting, written: string) {
   if (!isSetting(setting)) {
-    const kind = setting === null ? "null" : Object.prototype.toString.call(setting).slice(8, -1);
+    const kind = Object.prototype.toString.call(setting).slice(8, -1);
     throw new Error(`${written} can't be of the type ${kind}: write a text, such as a path`);
   }
   if (flag.name === "data-dir" && setting === "")
@@ -136,12 +144,14 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
  */
 function isSetting(setting: unknown): boolean {
   if (setting instanceof URL) return setting.protocol !== "file:";
-  return Array.isArray(setting) || !["object", "function"].includes(typeof setting);
+  if (typeof setting !== "object") return typeof setting !== "function";
+  const { toString: textOf } = setting as object;
+  return typeof textOf === "function" && textOf !== Object.prototype.toString;
 }
 
 /** A list may have commas in its items; all else is checked as the text it would be. */
 function readSetting(flag: Flag, setting: FlagSetting): FlagValueResult {
-  if (flag.type === "list" && typeof setting === "object") return { kind: "ok", value: setting };
+  if (flag.type === "list" && Array.isArray(setting)) return { kind: "ok", value: setting };
   return parseFlagValue(flag, String(setting));
 }
 

@@ -85,6 +85,12 @@ describe("a name that a site's owner let point to this machine", () => {
   const browser = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64)" };
   const rebound = { host: "evil.example", origin: "http://evil.example" };
 
+  it("is served to PowerShell, which calls itself Mozilla", async () => {
+    const agent = "Mozilla/5.0 (Linux; Ubuntu 24.04; en-US) PowerShell/7.4.6";
+    const answer = await ask("GET", { "user-agent": agent, host: "etcd.example" });
+    expect(answer).toMatchObject({ status: 200 });
+  });
+
   it("is refused to browsers", async () => {
     expect(await ask("POST", rebound)).toMatchObject({ status: 421 });
     expect(await ask("GET", { ...browser, host: "evil.example:80" })).toMatchObject({

@@ -18,7 +18,8 @@ export function isOfOtherSite({ headers }: PageRequest): boolean {
 export function isOfBrowser({ headers }: PageRequest): boolean {
   // Not its other Sec-Fetch headers: scripts in Node send some of those.
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
-  return String(headers["user-agent"] ?? "").startsWith("Mozilla/");
+  const agent = String(headers["user-agent"] ?? "");
+  return agent.startsWith("Mozilla/") && !agent.includes("PowerShell/");
 }
 
 /** Without the port; IPv6 addresses lose their brackets, as Go's SplitHostPort does it. */
