@@ -49,6 +49,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     reportSnapshot: (_: bigint, arrived: boolean) => void reports.push(arrived),
     pendingSnapshotIndex: INDEX,
     committedIndex: INDEX,
+    term: 3,
   };
   const sent: Sent[] = [];
   const discarded: (number | string)[] = [];
@@ -76,7 +77,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
     onDamage: (error) => void damages.push(error),
   });
-  return { clock, fs, progress, exchange, sent, discarded, backend, damages, reports };
+  return { node, clock, fs, progress, exchange, sent, discarded, backend, damages, reports };
 }
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
@@ -264,4 +265,21 @@ test("a snapshot is ahead until it is taken, and a failure counts for some minut
   clock.advance(MINUTE_MS);
   expect(exchange.isAheadFor(4n)).toBe(true);
   for (const { content } of sent) content.close();
+});
+
+test("a new term cuts a snapshot off, which counts for nothing against the next", async () => {
+  const { node, progress, exchange, sent, reports } = await leader({ mebibytes: 3 });
+  progress.set(2n, { match: 0 });
+  exchange.send(snapshotTo(2n));
+  await expect.poll(() => sent.length).toBe(1);
+  node.term = 4;
+  exchange.send({ ...snapshotTo(2n), term: 4 });
+  await expect.poll(() => sent.length).toBe(2);
+  await expect(buffer(sent[0]!.content.chunks)).rejects.toThrow("term 3 has ended");
+  exchange.report(2n, false);
+  expect([reports, exchange.isAheadFor(2n)]).toEqual([[], false]);
+  node.term = 5;
+  await expect(buffer(sent[1]!.content.chunks)).rejects.toThrow("term 4 has ended");
+  exchange.report(2n, false);
+  expect([reports, exchange.needsLog]).toEqual([[], false]);
 });

@@ -1,4 +1,11 @@
-import { goDuration, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
+import {
+  goDuration,
+  hexId,
+  type LogIndex,
+  type MemberId,
+  rethrowInvariant,
+  type Term,
+} from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
 import type { Consensus } from "../consensus/consensus.js";
@@ -49,6 +56,8 @@ const SNAPSHOTS_SPOOLED_MAX = 1_000_000;
 
 interface Receiver {
   readonly index: LogIndex;
+  /** In which it was sent. */
+  readonly term: Term;
   readonly form: SnapshotForm;
   untilMs: number;
 }
@@ -66,6 +75,8 @@ export class SnapshotExchange {
   readonly #receivers = new Map<MemberId, Receiver>();
   /** Members whose last snapshot failed as files. Records demand less, so they are tried next. */
   readonly #failedWithFiles = new Set<MemberId>();
+  /** Members whose snapshot was cut off by a new term, until the transport has reported that. */
+  readonly #cutOff = new Set<MemberId>();
 
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options;
@@ -106,9 +117,14 @@ export class SnapshotExchange {
 
   /** What came of a snapshot that was sent. */
   report(to: MemberId, arrived: boolean): void {
-    const { member } = this.#options;
+    const { member, consensus } = this.#options;
     this.#inFlight--;
     const receiver = this.#receivers.get(to);
+    if (!arrived && this.#cutOff.delete(to)) {
+      // Raft has forgotten this snapshot, and may have asked for another.
+      if (receiver?.term !== consensus().node.term) this.#receivers.delete(to);
+      return;
+    }
     if (!arrived && receiver?.form === "files") this.#failedWithFiles.add(to);
     else this.#failedWithFiles.delete(to);
     if (arrived) {
@@ -188,7 +204,8 @@ export class SnapshotExchange {
       throw error;
     });
     const { index } = complete;
-    this.#receivers.set(message.to, { index, form, untilMs: Number.POSITIVE_INFINITY });
+    const { to, term } = message;
+    this.#receivers.set(to, { index, term, form, untilMs: Number.POSITIVE_INFINITY });
     const { sizeInUseBytes: sizeBytes } = opened.backend.stat();
     const coding = transport.snapshotCoding(message.to);
     const content =
@@ -203,10 +220,21 @@ export class SnapshotExchange {
     transport.sendSnapshot(complete.message, {
       form,
       totalBytes: content.totalBytes,
-      chunks,
+      chunks: this.#withinTerm(message, chunks),
       recycle: (chunk) => content.memory.give(chunk),
       close: () => void chunks.return(undefined),
     });
+  }
+
+  /** The receiver would ignore a snapshot of an earlier term, once it has stored all of it. */
+  async *#withinTerm({ to, term }: Message, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      if (this.#options.consensus().node.term !== term) {
+        this.#cutOff.add(to);
+        throw new Error(`term ${term} has ended; the leader of the next sends its own store`);
+      }
+      yield chunk;
+    }
   }
 
   /** The store as it is now, and the form in which it goes. A checkpoint is held for files alone. */
