@@ -36,11 +36,21 @@ test("a second read of a watcher takes the place of the first, with a warning", 
   onTestFinished(() => warning.mockRestore());
   const { header } = await client.kv.get("polled");
   await using watcher = client.watch("polled", { startRevision: header.revision + 1 });
-  void watcher.changes().next();
+  const first = watcher.changes().next();
   const second = watcher.changes().next();
   await client.kv.put("polled", "1");
   expect((await second).done).toBe(false);
   expect(String(warning.mock.calls)).toContain("give each loop its own watcher");
+  watcher.cancel();
+  expect((await first).done).toBe(true);
+});
+
+test.each([null, false])("a signal that is %s is none", async (none) => {
+  const options = { signal: none as never };
+  await client.kv.put("a", "b", options);
+  await (await client.lock("unbounded", options)).unlock();
+  client.watch("a", options).cancel();
+  expect((await client.kv.get("unbounded", { prefix: true, ...options })).count).toBe(0);
 });
 
 test("a watcher tells nothing more once it is cancelled", async () => {

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { decodePem, messageOf } from "@kvorum/base";
-import { asTrustAnchors } from "@kvorum/base/node";
+import { asTrustAnchors, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
 import type { TlsOptions } from "./client-options.js";
 import type { Endpoint } from "./endpoint.js";
@@ -57,6 +57,8 @@ interface GrpcConnector {
 /** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
 export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
   const given: unknown = tls?.[name];
+  if (given === "" && name === "ca" && !skipsVerification(tls))
+    warnOfMisuse("tls.ca is an empty text, so the system's authorities are trusted");
   // As from `cert: path && readFileSync(path)`.
   if (!given || (name === "ca" && skipsVerification(tls))) return null;
   const refusal = (reason: string) =>

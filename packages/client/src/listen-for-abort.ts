@@ -33,7 +33,7 @@ export function listenForAbort(signal: AbortSignal | undefined, listener: () => 
 
 /** When a call is over. With the last one nothing stays of them in the signal. */
 export function stopListening(signal: AbortSignal | undefined, listener: () => void): void {
-  const listeners = signal && listenersOf.get(signal);
+  const listeners = signal ? listenersOf.get(signal) : undefined;
   if (!listeners?.all.delete(listener) || listeners.all.size > 0) return;
   listenersOf.delete(signal!);
   signal!.removeEventListener("abort", listeners.tell);

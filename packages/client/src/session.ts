@@ -74,7 +74,7 @@ export class Session {
     const session = new Session(client, granted);
     // AbortSignal.any would leave a trace of every session in a signal that lives long.
     const waits = new AbortController();
-    const signals = given === undefined ? [session.lost] : [given, session.lost];
+    const signals = given ? [given, session.lost] : [session.lost];
     const endWaits = () => waits.abort(signals.find(({ aborted }) => aborted)?.reason);
     for (const signal of signals) listenForAbort(signal, endWaits);
     if (signals.some(({ aborted }) => aborted)) endWaits();

@@ -155,6 +155,7 @@ test("TLS files that are left out or unused may be anything empty", () => {
     credentials(parseEndpoint("https://a:1"), untyped(tls))._isSecure();
   for (const none of [null, "", false])
     expect(secure({ ca: none, cert: none, key: none })).toBe(true);
+  expect(warnings).toEqual([expect.stringContaining("tls.ca is an empty text")]);
   expect(secure({ ca: Buffer.alloc(0), insecureSkipVerify: true })).toBe(true);
   expect(() => secure({ ca: Buffer.alloc(0) })).toThrow("ca holds no certificate");
   expect(() => secure({ ca: "/etc/ca.pem" })).toThrow("ca holds no certificate");

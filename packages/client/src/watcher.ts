@@ -31,8 +31,10 @@ export interface WatcherOptions {
  * Iterating throws the ClientError that ended the watch. If the start revision was compacted, the
  * error has `compactRevision`.
  *
- * To end the watch, leave the loop, call `cancel` or abort its signal. A second loop that waits
- * while the first is waiting also ends it, and throws ClientError "FAILED_PRECONDITION".
+ * To end the watch, leave the loop, call `cancel` or abort its signal.
+ *
+ * A watcher has one reader. A read that begins while another waits takes its place, with a warning.
+ * To wait with a time-out, keep the pending `next()`: a read that was given up still takes a response.
  */
 export class Watcher implements AsyncIterable<WatchResponse> {
   /** For the hub: what to ask for, with `startRevision` moved on by every response. */
@@ -45,7 +47,9 @@ export class Watcher implements AsyncIterable<WatchResponse> {
   readonly #queue: WatchResponse[] = [];
   #queuedBytes = 0;
   #isCancelled = false;
-  #waiting: { resolve(result: Step): void; reject(error: ClientError): void } | undefined;
+  #waiting: Read | undefined;
+  /** The last read that a newer one has replaced; it ends with the watch. */
+  #replaced: Read | undefined;
   #end: { readonly error: ClientError | undefined } | undefined;
 
   constructor({ request, keys, signal }: WatcherOptions, host: WatcherHost) {
@@ -124,10 +128,12 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     if (this.#end !== undefined) return;
     this.#end = { error };
     stopListening(this.#signal, this.#onAbort);
-    const waiting = this.#waiting;
+    for (const read of [this.#waiting, this.#replaced]) {
+      if (error === undefined) read?.resolve(undefined);
+      else read?.reject(error);
+    }
     this.#waiting = undefined;
-    if (error === undefined) waiting?.resolve(undefined);
-    else waiting?.reject(error);
+    this.#replaced = undefined;
   }
 
   #next(): Promise<Step> {
@@ -141,6 +147,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     if (this.#end !== undefined) return Promise.resolve(undefined);
     // No error: a program that races each read against a time-out has given up the earlier one.
     if (this.#waiting !== undefined) warnOfMisuse(SECOND_READER);
+    this.#replaced = this.#waiting ?? this.#replaced;
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };
     });
@@ -148,7 +155,13 @@ export class Watcher implements AsyncIterable<WatchResponse> {
 }
 
 const SECOND_READER =
-  "a watcher is read while an earlier read waits, which will never end: give each loop its own watcher";
+  "a watcher is read while an earlier read waits, so events may go to a read that nobody awaits: " +
+  "give each loop its own watcher, and keep a pending next() across time-outs";
+
+interface Read {
+  resolve(result: Step): void;
+  reject(error: ClientError): void;
+}
 
 function bytesOf({ events }: WatchResponse): number {
   let bytes = events.length * limits.watchEventBytes;

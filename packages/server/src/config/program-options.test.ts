@@ -69,3 +69,10 @@ test("null, idle flags of the executable and a library's path objects are taken"
   const { config } = readProgramOptions({ dataDir: { toString: () => "/kept" } } as never);
   expect(config.member.dataDir).toBe("/kept");
 });
+
+test.each([Buffer.from("a key"), new Error("no path"), Promise.resolve("/a")])(
+  "%o is no path",
+  (dataDir) => {
+    expect(() => readProgramOptions({ dataDir } as never)).toThrow("dataDir can't be of the type");
+  },
+);

@@ -130,7 +130,7 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
     const kind = Object.prototype.toString.call(setting).slice(8, -1);
     throw new Error(`${written} can't be of the type ${kind}: write a text, such as a path`);
   }
-  if (flag.name === "data-dir" && setting === "")
+  if (flag.name === "data-dir" && String(setting) === "")
     throw new Error(`${written} is empty: name a directory`);
   const read = readSetting(flag, setting);
   if (read.kind === "ok") return read.value;
@@ -140,11 +140,13 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
 }
 
 /**
- * Any other value, turned into text, would name a path such as the directory "[object Promise]".
+ * An object needs a text of its own, or it would name a path such as "[object Promise]".
  */
 function isSetting(setting: unknown): boolean {
   if (setting instanceof URL) return setting.protocol !== "file:";
   if (typeof setting !== "object") return typeof setting !== "function";
+  // A Buffer is a file's content, perhaps a key, which an error about a path would show.
+  if (ArrayBuffer.isView(setting) || setting instanceof Error) return false;
   const { toString: textOf } = setting as object;
   return typeof textOf === "function" && textOf !== Object.prototype.toString;
 }
