@@ -21,7 +21,12 @@ const SMALLEST = new Map([
       ...{ bufferedBytesPressure: 20_000, spareSlabsMax: 1, recentGenerationsMax: 1 },
       ...{ rangeChunkUnits: 100, rangeStallRecords: 1, readAheadRecords: 2, rangeScanKeys: 1 },
       ...{ replyReadBytes: 100, unreadBatchBytes: 100, listedRestsMax: 1, lentPinMs: 1 },
-      ...{ sortRunRecords: 2, sortRunBytes: 500, historyBytesMax: 500, wholeRevisionEventsMax: 1 },
+      ...{
+        sortRunRecords: 2,
+        sortRunBytes: 500,
+        historyBytesMax: 2_000,
+        wholeRevisionEventsMax: 1,
+      },
       ...{ indexedEventsMax: 1, indexedBytesMax: 100, indexSearchKeys: 2, indexedKeysMax: 50 },
       ...{ indexCompactionUnits: 2, compactionSortStep: 2, compactionSliceSteps: 1 },
       ...{ compactionHashBytes: 1, compactionStepRecords: 2, compactionPatienceMin: 10 },

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { limits } from "./limits.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, txnOf } from "./testing/requests.js";
 import type { RevisionEvents } from "./types.js";
@@ -88,3 +89,18 @@ test.each(["memory", "engine"])(
     expect(counts).toEqual([8, 8, 4]);
   },
 );
+
+test.each(["memory", "engine"])("a read from %s counts what tiny events take", async (layer) => {
+  const eventsMax = limits.historyBytesMax / limits.historyEventBytes;
+  for (let round = 0; round < eventsMax / 1_000 + 1; round++) {
+    const puts = Array.from({ length: 1_000 }, (_, i) => op.put(putOf(`${i}`, "")));
+    opened.store.txn(txnOf(puts));
+  }
+  if (layer === "engine") {
+    await opened.close();
+    opened = await openStore({ disk: opened.disk });
+  }
+  const { revisions } = await opened.store.history(2, 100);
+  expect(revisions.length * 1_000).toBeLessThanOrEqual(eventsMax + 1_000);
+  expect(revisions.length).toBeLessThan(opened.store.currentRevision - 1);
+});

@@ -54,7 +54,7 @@ function fromMemory(state: StoreState, from: number, revisionsMax: number): Hist
     if (bytes >= limits.historyBytesMax) break;
     while (g + 1 < held.length && held[g + 1]!.firstMain! <= main) g++;
     const events = eventsOf(held[g]!, main);
-    for (const event of events) bytes += kvBytesOf(event);
+    for (const event of events) bytes += kvBytesOf(event) + limits.historyEventBytes;
     if (events.length > 0) revisions.push({ main, events });
   }
   return { revisions, next: main };
@@ -94,7 +94,7 @@ class EventCollector {
     }
     // A copy, because a slow watcher keeps its events for long and would hold the whole batch.
     const record = cursor.copyRecord();
-    this.#bytes += record.length;
+    this.#bytes += record.length + limits.historyEventBytes;
     this.#events.push(toEvent({ main, sub }, record, isTombstone));
     return true;
   }

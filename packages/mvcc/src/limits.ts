@@ -112,8 +112,10 @@ export const limits = {
    * its way. Source: a client that keeps reading gets a gigabyte in this time.
    */
   lentPinMs: 5_000,
-  /** One read of the history takes no further revision after this many bytes of records. */
+  /** One read of the history takes no further revision after this many bytes of events. */
   historyBytesMax: 8 * 1024 ** 2,
+  /** What such an event takes beside its record. Source: an estimate of its objects. */
+  historyEventBytes: 400,
   /**
    * Changes of one revision behind which a deletion gets an event only if a watcher wants it. Source: with
    * keys of 64 bytes these are more than the watchers' log of recent revisions keeps.

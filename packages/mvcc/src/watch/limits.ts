@@ -71,8 +71,6 @@ export const watchLimits = {
   /** More are kept while they are short: this many, with this many bytes in all, encodings included. */
   shortSlicesMax: 64,
   shortSlicesBytesMax: 48 << 20,
-  /** What an event of a kept read takes beside its record. Source: an estimate of its objects. */
-  sliceEventBytes: 400,
   /** They go when none was asked for in this time, or at most twice that. */
   sliceIdleMs: 1_000,
   /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */

@@ -1,4 +1,5 @@
 import type { Clock, MainRevision, Timer } from "@kvorum/base";
+import { limits } from "../limits.js";
 import type { RevisionEvents } from "../types.js";
 import { type KeptBytes, type LogSlice, loggedRevision, revisionBytes } from "./event-log.js";
 import { watchLimits } from "./limits.js";
@@ -57,7 +58,7 @@ export class SliceCache {
   add({ from, next, revisions }: HistoryRead, keys?: object): LogSlice {
     let readBytes = 0;
     for (const revision of revisions) {
-      readBytes += revisionBytes(revision) + revision.events.length * watchLimits.sliceEventBytes;
+      readBytes += revisionBytes(revision) + revision.events.length * limits.historyEventBytes;
     }
     const kept = { bytes: 0 };
     const logged = revisions.map((revision) => loggedRevision(revision, kept));
