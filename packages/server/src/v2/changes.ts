@@ -113,7 +113,7 @@ export class Changes {
     }
   }
 
-  /** Each transaction of removals takes its turn among the changes of clients. */
+  /** Removals take their turns among the changes of clients. */
   async #expire(): Promise<void> {
     this.#isExpiring = true;
     try {
@@ -132,19 +132,28 @@ export class Changes {
 
   /** @param count the most in one transaction */
   async #removeExpired(count: number): Promise<void> {
-    const decide = (basis: Basis) => this.#nextExpiries(basis, count);
     try {
-      for (;;) {
-        const events = await this.#turns.run(() => this.#commit(decide));
-        if (!events?.length) return;
-        this.#expired += events.length;
-        this.#refusal = undefined;
-      }
+      while (await this.#turns.run(() => this.#removeInTurn(count)));
     } catch (error) {
       // A low --max-txn-ops or --max-request-bytes may still admit a smaller transaction.
       const isTooLarge = error instanceof ApiError && error.code === INVALID_ARGUMENT;
       if (!isTooLarge || count === 1) throw error;
       await this.#removeExpired(Math.ceil(count / 2));
+    }
+  }
+
+  /**
+   * While more is due, a turn has a transaction for each change that waits, since each of those may
+   * leave something to expire.
+   * @returns whether it ended with a removal
+   */
+  async #removeInTurn(count: number): Promise<boolean> {
+    for (let left = Math.min(this.#turns.size, v2Limits.expiryWritesMax - 1); ; left--) {
+      const events = await this.#commit((basis) => this.#nextExpiries(basis, count));
+      if (events.length === 0) return false;
+      this.#expired += events.length;
+      this.#refusal = undefined;
+      if (left <= 0 || (events.length < count && !endsWrite(events))) return true;
     }
   }
 
@@ -155,14 +164,16 @@ export class Changes {
     if (!replica.isLoaded || isAuthEnabled || leader === 0n) return [];
     const graceMs = leader === access.memberId ? 0 : v2Limits.expiryGraceMs;
     const events: V2Event[] = [];
-    let characters = 0;
     for (const node of basis.tree.expiredAt(basis.nowMs - graceMs, count)) {
-      const event = decideExpiry({ ...basis, index: basis.index + events.length }, node);
-      events.push(event);
-      characters += charactersOf(event);
-      // A directory takes its keys with it, and those must get no event afterwards.
-      if (node.children !== undefined || characters >= v2Limits.expiryCharactersMax) break;
+      events.push(decideExpiry({ ...basis, index: basis.index + events.length }, node));
+      if (endsWrite(events)) break;
     }
     return events;
   }
+}
+
+/** A directory takes its keys with it, and those must get no event afterwards. */
+function endsWrite(expiries: readonly V2Event[]): boolean {
+  const characters = expiries.reduce((sum, event) => sum + charactersOf(event), 0);
+  return expiries.at(-1)!.prevNode?.dir === true || characters >= v2Limits.expiryCharactersMax;
 }

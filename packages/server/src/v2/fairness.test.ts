@@ -30,7 +30,8 @@ class FarCluster {
     const sleep = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
     const access = {
       requestTimeoutMs: 7_000,
-      standing: () => ({ isAuthEnabled: false, leader: 0n }),
+      memberId: role === "leader" ? 1n : 2n,
+      standing: () => ({ isAuthEnabled: false, leader: 1n }),
       range: async () => ({ header: { revision: 1 }, kvs: [], more: false }),
       watchPuts: ({ take }: PutWatch) => {
         this.#watches.push((value) => clock.after(appliedMs, () => take(value)));
@@ -87,6 +88,27 @@ test.each([100, 200, 400])("a follower %i ms from a busy leader gets its turns",
   const writes = Promise.allSettled([write(leader, 100), write(leader, 100), write(follower, 10)]);
   await cluster.clock.run(600_000);
   expect(await writes).toEqual(Array(3).fill({ status: "fulfilled" }));
+});
+
+test("expiry keeps pace with writers that each leave a directory behind", async () => {
+  const cluster = new FarCluster(10);
+  const { clock } = cluster;
+  const leader = cluster.member("leader");
+  await clock.run(0);
+  let made = 0;
+  let isOver = false;
+  const writers = Array.from({ length: 8 }, async (_, writer) => {
+    while (!isOver) {
+      const lasting = { path: `/${writer}-${made}`, dir: true, expirationMs: clock.wallMs() + 100 };
+      await leader.make({ ...SET, ...lasting }, new AbortController());
+      made++;
+    }
+  });
+  await clock.run(20_000);
+  expect(leader.expired / made).toBeGreaterThan(0.9);
+  isOver = true;
+  await clock.run(1_000);
+  await Promise.all(writers);
 });
 
 test.each([

@@ -30,6 +30,8 @@ export const v2Limits = {
   expiriesMax: 40,
   /** Characters of keys and values after which it takes no more. Source: a choice. */
   expiryCharactersMax: 100_000,
+  /** Such transactions in one turn. Source: a choice; at 20 ms each, changes wait 0.6 s more. */
+  expiryWritesMax: 32,
   /** Bytes of events that a slow client of a stream may have waiting; more end it. */
   unsentBytesMax: 16 * 1024 * 1024,
   /** Keys that are read at once when the content is loaded. */
