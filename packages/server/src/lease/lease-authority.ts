@@ -5,7 +5,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
-import type { Waiter } from "../waiting-room.js";
+import type { Waiter } from "../work-turns.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
 
@@ -46,7 +46,7 @@ export class LeaseAuthority {
     const { node } = consensus;
     const { clock, logger, peerClient, hasSpareDescriptors = () => false } = options;
     this.#node = node;
-    this.#primary = new PrimaryLeases({ opened, consensus });
+    this.#primary = new PrimaryLeases({ opened, clock, consensus });
     const leader = () =>
       this.#isStopped || node.isLeader ? undefined : cluster.member(node.leader);
     this.#forwarder = new LeaseForwarder({
@@ -73,7 +73,7 @@ export class LeaseAuthority {
   ): Promise<FoundLease | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
-      const own = await this.#primary.timeToLive(id, withKeys);
+      const own = await this.#primary.timeToLive(id, withKeys, caller);
       const answer =
         own.kind === "not-primary"
           ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)

@@ -54,7 +54,7 @@ beforeEach(() => {
   });
   opened = { lessor, leaseTime: new LeaseTime(new SimulatedClock()) } as OpenedStore;
   const reads = new ReadIndexQueue({ node, clock, ids, timeoutMs: 7_000, wake: () => {} });
-  leases = new PrimaryLeases({ opened, consensus: { node, proposer, reads } });
+  leases = new PrimaryLeases({ opened, clock, consensus: { node, proposer, reads } });
   checkpointer = new LeaseCheckpointer({ clock, proposer, opened });
   lessor.promote(0);
 });

@@ -1,5 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ProposalIds } from "../consensus/proposal-ids.js";
 import { Proposer } from "../consensus/proposer.js";
 import { ReadIndexQueue } from "../consensus/read-index.js";
@@ -32,7 +32,7 @@ beforeEach(async () => {
   proposer.propose = () => void revocations++;
   reads = new ReadIndexQueue({ node, clock, ids, timeoutMs: 7_000, wake });
   opened = await openContent(clock);
-  leases = new PrimaryLeases({ opened, consensus: { node, proposer, reads } });
+  leases = new PrimaryLeases({ opened, clock, consensus: { node, proposer, reads } });
   expirer = new LeaseExpirer({ opened, proposer, clock, node });
   opened.lessor.promote(0);
   outcomes = [];
@@ -164,4 +164,21 @@ test("a leader that hears from no quorum after a pause renews nothing", async ()
   reads.expire();
   await new Promise(setImmediate);
   expect(outcomes).toEqual(["notPrimaryLessor"]);
+});
+
+test("long lists of keys take turns, and one that waited is not given by a deposed leader", async () => {
+  opened.lessor.grant(1n, 1_000);
+  const keysOf = vi.spyOn(opened.lessor, "keysOf").mockImplementation(() => {
+    clock.stall(20);
+    return ["a"];
+  });
+  const answers = [true, true, false].map((withKeys) => leases.timeToLive(1n, withKeys));
+  expect((await answers[2]!).kind).toBe("found");
+  expect(keysOf).toHaveBeenCalledTimes(1);
+  opened.lessor.demote();
+  await clock.run(0);
+  expect(await Promise.all(answers.slice(0, 2))).toMatchObject([
+    { kind: "found" },
+    { kind: "not-primary" },
+  ]);
 });

@@ -1,25 +1,31 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
-import { type LeaseId, latin1ToBytes } from "@kvorum/base";
+import { type Clock, type LeaseId, latin1ToBytes } from "@kvorum/base";
 import type { RenewCallback } from "@kvorum/mvcc";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
+import { type Waiter, WorkTurns } from "../work-turns.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 
+const ANOTHER_MEMBER: Waiter = { peer: {}, cancelled: false };
+
 export interface PrimaryLeasesOptions {
   readonly opened: OpenedStore;
+  readonly clock: Clock;
   readonly consensus: Pick<Consensus, "node" | "proposer" | "reads">;
 }
 
 /** The leases of this member, as long as it is their primary: the leader. */
 export class PrimaryLeases {
   readonly #options: PrimaryLeasesOptions;
+  readonly #turns: WorkTurns;
   /** The count of process pauses when this member was last confirmed as leader. */
   #pausesOutlived = 0;
 
   constructor(options: PrimaryLeasesOptions) {
     this.#options = options;
+    this.#turns = new WorkTurns(options.clock);
   }
 
   /** Gives a lease its full time again. */
@@ -30,14 +36,30 @@ export class PrimaryLeases {
     else void isPrimary.then((is) => (is ? this.#renew(id, done) : done("notPrimaryLessor")));
   }
 
-  /** A lease's remaining TTL, reflecting every change that any member has acknowledged. */
-  async timeToLive(id: LeaseId, withKeys: boolean): Promise<LeaseTimeToLiveAnswer> {
+  /**
+   * A lease's remaining TTL, reflecting every change that any member has acknowledged. Listing keys
+   * is long work and takes turns; it never settles for a caller that has gone by then.
+   */
+  async timeToLive(
+    id: LeaseId,
+    withKeys: boolean,
+    caller = ANOTHER_MEMBER,
+  ): Promise<LeaseTimeToLiveAnswer> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
-    const { lessor } = this.#options.opened;
-    const found = lessor.timeToLive(id);
-    if (found === undefined) return { kind: "not-found" };
-    return { kind: "found", ...found, keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [] };
+    const { opened } = this.#options;
+    const answer = (): LeaseTimeToLiveAnswer => {
+      const { lessor } = opened;
+      if (!lessor.isPrimary) return { kind: "not-primary" };
+      const found = lessor.timeToLive(id);
+      if (found === undefined) return { kind: "not-found" };
+      return {
+        kind: "found",
+        ...found,
+        keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [],
+      };
+    };
+    return withKeys ? this.#turns.run(caller, answer) : answer();
   }
 
   /**

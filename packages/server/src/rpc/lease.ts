@@ -10,10 +10,12 @@ import type { Proposer } from "../consensus/proposer.js";
 import type { LeaseAuthority } from "../lease/lease-authority.js";
 import type { Quota } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
+import type { WorkTurns } from "../work-turns.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { KeepAlive, type Renewed } from "./keep-alive.js";
 import { type Answer, ownerOfCall } from "./owner-of-call.js";
+import { readInTurn } from "./read-turns.js";
 import { fail, type Replier } from "./reply.js";
 import { unary } from "./unary.js";
 
@@ -27,6 +29,7 @@ const {
 
 export interface LeaseServiceOptions {
   readonly opened: OpenedStore;
+  readonly readTurns: WorkTurns;
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly authority: LeaseAuthority;
@@ -166,13 +169,16 @@ export class LeaseService {
 
   #leases(call: UnaryCall): void {
     this.#identified(call, (who) => {
+      const { opened, readTurns, replier } = this.#options;
       // First, since sorting a million leases takes seconds.
-      refuse(this.#options.opened.auth.anonymousRefusal(who));
-      const ids = this.#options.opened.lessor.leases();
-      for (const id of ids) this.#refuseUnpermitted(who, "read", id);
-      const leases = ids.map((ID) => ({ ID }));
-      const body = LeaseLeasesResponse.encode({ header: undefined, leases }).finish();
-      call.respond(this.#options.replier.withHeader(body));
+      refuse(opened.auth.anonymousRefusal(who));
+      readInTurn(call, readTurns, () => {
+        const ids = opened.lessor.leases();
+        for (const id of ids) this.#refuseUnpermitted(who, "read", id);
+        const leases = ids.map((ID) => ({ ID }));
+        const body = LeaseLeasesResponse.encode({ header: undefined, leases }).finish();
+        call.respond(replier.withHeader(body));
+      });
     });
   }
 

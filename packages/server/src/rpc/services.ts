@@ -128,9 +128,10 @@ function keyServices(
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
   const refusals = new RequestRefusals(opened.auth, () => opened.lessor);
+  const readTurns = new WorkTurns(member.clock);
   const kv = new KvService({
     clock: member.clock,
-    readTurns: new WorkTurns(member.clock),
+    readTurns,
     identities,
     refusals,
     opened,
@@ -143,6 +144,7 @@ function keyServices(
     requestBytesMax: member.requestBytesMax,
   });
   const lease = new LeaseService({
+    readTurns,
     opened,
     identities,
     refusals,
