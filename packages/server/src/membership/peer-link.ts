@@ -76,7 +76,7 @@ export class PeerLink implements Peers {
         },
         isRemoved: (other) => cluster.isRemoved(other),
         reportUnreachable: (other) => consensus().node.reportUnreachable(other),
-        reportSnapshot: (other, arrived) => this.#snapshots.report(other, arrived),
+        reportSnapshot: (sent, arrived) => this.#snapshots.report(sent, arrived),
         receiveSnapshot: (message, db) => this.#snapshots.receiveDatabase(message, db),
         receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
         dropSnapshot: (message) => this.#snapshots.drop(message),

@@ -15,6 +15,7 @@ import type { InstallPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { writePosition } from "../storage/position.js";
+import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 import { SnapshotExchange } from "./snapshot-exchange.js";
 
 const INDEX = 50;
@@ -65,6 +66,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     opened: { backend, buffered } as unknown as OpenedStore,
     place: { fs, dataDir: { snapDirectory: "/snap" } } as unknown as InstallPlace,
     received: {
+      receive: (_index: number, { source }: ArrivingStore) => source.read(1),
       discard: async (index: number) => void discarded.push(index),
       discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
@@ -146,7 +148,7 @@ test("a store goes as files where both have them, and as records once that has f
       exchange.send(snapshotTo(4n));
       await expect.poll(() => sent.length).toBe(i + 1);
       sent[i]!.content.close();
-      exchange.report(4n, arrived);
+      exchange.report(snapshotTo(4n), arrived);
     }
     return sent.map(({ content }) => content.form).join(" ");
   };
@@ -163,7 +165,7 @@ test("a leader holds its log until the receiver has made the snapshot its store"
   clock.advance(20 * MINUTE_MS);
   expect(exchange.needsLog, "while it is under way").toBe(true);
   sent[0]!.content.close();
-  exchange.report(2n, true);
+  exchange.report(snapshotTo(2n), true);
   clock.advance(2 * MINUTE_MS);
   expect(exchange.needsLog, "while it is installed").toBe(true);
   progress.set(2n, { match: INDEX });
@@ -179,7 +181,7 @@ test("a leader holds its log for no snapshot that failed, and not for ever", asy
     exchange.send(snapshotTo(2n));
     await expect.poll(() => sent.length).toBe(1);
     sent.pop()!.content.close();
-    exchange.report(2n, arrived);
+    exchange.report(snapshotTo(2n), arrived);
     expect(exchange.needsLog).toBe(arrived);
   }
   clock.advance(11 * MINUTE_MS);
@@ -236,7 +238,7 @@ test("raft hears of a second failure after a pause, in which the log is not held
     await expect.poll(() => sent.length).toBe(1);
     clock.advance(MINUTE_MS);
     sent.pop()!.content.close();
-    exchange.report(2n, false);
+    exchange.report(snapshotTo(2n), false);
   }
   expect(reports).toEqual([false]);
   expect(exchange.needsLog).toBe(false);
@@ -250,17 +252,17 @@ test("a snapshot is ahead until it is taken, and a failure counts for some minut
   expect(exchange.isAheadFor(4n)).toBe(true);
   await expect.poll(() => sent.length).toBe(1);
   expect(exchange.isAheadFor(4n)).toBe(false);
-  exchange.report(4n, false);
+  exchange.report(snapshotTo(4n), false);
   expect(exchange.isAheadFor(4n)).toBe(true);
   clock.advance(6 * MINUTE_MS);
   exchange.send(snapshotTo(4n));
   await expect.poll(() => sent.length).toBe(2);
   expect(sent.map(({ content }) => content.form)).toEqual(["files", "files"]);
-  exchange.report(4n, false);
+  exchange.report(snapshotTo(4n), false);
   exchange.send(snapshotTo(4n));
   await expect.poll(() => sent.length).toBe(3);
   clock.advance(MINUTE_MS);
-  exchange.report(4n, false);
+  exchange.report(snapshotTo(4n), false);
   expect(exchange.isAheadFor(4n), "during a pause").toBe(false);
   clock.advance(MINUTE_MS);
   expect(exchange.isAheadFor(4n)).toBe(true);
@@ -276,10 +278,35 @@ test("a new term cuts a snapshot off, which counts for nothing against the next"
   exchange.send({ ...snapshotTo(2n), term: 4 });
   await expect.poll(() => sent.length).toBe(2);
   await expect(buffer(sent[0]!.content.chunks)).rejects.toThrow("term 3 has ended");
-  exchange.report(2n, false);
+  exchange.report(sent[0]!.message, false);
   expect([reports, exchange.isAheadFor(2n)]).toEqual([[], false]);
   node.term = 5;
   await expect(buffer(sent[1]!.content.chunks)).rejects.toThrow("term 4 has ended");
-  exchange.report(2n, false);
+  exchange.report(sent[1]!.message, false);
   expect([reports, exchange.needsLog]).toEqual([[], false]);
+});
+
+test.each([true, false])("a late report of an earlier term (%s) is not raft's", async (arrived) => {
+  const { node, exchange, sent, reports } = await leader();
+  exchange.send(snapshotTo(2n));
+  await expect.poll(() => sent.length).toBe(1);
+  node.term = 5;
+  sent[0]!.content.close();
+  exchange.report(sent[0]!.message, arrived);
+  expect(reports).toEqual([]);
+});
+
+test("a follower stops storing a snapshot of an earlier term", async () => {
+  const { node, exchange, fs } = await leader();
+  async function* db() {
+    yield Buffer.alloc(10);
+    node.term = 4;
+    yield Buffer.alloc(10);
+  }
+  await expect(exchange.receiveDatabase(snapshotTo(1n), db())).rejects.toThrow("term 3 has ended");
+  expect(await fs.list("/snap")).toEqual([]);
+  const source = { read: async () => Buffer.alloc(1), end: async () => {} };
+  const store = { form: "records", source } as const;
+  await exchange.receiveStore({ ...snapshotTo(1n), term: 4 }, store);
+  await expect(exchange.receiveStore(snapshotTo(1n), store)).rejects.toThrow("term 3 has ended");
 });

@@ -75,8 +75,6 @@ export class SnapshotExchange {
   readonly #receivers = new Map<MemberId, Receiver>();
   /** Members whose last snapshot failed as files. Records demand less, so they are tried next. */
   readonly #failedWithFiles = new Set<MemberId>();
-  /** Members whose snapshot was cut off by a new term, until the transport has reported that. */
-  readonly #cutOff = new Set<MemberId>();
 
   constructor(options: SnapshotExchangeOptions) {
     this.#options = options;
@@ -110,19 +108,19 @@ export class SnapshotExchange {
         to: hexId(message.to),
         error: String(error),
       });
-      this.report(message.to, false);
+      this.report(message, false);
       if (isDamage(error)) this.#options.onDamage(error);
     });
   }
 
   /** What came of a snapshot that was sent. */
-  report(to: MemberId, arrived: boolean): void {
+  report({ to, term }: Pick<Message, "to" | "term">, arrived: boolean): void {
     const { member, consensus } = this.#options;
     this.#inFlight--;
     const receiver = this.#receivers.get(to);
-    if (!arrived && this.#cutOff.delete(to)) {
+    if (term !== consensus().node.term) {
       // Raft has forgotten this snapshot, and may have asked for another.
-      if (receiver?.term !== consensus().node.term) this.#receivers.delete(to);
+      if (receiver?.term === term) this.#receivers.delete(to);
       return;
     }
     if (!arrived && receiver?.form === "files") this.#failedWithFiles.add(to);
@@ -152,7 +150,7 @@ export class SnapshotExchange {
     const startMs = member.clock.nowMs();
     this.#received = (this.#received + 1) % SNAPSHOTS_SPOOLED_MAX;
     const received = { index: indexOf(message), arrival: this.#received };
-    await saveReceivedDatabase(place, received, db, async (file) => {
+    await saveReceivedDatabase(place, received, this.#withinTerm(message, db), async (file) => {
       const syncStartMs = member.clock.nowMs();
       await file.sync();
       snapshotDbSync.observe(this.#secondsSince(syncStartMs));
@@ -161,10 +159,14 @@ export class SnapshotExchange {
   }
 
   /** A leader's records or files; resolves when they are durable in a store of their own. */
-  async receiveStore(message: Message, store: ArrivingStore): Promise<void> {
+  async receiveStore(message: Message, { form, source }: ArrivingStore): Promise<void> {
     const { received, member } = this.#options;
     const startMs = member.clock.nowMs();
-    await received.receive(indexOf(message), store);
+    const read = async (count: number): Promise<Buffer> => {
+      this.#refuseOutdated(message);
+      return await source.read(count);
+    };
+    await received.receive(indexOf(message), { form, source: { read, end: () => source.end() } });
     member.metrics.histograms.snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
@@ -226,15 +228,20 @@ export class SnapshotExchange {
     });
   }
 
-  /** The receiver would ignore a snapshot of an earlier term, once it has stored all of it. */
-  async *#withinTerm({ to, term }: Message, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#withinTerm(message: Message, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
-      if (this.#options.consensus().node.term !== term) {
-        this.#cutOff.add(to);
-        throw new Error(`term ${term} has ended; the leader of the next sends its own store`);
-      }
+      this.#refuseOutdated(message);
       yield chunk;
     }
+  }
+
+  /**
+   * Raft would ignore a snapshot of an earlier term, once all of it is stored. It also ignores one
+   * whose index it has, but that one must arrive: raft's answer tells the leader so.
+   */
+  #refuseOutdated({ term }: Message): void {
+    if (term >= this.#options.consensus().node.term) return;
+    throw new Error(`term ${term} has ended; the leader of the next sends its own store`);
   }
 
   /** The store as it is now, and the form in which it goes. A checkpoint is held for files alone. */

@@ -15,7 +15,7 @@ export interface PeerHost extends PeerQueries {
   /** A message to `id` was lost, so raft should probe before it sends more. */
   reportUnreachable(id: MemberId): void;
   /** Once for each snapshot given to the transport. */
-  reportSnapshot(id: MemberId, arrived: boolean): void;
+  reportSnapshot(sent: Pick<Message, "to" | "term">, arrived: boolean): void;
   /**
    * Saves a leader's db file; resolves once it is durable. The transport then steps `message`.
    * @param db the file's bytes as they arrive; ends early with an error when the sender goes away

@@ -227,7 +227,7 @@ export class PeerTransport {
     const isFull = this.#snapshots.size >= peerLimits.snapshotsInFlightMax;
     if (this.#isStopped || peer === undefined || isFull) {
       content.close();
-      this.#options.host.reportSnapshot(message.to, false);
+      this.#options.host.reportSnapshot(message, false);
       return;
     }
     const sending = peer.sendSnapshot(message, content);

@@ -132,7 +132,7 @@ export class Peer {
       "remote-peer-active": this.status.isActive,
     });
     context.host.reportUnreachable(this.id);
-    if (message.type === MessageType.Snap) context.host.reportSnapshot(this.id, false);
+    if (message.type === MessageType.Snap) context.host.reportSnapshot(message, false);
   }
 
   flush(): void {

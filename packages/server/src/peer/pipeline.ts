@@ -83,7 +83,7 @@ export class Pipeline {
     if (failure === undefined) {
       status.activate();
       cells.sentBytes.value += body.length;
-      if (isSnapshot) host.reportSnapshot(peerId, true);
+      if (isSnapshot) host.reportSnapshot(message, true);
       return;
     }
     // A post may fail long after the streams came up; nothing would then reactivate the peer.
@@ -91,7 +91,7 @@ export class Pipeline {
       status.deactivate({ source: "pipeline", action: "write", reason: failure.message });
     cells.sendFailures.value++;
     host.reportUnreachable(peerId);
-    if (isSnapshot) host.reportSnapshot(peerId, false);
+    if (isSnapshot) host.reportSnapshot(message, false);
     if (failure.code === "REMOVED") host.onRemoved();
   }
 

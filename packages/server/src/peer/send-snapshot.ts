@@ -58,7 +58,7 @@ export async function sendSnapshot(
     cells.snapshotSends.value++;
     cells.snapshotSendSeconds.observe((clock.nowMs() - startMs) / 1000);
     logger.info("sent database snapshot", fields);
-    host.reportSnapshot(peerId, true);
+    host.reportSnapshot(message, true);
     return;
   }
   logger.warn("failed to send database snapshot", { ...fields, error: failure });
@@ -69,7 +69,7 @@ export async function sendSnapshot(
   cells.sendFailures.value++;
   cells.snapshotSendFailures.value++;
   host.reportUnreachable(peerId);
-  host.reportSnapshot(peerId, false);
+  host.reportSnapshot(message, false);
   if (failure.code === "REMOVED") host.onRemoved();
 }
 

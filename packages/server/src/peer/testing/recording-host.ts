@@ -40,7 +40,7 @@ export class RecordingHost implements PeerHost {
     this.unreachable.push(id);
   }
 
-  reportSnapshot(id: MemberId, arrived: boolean): void {
+  reportSnapshot({ to: id }: Pick<Message, "to">, arrived: boolean): void {
     this.snapshots.push({ id, arrived });
   }
 
