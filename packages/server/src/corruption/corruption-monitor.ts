@@ -41,6 +41,7 @@ export class CorruptionMonitor {
           raiseAlarm,
           logger,
           hashKv: (revision) => opened.store.hashKv(revision, this.#caller),
+          revisions: () => opened.store.stat(),
           catchUp: () => this.#catchUp(),
         });
       this.#every(checks.periodicMs, check);

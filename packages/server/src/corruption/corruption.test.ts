@@ -106,6 +106,7 @@ describe("from time to time, on the leader", () => {
     checkPeriodically({
       ...{ id: SELF, askPeers, raiseAlarm, logger },
       hashKv: async () => own.shift()!,
+      revisions: () => own[0]!,
       catchUp: async () => void lines.push("catch up"),
     });
 
@@ -128,6 +129,11 @@ describe("from time to time, on the leader", () => {
     await check();
     expect(alarms).toEqual([2n]);
     expect(lines.some((each) => each.startsWith(`warn ${line}`))).toBe(true);
+  });
+
+  test("a store that has changed meanwhile is not read a second time", async () => {
+    await check();
+    expect(own).toHaveLength(1);
   });
 
   test("at most one alarm a check", async () => {

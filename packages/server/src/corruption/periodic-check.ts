@@ -3,9 +3,13 @@ import type { Hashes } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
 
+type Revisions = Pick<Hashes, "currentRevision" | "compactRevision">;
+
 export interface PeriodicCheckOptions {
   readonly id: MemberId;
   readonly hashKv: (revision: MainRevision) => Promise<Hashes>;
+  /** Where the store stands now. */
+  readonly revisions: () => Revisions;
   readonly askPeers: AskPeerHashes;
   /** Resolves when this member has applied all that was committed before. @throws ApiError */
   readonly catchUp: () => Promise<void>;
@@ -15,30 +19,32 @@ export interface PeriodicCheckOptions {
 
 /**
  * --corrupt-check-time: the leader compares its data with each follower's, and raises the CORRUPT
- * alarm for the first that is inconsistent. The leader hashes its own store twice, before and after
- * a linearizable read, so that a follower is never blamed because the leader was behind.
- * Source: etcd's corruptionChecker.PeriodicCheck.
+ * alarm for the first that is inconsistent. Their revisions are judged after a linearizable read, so
+ * that a follower is never blamed because the leader was behind. A store that has not changed by then
+ * is hashed again.
+ * Source: etcd's corruptionChecker.PeriodicCheck, which also makes a second hash it can't compare.
  * @throws ApiError | BackendError when this member could not make its own hashes
  */
 export async function checkPeriodically(options: PeriodicCheckOptions): Promise<void> {
-  const { id, hashKv, askPeers, catchUp, raiseAlarm, logger } = options;
+  const { id, hashKv, revisions, askPeers, catchUp, raiseAlarm, logger } = options;
   const before = await hashKv(0);
   const peers = await askPeers(before.hashRevision);
   await catchUp();
-  const after = await hashKv(0);
+  const after = revisions();
+  const again = isSame(before, after) ? await hashKv(0) : undefined;
   let isAlarmed = false;
   const mismatch = (member: MemberId) => {
     if (!isAlarmed) raiseAlarm(member);
     isAlarmed = true;
   };
-  if (differs(before, after)) {
+  if (again !== undefined && isSame(before, again) && again.hash !== before.hash) {
     logger.warn("found hash mismatch", {
       "revision-1": before.hashRevision,
       "hash-1": before.hash,
-      "revision-2": after.hashRevision,
-      "hash-2": after.hash,
+      "revision-2": again.hashRevision,
+      "hash-2": again.hash,
       "compact-revision-1": before.compactRevision,
-      "compact-revision-2": after.compactRevision,
+      "compact-revision-2": again.compactRevision,
     });
     mismatch(id);
   }
@@ -54,10 +60,9 @@ export async function checkPeriodically(options: PeriodicCheckOptions): Promise<
   logger.info("finished peer corruption check", { "number-of-peers-checked": checked });
 }
 
-function differs(before: Hashes, after: Hashes): boolean {
+function isSame(before: Revisions, after: Revisions): boolean {
   return (
-    after.hash !== before.hash &&
-    after.hashRevision === before.hashRevision &&
+    after.currentRevision === before.currentRevision &&
     after.compactRevision === before.compactRevision
   );
 }
@@ -69,7 +74,7 @@ interface Problem {
 
 function problemsOf(
   before: Hashes,
-  after: Hashes,
+  after: Revisions,
   follower: Extract<PeerHash["reply"], { readonly kind: "hash" }>,
 ): Problem[] {
   const problems: Problem[] = [];
