@@ -141,3 +141,18 @@ test("among clients with short work a newcomer waits for about one piece of each
   await clock.run(1_000);
   expect(order.indexOf("new") - before).toBeLessThanOrEqual(2 * 20);
 });
+
+test("work that throws uses up the turn like any other", async () => {
+  const clock = new SimulatedClock();
+  const turns = new WorkTurns(clock);
+  const call = { peer: {}, cancelled: false };
+  const refused = () => {
+    clock.stall(20);
+    throw new Error("refused");
+  };
+  expect(() => turns.run(call, refused)).toThrow("refused");
+  const next = turns.run(call, () => "done");
+  expect(next).toBeInstanceOf(Promise);
+  await clock.run(0);
+  expect(await next).toBe("done");
+});

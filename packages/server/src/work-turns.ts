@@ -105,10 +105,7 @@ export class WorkTurns {
 
   /** @returns whether the work is done */
   #try(work: (isTrial: boolean) => void | Promise<void>): boolean {
-    const startMs = this.#clock.nowMs();
-    this.#schedule();
-    const dropped = work(true);
-    this.#spentMs += this.#clock.nowMs() - startMs;
+    const dropped = this.#timed(() => work(true));
     if (!(dropped instanceof Promise)) return true;
     // The next try meets the same error, and tells the client.
     dropped.catch(() => {});
@@ -120,16 +117,24 @@ export class WorkTurns {
   }
 
   #begin<T>(work: () => T | Promise<T>): T | Promise<T> {
-    const startMs = this.#clock.nowMs();
-    this.#schedule();
-    const found = work();
-    this.#spentMs += this.#clock.nowMs() - startMs;
+    const found = this.#timed(work);
     if (!(found instanceof Promise)) return found;
     this.#underWay++;
     return found.finally(() => {
       this.#underWay--;
       this.#schedule();
     });
+  }
+
+  /** Work that ends in a refusal has taken its time, too. */
+  #timed<T>(work: () => T): T {
+    const startMs = this.#clock.nowMs();
+    this.#schedule();
+    try {
+      return work();
+    } finally {
+      this.#spentMs += this.#clock.nowMs() - startMs;
+    }
   }
 
   #schedule(): void {

@@ -182,3 +182,17 @@ test("long lists of keys take turns, and one that waited is not given by a depos
     { kind: "not-primary" },
   ]);
 });
+
+test("no keys are listed while the connection has no room for them", async () => {
+  opened.lessor.grant(1n, 1_000);
+  const keysOf = vi.spyOn(opened.lessor, "keysOf");
+  const room = { isShort: true, whenFree: vi.fn() };
+  const call = { peer: {}, cancelled: false };
+  const answer = leases.timeToLive(1n, true, { call, room: room as never });
+  await clock.run(0);
+  expect(keysOf).not.toHaveBeenCalled();
+  room.isShort = false;
+  room.whenFree.mock.calls[0]![0]();
+  await clock.run(0);
+  expect((await answer).kind).toBe("found");
+});

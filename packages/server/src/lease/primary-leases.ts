@@ -1,5 +1,6 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import { type Clock, type LeaseId, latin1ToBytes } from "@kvorum/base";
+import type { ConnectionRoom } from "@kvorum/grpc";
 import type { RenewCallback } from "@kvorum/mvcc";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
@@ -8,7 +9,13 @@ import { type Waiter, WorkTurns } from "../work-turns.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 
-const ANOTHER_MEMBER: Waiter = { peer: {}, cancelled: false };
+/** Who asks for a lease's keys, and where the reply goes. */
+export interface Asker {
+  readonly call: Waiter;
+  readonly room?: ConnectionRoom | undefined;
+}
+
+const ANOTHER_MEMBER: Asker = { call: { peer: {}, cancelled: false } };
 
 export interface PrimaryLeasesOptions {
   readonly opened: OpenedStore;
@@ -43,7 +50,7 @@ export class PrimaryLeases {
   async timeToLive(
     id: LeaseId,
     withKeys: boolean,
-    caller = ANOTHER_MEMBER,
+    { call, room } = ANOTHER_MEMBER,
   ): Promise<LeaseTimeToLiveAnswer> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
@@ -59,7 +66,7 @@ export class PrimaryLeases {
         keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [],
       };
     };
-    return withKeys ? this.#turns.run(caller, answer) : answer();
+    return withKeys ? this.#turns.run(call, answer, room) : answer();
   }
 
   /**

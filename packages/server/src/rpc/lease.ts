@@ -15,7 +15,7 @@ import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { KeepAlive, type Renewed } from "./keep-alive.js";
 import { type Answer, ownerOfCall } from "./owner-of-call.js";
-import { readInTurn } from "./read-turns.js";
+import { readInTurn, roomOf } from "./read-turns.js";
 import { fail, type Replier } from "./reply.js";
 import { unary } from "./unary.js";
 
@@ -141,7 +141,7 @@ export class LeaseService {
   ): void {
     const { authority, opened, refusals } = this.#options;
     const { revision } = opened.auth;
-    authority.timeToLive(request.ID, request.keys, call).then(
+    authority.timeToLive(request.ID, request.keys, { call, room: roomOf(call) }).then(
       (found) => {
         const { auth } = opened;
         if (request.keys && auth.isEnabled && auth.revision !== revision) {
