@@ -76,3 +76,10 @@ test.each([Buffer.from("a key"), new Error("no path"), Promise.resolve("/a")])(
     expect(() => readProgramOptions({ dataDir } as never)).toThrow("dataDir can't be of the type");
   },
 );
+
+test("a key in the place of its path is not shown", () => {
+  const flags = { "key-file": "-----BEGIN PRIVATE KEY-----\nsecret" };
+  expect(() => readProgramOptions({ flags })).toThrow(
+    /^key-file holds PEM: write the path of a file$/,
+  );
+});

@@ -132,6 +132,9 @@ function flagValue(flag: Flag, setting: FlagSetting, written: string) {
   }
   if (flag.name === "data-dir" && String(setting) === "")
     throw new Error(`${written} is empty: name a directory`);
+  // The error about a missing file would show the key.
+  if (flag.name.endsWith("-file") && String(setting).includes("-----BEGIN "))
+    throw new Error(`${written} holds PEM: write the path of a file`);
   const read = readSetting(flag, setting);
   if (read.kind === "ok") return read.value;
   const choices = flag.choices.length > 0 ? `write one of ${flag.choices.join(", ")}` : undefined;
