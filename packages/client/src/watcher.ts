@@ -33,8 +33,9 @@ export interface WatcherOptions {
  *
  * To end the watch, leave the loop, call `cancel` or abort its signal.
  *
- * A watcher has one reader. A read that begins while another waits takes its place, with a warning.
- * To wait with a time-out, keep the pending `next()`: a read that was given up still takes a response.
+ * A watcher has one reader. A second iterator takes the place of one that waits, with a warning, and
+ * the first may never end. To wait with a time-out, keep the pending `next()`: a read that was given
+ * up still takes a response.
  */
 export class Watcher implements AsyncIterable<WatchResponse> {
   /** For the hub: what to ask for, with `startRevision` moved on by every response. */

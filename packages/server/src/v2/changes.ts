@@ -144,7 +144,7 @@ export class Changes {
 
   /**
    * While more is due, a turn has a transaction for each change that waits, since each of those may
-   * leave something to expire.
+   * leave something to expire; `expiryWritesMax` at most.
    * @returns whether it ended with a removal
    */
   async #removeInTurn(count: number): Promise<boolean> {
