@@ -4,7 +4,8 @@ import type { BufferedStore } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import { type AuthInfo, NOBODY, ROOT } from "./auth-info.js";
 import { AuthRecords } from "./auth-records.js";
-import { type Access, RangePermissions } from "./range-permissions.js";
+import { PermissionCache } from "./permission-cache.js";
+import type { Access } from "./range-permissions.js";
 import type { Tokens, Waiter } from "./tokens/tokens.js";
 
 /**
@@ -18,16 +19,16 @@ import type { Tokens, Waiter } from "./tokens/tokens.js";
 export class AuthStore {
   readonly tokens: Tokens;
   readonly #logger: Logger;
-  /** What the roles of a user add up to; dropped at each change. */
-  readonly #permissions = new Map<string, RangePermissions>();
+  #permissions: PermissionCache;
   #records: AuthRecords;
-  #isEnabled = false;
+  #isEnabled: boolean;
 
   private constructor(records: AuthRecords, options: AuthStoreOptions) {
     this.#records = records;
+    this.#permissions = new PermissionCache(records);
+    this.#isEnabled = records.isEnabled;
     this.#logger = options.logger;
     this.tokens = options.tokens;
-    this.#take(records);
   }
 
   /** Reads what `store` holds, and writes changes to it from now on. */
@@ -62,7 +63,6 @@ export class AuthStore {
   /** Something was changed in the records: the revision moves on. */
   changed(): void {
     this.#records.bumpRevision();
-    this.#permissions.clear();
   }
 
   enable(): ApiErrorName | undefined {
@@ -125,7 +125,7 @@ export class AuthStore {
     const user = this.#records.user(who.username);
     if (user === undefined) return "permissionDenied";
     if (hasRootRole(user)) return undefined;
-    const permissions = this.#permissionsOf(who.username, user);
+    const permissions = this.#permissions.of(user);
     return permissions.allows(access, range.key, range.rangeEnd) ? undefined : "permissionDenied";
   }
 
@@ -134,7 +134,7 @@ export class AuthStore {
    * refuses, if there is one.
    */
   grantedEnd({ username }: AuthInfo, access: Access, key: Uint8Array): Uint8Array | undefined {
-    return this.#permissionsOf(username, this.#records.user(username)!).endOf(access, key);
+    return this.#permissions.of(this.#records.user(username)!).endOf(access, key);
   }
 
   /** Refuses the result of a read for `who` if users or roles changed during the read. */
@@ -152,16 +152,6 @@ export class AuthStore {
     return this.#isEnabled ? { username: ROOT, revision: this.revision } : undefined;
   }
 
-  #permissionsOf(username: string, user: authpb.User): RangePermissions {
-    let permissions = this.#permissions.get(username);
-    if (permissions === undefined) {
-      const roles = user.roles.map((name) => this.#records.role(name));
-      permissions = new RangePermissions(roles.flatMap((role) => role?.keyPermission ?? []));
-      this.#permissions.set(username, permissions);
-    }
-    return permissions;
-  }
-
   /** Ends the tokens of users whom `records` lacks or gives another password; with it off, all. */
   #forgetOutdated(records: AuthRecords): void {
     if (!records.isEnabled) this.tokens.forgetAll();
@@ -176,7 +166,7 @@ export class AuthStore {
 
   #take(records: AuthRecords): void {
     this.#records = records;
-    this.#permissions.clear();
+    this.#permissions = new PermissionCache(records);
     this.#isEnabled = records.isEnabled;
   }
 }
