@@ -246,3 +246,17 @@ describe("a histogram", () => {
     expect(histogram.sum).toBe(7.5);
   });
 });
+
+it("requests that come one by one within a turn of the event loop share a page", async () => {
+  let reads = 0;
+  const metrics = metricsOf(
+    Object.defineProperty({}, "putBytes", { get: () => ++reads }) as NodeFigures,
+  );
+  await metrics.text();
+  const readsOfPage = reads;
+  expect(readsOfPage).toBeGreaterThan(0);
+  // Microtasks run between two callbacks, as between the reads of two sockets.
+  const ask = () => new Promise((resolve) => setImmediate(() => resolve(metrics.text())));
+  await Promise.all([ask(), ask(), ask()]);
+  expect(reads).toBe(2 * readsOfPage);
+});

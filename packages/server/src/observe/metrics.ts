@@ -95,10 +95,14 @@ export function createMetrics(options: MetricsOptions): Metrics {
     pagesFamily(() => pages),
   ];
   let registry: Promise<Registry> | undefined;
-  /**
-   * Shared by all requests during the milliseconds it takes to build: one packet may bring many.
-   */
+  /** Shared by all requests of one turn of the event loop, since it takes milliseconds to build. */
   let page: Promise<string> | undefined;
+  const build = async (loaded: Registry) => {
+    await new Promise<void>((resolve) => options.clock.soon(resolve));
+    figures = options.figures();
+    facts = options.facts();
+    return loaded.metrics();
+  };
   const text = async () => {
     registry ??= registryOf(all);
     const loaded = await registry.catch((error: unknown) => {
@@ -106,15 +110,12 @@ export function createMetrics(options: MetricsOptions): Metrics {
       registry = undefined;
       throw error;
     });
-    if (page === undefined) {
-      figures = options.figures();
-      facts = options.facts();
-      page = loaded.metrics().finally(() => {
-        page = undefined;
-      });
-    }
+    page ??= build(loaded).finally(() => {
+      page = undefined;
+    });
+    const built = await page;
     pages++;
-    return page;
+    return built;
   };
   return { grpc, histograms, requests, labelled, peers, text };
 }
