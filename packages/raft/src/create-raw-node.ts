@@ -244,6 +244,7 @@ function createCore(options: RawNodeOptions): Core {
     tracker: new Tracker(options.id, {
       inflightMessagesMax: options.inflightMessagesMax,
       inflightBytesMax: options.inflightBytesMax,
+      entryOverheadBytes: options.entryOverheadBytes ?? 0,
     }),
     reads: new ReadQueue(),
     role: "follower",

@@ -10,7 +10,7 @@ const normal = (index: number): Entry => {
 const onDisk = Array.from({ length: 50 }, (_, i) => normal(i + 1));
 
 /** 50 entries of 100 bytes, of which 48 are committed. */
-function open(entries = onDisk) {
+function open(entries = onDisk, entryOverheadBytes = 0) {
   const log = new RaftLog({ compacted: { index: 0, term: 0 }, entries, commit: 48, applied: 0 });
   const reads: number[] = [];
   const read = (low: number) => {
@@ -18,7 +18,7 @@ function open(entries = onDisk) {
     return onDisk.slice(low - 1, Math.min(low + 1, log.unloaded!.last));
   };
   const backlog = { applyingBytesMax: 250, read };
-  const delivery = new Delivery(log, { committedBytesMax: 1, backlog });
+  const delivery = new Delivery(log, { committedBytesMax: 1, backlog, entryOverheadBytes });
   const drain = ({ applies }: { applies: boolean }) => {
     const taken: Entry[] = [];
     while (delivery.has()) {
@@ -35,6 +35,10 @@ test("an application that keeps up gets everything from memory", () => {
   const { reads, drain } = open();
   expect(drain({ applies: true })).toEqual(onDisk.slice(0, 48));
   expect(reads).toEqual([]);
+});
+
+test("entries count with their objects", () => {
+  expect(open(onDisk, 100).drain({ applies: false })).toEqual(onDisk.slice(0, 2));
 });
 
 test("what a slow application is still to get waits on the disk, if it is committed", () => {

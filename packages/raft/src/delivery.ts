@@ -19,6 +19,7 @@ import type { Entry } from "./types.js";
 export class Delivery {
   readonly #log: RaftLog;
   readonly #batchBytesMax: number;
+  readonly #entryOverheadBytes: number;
   readonly #backlog: Backlog | undefined;
   /** Batches that the application has, oldest first. */
   readonly #applying = new Fifo<{ readonly last: LogIndex; readonly bytes: number }>();
@@ -26,9 +27,13 @@ export class Delivery {
   /** Read back and not yet delivered. */
   #readBack: readonly Entry[] | undefined;
 
-  constructor(log: RaftLog, options: Pick<RawNodeOptions, "committedBytesMax" | "backlog">) {
+  constructor(
+    log: RaftLog,
+    options: Pick<RawNodeOptions, "committedBytesMax" | "backlog" | "entryOverheadBytes">,
+  ) {
     this.#log = log;
     this.#batchBytesMax = options.committedBytesMax;
+    this.#entryOverheadBytes = options.entryOverheadBytes ?? 0;
     this.#backlog = options.backlog;
   }
 
@@ -52,7 +57,7 @@ export class Delivery {
         : this.#log.deliverReadBack(this.#readBack);
     this.#readBack = undefined;
     if (this.#backlog !== undefined) {
-      const bytes = payloadBytes(entries);
+      const bytes = payloadBytes(entries) + entries.length * this.#entryOverheadBytes;
       this.#applying.push({ last: this.#log.delivered, bytes });
       this.#applyingBytes += bytes;
     }

@@ -37,20 +37,15 @@ export class FollowerProgress {
   /** Position of the newest read request confirmed by this member. */
   readAcknowledged = 0;
   readonly inflights: Inflights;
+  readonly #entryOverheadBytes: number;
   #flowPaused = false;
   /** The first index of the entries that a large probe has carried; 0 before there was one. */
   #probedAt: LogIndex = 0;
 
-  constructor(
-    id: MemberId,
-    options: {
-      readonly next: LogIndex;
-      readonly inflightMessagesMax: number;
-      readonly inflightBytesMax: number;
-    },
-  ) {
+  constructor(id: MemberId, options: InflightBounds & { readonly next: LogIndex }) {
     this.id = id;
     this.next = options.next;
+    this.#entryOverheadBytes = options.entryOverheadBytes;
     this.inflights = new Inflights({
       messagesMax: options.inflightMessagesMax,
       bytesMax: options.inflightBytesMax,
@@ -111,7 +106,7 @@ export class FollowerProgress {
       if (entries.length > 0) {
         this.next += entries.length;
         const bytes = this.inflights.countsBytes ? payloadBytes(entries) : 0;
-        this.inflights.add(this.next - 1, bytes);
+        this.inflights.add(this.next - 1, bytes + entries.length * this.#entryOverheadBytes);
       }
       this.#flowPaused = this.inflights.full;
     }
@@ -170,4 +165,11 @@ export class FollowerProgress {
   #lowerSentCommit(): void {
     this.sentCommit = Math.min(this.sentCommit, this.next - 1);
   }
+}
+
+/** As in `RawNodeOptions`. */
+export interface InflightBounds {
+  readonly inflightMessagesMax: number;
+  readonly inflightBytesMax: number;
+  readonly entryOverheadBytes: number;
 }

@@ -56,6 +56,8 @@ export interface RawNodeOptions {
   readonly inflightMessagesMax: number;
   /** The same in bytes; 0 is no bound. */
   readonly inflightBytesMax: number;
+  /** What an entry counts beside its data, there and in `Backlog.applyingBytesMax`. Default: 0. */
+  readonly entryOverheadBytes?: number;
   /** Bytes of uncommitted entry data above which a leader drops proposals; 0 is no bound. */
   readonly uncommittedBytesMax: number;
   /** Bytes of committed entries handed out in one Ready; at least one entry goes. */

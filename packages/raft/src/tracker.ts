@@ -1,6 +1,6 @@
 import type { LogIndex, MemberId } from "@kvorum/base";
 import { noConfState, sortedIds } from "./conf-state.js";
-import { FollowerProgress } from "./follower-progress.js";
+import { FollowerProgress, type InflightBounds } from "./follower-progress.js";
 import { jointVote, majorityValue, majorityVote, type VoteResult } from "./quorum.js";
 import type { ConfState } from "./types.js";
 
@@ -11,7 +11,7 @@ import type { ConfState } from "./types.js";
  */
 export class Tracker {
   readonly #self: MemberId;
-  readonly #bounds: { readonly inflightMessagesMax: number; readonly inflightBytesMax: number };
+  readonly #bounds: InflightBounds;
   #config: ConfState = noConfState;
   #progress = new Map<MemberId, FollowerProgress>();
   #incoming: readonly FollowerProgress[] = [];
@@ -20,10 +20,7 @@ export class Tracker {
   readonly #votes = new Map<MemberId, boolean>();
   readonly #scratch: number[] = [];
 
-  constructor(
-    self: MemberId,
-    bounds: { readonly inflightMessagesMax: number; readonly inflightBytesMax: number },
-  ) {
+  constructor(self: MemberId, bounds: InflightBounds) {
     this.#self = self;
     this.#bounds = bounds;
   }

@@ -53,8 +53,13 @@ export const serverLimits = {
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,
-  /** The same in applied entries, of which each takes some 170 bytes beside its data. */
+  /** The same in applied entries. */
   logMemoryEntriesMax: 50_000,
+  /**
+   * What an entry takes beside its data. It counts in flight, in the apply loop's queue and when a
+   * start reads the log. Source: measured as some 170.
+   */
+  entryOverheadBytes: 200,
   /**
    * The same for entries that no member is known to need. They die before the collector has moved
    * them to the old generation; a new leader reads from its disk what a follower still lacks.
@@ -90,6 +95,8 @@ export const serverLimits = {
    * read some 200 MB of the log a second.
    */
   snapshotSegments: 4,
+  /** The same in entries, whatever --snapshot-count says: a start holds an object for each. */
+  snapshotEntriesMax: 200_000,
   /** Bytes of committed entries in one Ready. */
   raftCommittedBytesMax: 4 * 1024 * 1024,
   /**

@@ -263,6 +263,7 @@ function defaultTuning(prng: Prng): Required<Omit<HostTuning, "log">> {
     messageBytesMax: 1 << 20,
     inflightMessagesMax: 512,
     inflightBytesMax: 0,
+    entryOverheadBytes: 0,
     uncommittedBytesMax: 0,
     committedBytesMax: 1 << 20,
     disableForwarding: false,

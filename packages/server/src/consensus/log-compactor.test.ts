@@ -36,7 +36,7 @@ beforeEach(() => {
   commitIndex = Number.POSITIVE_INFINITY;
 });
 
-function open(isPersistent = true, { isEphemeral = false } = {}): LogCompactor {
+function open(isPersistent = true, { isEphemeral = false, count = COUNT } = {}): LogCompactor {
   const step = async (name: string) => {
     await Promise.resolve();
     if (name.startsWith(failing) && failing !== "") throw new Error(`${failing} failed`);
@@ -44,7 +44,7 @@ function open(isPersistent = true, { isEphemeral = false } = {}): LogCompactor {
   };
   const quiet = () => {};
   const member: Partial<MemberOptions> = {
-    ...{ clock, snapshotCountEntries: COUNT, snapshotCatchUpEntries: CATCH_UP },
+    ...{ clock, snapshotCountEntries: count, snapshotCatchUpEntries: CATCH_UP },
     ...{ walsMax: 5, snapshotsMax: 4, isEphemeral },
     logger: {
       debug: quiet,
@@ -277,4 +277,11 @@ test("old files go every half a minute, until the stop, which waits for a snapsh
   expect(events.slice(2)).toEqual(SNAPSHOT_AT_101);
   await clock.run(serverLimits.purgeMs);
   expect(events.length).toBe(2 + SNAPSHOT_AT_101.length);
+});
+
+test("a high --snapshot-count keeps its entries, but a start need not read them all", async () => {
+  const index = serverLimits.snapshotEntriesMax + 1;
+  await reach(open(true, { count: 10 * index }), index);
+  expect(events).toContain(`file ${index} of 0 members`);
+  expect(events.filter((event) => event.startsWith("compact"))).toEqual([]);
 });

@@ -29,8 +29,8 @@ export interface LogCompactorOptions {
  * the snapshot (a WAL record and a small .snap file), and older entries and segments may be
  * dropped.
  *
- * A start reads the log from the last snapshot on, so large entries trigger extra snapshots in
- * between. These drop no entries that followers could use, except when the WAL itself is in memory:
+ * A start reads the log from the last snapshot on, so large or very many entries trigger extra
+ * snapshots in between. These drop no entries that followers could use, except when the WAL itself is in memory:
  * then they drop the entries that no member is known to lack.
  *
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
@@ -44,7 +44,7 @@ export class LogCompactor {
   #snapshotIndex: LogIndex;
   /** The target index of a compaction that is waiting for a snapshot transfer; 0 if none. */
   #dueTo = 0;
-  /** The index of the last snapshot, not counting those triggered by large entries. */
+  /** The index of the last snapshot, not counting those triggered by a long log. */
   #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;
@@ -71,7 +71,9 @@ export class LogCompactor {
     if (this.#running !== undefined) return;
     const isCountReached = index - this.#countedIndex > member.snapshotCountEntries;
     const segmentsMax = member.isEphemeral ? 1 : serverLimits.snapshotSegments;
-    const isLong = wal.segmentsBetween(this.#snapshotIndex, index) >= segmentsMax;
+    const isLong =
+      wal.segmentsBetween(this.#snapshotIndex, index) >= segmentsMax ||
+      index - this.#snapshotIndex > serverLimits.snapshotEntriesMax;
     if (!isCountReached && !isLong) return;
     this.#running = this.#snapshot(isCountReached)
       .catch((error: unknown) => member.onFault(error))

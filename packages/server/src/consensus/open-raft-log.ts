@@ -63,7 +63,11 @@ export async function openRaftLog(
   const writes = observeWrites(options);
   const opened = await Wal.open({
     ...{ ...writes.options, directory: walDir, snapshot: compacted },
-    loading: { applied, bytesMax: serverLimits.logMemoryBytesMax },
+    loading: {
+      applied,
+      bytesMax: serverLimits.logMemoryBytesMax,
+      entryOverheadBytes: serverLimits.entryOverheadBytes,
+    },
   });
   if (opened.repair !== undefined) {
     logger.warn("repaired a torn tail of the write-ahead log", { ...opened.repair });

@@ -35,6 +35,7 @@ export function openRaftNode(options: {
     messageBytesMax: serverLimits.raftMessageBytesMax,
     inflightMessagesMax: serverLimits.raftInflightMessagesMax,
     inflightBytesMax: serverLimits.raftInflightBytesMax,
+    entryOverheadBytes: serverLimits.entryOverheadBytes,
     uncommittedBytesMax: queuedBytesMax * serverLimits.uncommittedShare + member.requestBytesMax,
     committedBytesMax: serverLimits.raftCommittedBytesMax,
     disableForwarding: false,

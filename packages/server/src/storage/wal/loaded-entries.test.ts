@@ -33,3 +33,9 @@ test("leaves a backlog of committed entries on the disk", () => {
   for (const entry of makeEntries(1, 6, { bytes: 100 })) entries.add(entry, entry.index - 2);
   expect([bytes(entries.list), entries.unloadedTo]).toEqual([[0, 0, 0, 0, 100, 100], 4]);
 });
+
+test("counts tiny entries with their objects", () => {
+  const entries = new LoadedEntries({ applied: 5, bytesMax: 500, entryOverheadBytes: 200 });
+  for (const entry of makeEntries(1, 5, { bytes: 10 })) entries.add(entry);
+  expect(bytes(entries.list)).toEqual([0, 0, 0, 10, 10]);
+});

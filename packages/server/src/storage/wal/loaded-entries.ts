@@ -7,6 +7,8 @@ export interface LoadingBound {
   readonly applied: LogIndex;
   /** Of the data that stay. */
   readonly bytesMax: number;
+  /** What each of those entries counts beside its data. Default: 0. */
+  readonly entryOverheadBytes?: number;
 }
 
 /** The entries of a log that is being read. */
@@ -30,13 +32,13 @@ export class LoadedEntries {
   /** @param commit as far as the log has told it before this entry */
   add(entry: Entry, commit: LogIndex = 0): void {
     this.list.push(entry);
-    this.#bytes += entry.data.length;
+    this.#bytes += this.#bytesOf(entry);
     if (this.#bound === undefined) return;
     const { applied, bytesMax } = this.#bound;
     while (this.#bytes > bytesMax) {
       const oldest = this.list[this.#unloaded]!;
       if (oldest.index > Math.max(applied, commit)) return;
-      this.#bytes -= oldest.data.length;
+      this.#bytes -= this.#bytesOf(oldest);
       // The few others say who the members are.
       if (oldest.type === EntryType.Normal) {
         this.list[this.#unloaded] = { ...oldest, data: NO_BYTES };
@@ -48,10 +50,14 @@ export class LoadedEntries {
   /** Keeps the first `count`. */
   cut(count: number): void {
     for (let i = Math.max(count, this.#unloaded); i < this.list.length; i++) {
-      this.#bytes -= this.list[i]!.data.length;
+      this.#bytes -= this.#bytesOf(this.list[i]!);
     }
     this.list.length = count;
     this.#unloaded = Math.min(this.#unloaded, count);
+  }
+
+  #bytesOf({ data }: Entry): number {
+    return data.length + (this.#bound?.entryOverheadBytes ?? 0);
   }
 }
 
