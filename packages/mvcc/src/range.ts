@@ -39,7 +39,7 @@ export interface RangeAt {
 
 interface RangeReadOptions {
   readonly room: ReplyRoom;
-  /** Records that are in memory anyway take none of the room. */
+  /** Records that are in memory anyway take room only for their objects. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
   readonly rests?: ListedRests;
@@ -200,7 +200,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const before = reader.engineBytes;
     const record = reader.read(main, sub, isScan);
     this.#kvs.push(record);
-    this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
+    const bytes = this.#sparesCached ? reader.engineBytes - before : record.length;
+    this.#room.bytesLeft -= bytes + limits.recordOverheadBytes;
   }
 
   #listBare(record: RawKeyValue): void {

@@ -66,6 +66,14 @@ test("what is in memory anyway is not put off", async () => {
   expect([kvs.length, unread]).toEqual([KEYS, undefined]);
 });
 
+test("tiny records are put off by their number", async () => {
+  const heldMax = Math.ceil(limits.replyReadBytes / limits.recordOverheadBytes);
+  for (let i = 0; i < heldMax + 10; i++) opened.store.put(putOf(`t${i}`, ""));
+  const { kvs, unread } = await begin(rangeOf({ key: "t", rangeEnd: "u" }));
+  expect(kvs.length).toBeLessThanOrEqual(heldMax);
+  expect(kvs.length + unread!.count).toBe(heldMax + 10);
+});
+
 test("a compaction that takes none of its records lets a reply end", async () => {
   const { store } = opened;
   const whole = await store.range(requestOf());
