@@ -84,6 +84,11 @@ export const limits = {
   unreadBatchBytes: 1024 ** 2,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers in arrays. */
   unreadRecordBytes: 16,
+  /**
+   * The share of `txnListsBytesMax` that the objects of one range's records may take. Source: sixteen
+   * long reads then take a quarter of the memory.
+   */
+  replyObjectsShare: 1 / 8,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
   /** Cached counts of remaining keys. A page takes two, so half as many clients can list at once. */

@@ -39,7 +39,7 @@ export interface RangeAt {
 
 interface RangeReadOptions {
   readonly room: ReplyRoom;
-  /** Records that are in memory anyway take room only for their objects. */
+  /** Records that are in memory anyway take none of the room. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
   readonly rests?: ListedRests;
@@ -200,8 +200,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const before = reader.engineBytes;
     const record = reader.read(main, sub, isScan);
     this.#kvs.push(record);
-    const bytes = this.#sparesCached ? reader.engineBytes - before : record.length;
-    this.#room.bytesLeft -= bytes + limits.recordOverheadBytes;
+    this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
+    // Tiny or cached records fill the heap by their number. A room without a bound stays so.
+    const objectBytes = this.#kvs.length * limits.recordOverheadBytes;
+    if (objectBytes >= this.#state.txnListsBytesMax * limits.replyObjectsShare)
+      this.#room.bytesLeft -= limits.replyReadBytes;
   }
 
   #listBare(record: RawKeyValue): void {

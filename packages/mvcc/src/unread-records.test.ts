@@ -66,12 +66,14 @@ test("what is in memory anyway is not put off", async () => {
   expect([kvs.length, unread]).toEqual([KEYS, undefined]);
 });
 
-test("tiny records are put off by their number", async () => {
-  const heldMax = Math.ceil(limits.replyReadBytes / limits.recordOverheadBytes);
-  for (let i = 0; i < heldMax + 10; i++) opened.store.put(putOf(`t${i}`, ""));
-  const { kvs, unread } = await begin(rangeOf({ key: "t", rangeEnd: "u" }));
-  expect(kvs.length).toBeLessThanOrEqual(heldMax);
-  expect(kvs.length + unread!.count).toBe(heldMax + 10);
+test("where memory is scarce, tiny records are put off by their number", async () => {
+  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.replyObjectsShare;
+  const { store, close } = await openStore({ store: { txnListsBytesMax } });
+  onTestFinished(close);
+  for (let i = 0; i < 110; i++) store.put(putOf(`k${i}`, ""));
+  const { kvs, unread } = await store.range(requestOf(), { cancelled: false });
+  expect([kvs.length, unread?.count]).toEqual([100, 10]);
+  expect((await store.range(requestOf())).kvs).toHaveLength(110);
 });
 
 test("a compaction that takes none of its records lets a reply end", async () => {

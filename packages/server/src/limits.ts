@@ -35,7 +35,7 @@ export const serverLimits = {
   /** Source: etcd maxInflightMsgs. */
   raftInflightMessagesMax: 512,
   /**
-   * Their data, which a follower with a slow disk holds in memory. Source: 320 MB/s over a line with
+   * Their bytes, which a follower with a slow disk holds in memory. Source: 320 MB/s over a line with
    * a round trip of 100 ms.
    */
   raftInflightBytesMax: 32 * 1024 * 1024,
@@ -46,7 +46,7 @@ export const serverLimits = {
   earlyAppendTicks: 3,
   /** Messages that wait for them. Source: etcd streamBufSize, the most that one batch can bring. */
   earlyAppendsMax: 4_096,
-  /** Data of entries in the apply loop's queue, above which the next ones wait in the log. */
+  /** Bytes of entries in the apply loop's queue, above which the next ones wait in the log. */
   applyingBytesMax: 16 * 1024 * 1024,
   /**
    * Data of the log's entries in memory, above which the oldest ones stand on the disk alone.

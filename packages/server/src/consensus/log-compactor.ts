@@ -30,8 +30,8 @@ export interface LogCompactorOptions {
  * dropped.
  *
  * A start reads the log from the last snapshot on, so large or very many entries trigger extra
- * snapshots in between. These drop no entries that followers could use, except when the WAL itself is in memory:
- * then they drop the entries that no member is known to lack.
+ * snapshots in between. Until a restart these drop no entries that followers could use, except when
+ * the WAL itself is in memory: then they drop the entries that no member is known to lack.
  *
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
  * durably committed.
