@@ -73,10 +73,8 @@ export class CatchUp {
     this.#isTurnOfNearest = !this.#isTurnOfNearest;
     const scanning = this.#serveFromIndex(this.#serveFromLog(chosen));
     if (scanning.length === 0) {
-      if (this.#core.counters.slowWatchers === 0) {
-        this.#core.log.forgetBytes();
-        this.#forgetSlices();
-      }
+      // The slices stay until they are idle: clients that reconnect arrive one by one.
+      if (this.#core.counters.slowWatchers === 0) this.#core.log.forgetBytes();
       this.#isRunning = this.#ready.size > 0;
       if (this.#isRunning) this.#core.clock.soon(this.#turn);
       return;
@@ -137,7 +135,7 @@ export class CatchUp {
 
   /** @returns the watchers that need the whole history; some others may have to wait for a turn */
   #serveFromIndex(behind: readonly Watcher[]): readonly Watcher[] {
-    const { clock } = this.#core;
+    const { clock, source } = this.#core;
     const endMs = clock.nowMs() + watchLimits.indexedTurnMs;
     for (const [selector, watchers] of bySelector(
       behind.filter((watcher) => !isScanning(watcher)),
@@ -146,7 +144,9 @@ export class CatchUp {
       const slice = this.#readIndexed(selector, from);
       if (slice !== undefined) this.#serve(watchers, slice);
       else {
-        const scansUntil = from + watchLimits.scannedRevisionsMin;
+        // The index refuses the compacted revision for itself alone, not for what follows.
+        const isCompacted = from === source.compactRevision;
+        const scansUntil = from + (isCompacted ? 1 : watchLimits.scannedRevisionsMin);
         for (const watcher of watchers) if (watcher.next >= from) watcher.scansUntil = scansUntil;
       }
       if (clock.nowMs() >= endMs) break;

@@ -1,12 +1,13 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { Lessor } from "../lease/lessor.js";
 import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.js";
 import { limits } from "../limits.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, op, putOf, txnOf } from "../testing/requests.js";
 import type { WatchSink } from "../types.js";
+import { watchLimits } from "./limits.js";
 import { FakeOutput } from "./testing/fake-output.js";
 import { createRequest, testHeader } from "./testing/requests.js";
 import { WatchHub } from "./watch-hub.js";
@@ -150,5 +151,42 @@ describe("a deletion of very many keys", () => {
     stream.create(createRequest("x3", { startRevision: main }));
     deleteAll();
     expect((await responses(2)).at(-1)).toBe(`0@${main}: -x3`);
+  });
+});
+
+describe("watchers that resume one after the other", () => {
+  /** The key "a" is put first and last, with many other revisions between. */
+  function write(between: number): void {
+    opened.store.put(putOf("a", "first"));
+    for (let i = 0; i < between; i++) opened.store.put(putOf("other", "v"));
+    opened.store.put(putOf("a", "last"));
+  }
+
+  async function resume(key: string, { events }: { events: number }): Promise<void> {
+    stream.create(createRequest(key, { startRevision: 2 }));
+    const received = () => output.responses.flatMap((response) => response.events).length;
+    await expect.poll(received).toBe(events);
+    await expect.poll(() => hub!.counters.slowWatchers).toBe(0);
+    output.take();
+  }
+
+  it("share a read of the history", async () => {
+    write(100);
+    vi.spyOn(opened.store, "historyOf").mockReturnValue(undefined);
+    // On a slow machine the read would be dropped as idle.
+    const after = vi.spyOn(nodeClock, "after").mockReturnValue({ clear() {} } as never);
+    onTestFinished(() => after.mockRestore());
+    const reads = vi.spyOn(opened.store, "history");
+    await resume("a", { events: 2 });
+    await resume("other", { events: 100 });
+    expect(reads).toHaveBeenCalledTimes(1);
+  });
+
+  it("use the index once they are past the compacted revision", async () => {
+    write(5 * watchLimits.revisionsPerBatchMax);
+    await opened.store.compact(2);
+    const reads = vi.spyOn(opened.store, "history");
+    await resume("a", { events: 2 });
+    expect(reads).toHaveBeenCalledTimes(1);
   });
 });
