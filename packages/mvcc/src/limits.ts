@@ -85,7 +85,7 @@ export const limits = {
   /** Memory for one record that is still to be read, in bytes. Source: two numbers in arrays. */
   unreadRecordBytes: 16,
   /**
-   * The share of `txnListsBytesMax` that the objects of one range's records may take. Source: sixteen
+   * The share of `txnListsBytesMax` that the objects of one reply's records may take. Source: sixteen
    * long reads then take a quarter of the memory.
    */
   replyObjectsShare: 1 / 8,

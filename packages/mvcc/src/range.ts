@@ -39,7 +39,7 @@ export interface RangeAt {
 
 interface RangeReadOptions {
   readonly room: ReplyRoom;
-  /** Records that are in memory anyway take none of the room. */
+  /** Records that are in memory anyway take room only for their objects. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
   readonly rests?: ListedRests;
@@ -130,6 +130,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   readonly #kvs: RawKeyValue[] = [];
   readonly #room: ReplyRoom;
   readonly #sparesCached: boolean;
+  /** What each record takes of the room beside its bytes: tiny ones fill the heap by their number. */
+  readonly #objectRoom: number;
   /** The reply's records after `#kvs`: `#bare` with keys_only, otherwise `#unread`. */
   #unread: UnreadRecords | undefined;
   #bare: BareRecords | undefined;
@@ -148,6 +150,9 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#rests = options.rests;
     this.#room = options.room;
     this.#sparesCached = options.sparesCached ?? false;
+    const recordsMax =
+      (state.txnListsBytesMax * limits.replyObjectsShare) / limits.recordOverheadBytes;
+    this.#objectRoom = Math.ceil(limits.replyReadBytes / recordsMax);
     this.#next = this.#range.start;
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
@@ -201,10 +206,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const record = reader.read(main, sub, isScan);
     this.#kvs.push(record);
     this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
-    // Tiny or cached records fill the heap by their number. A room without a bound stays so.
-    const objectBytes = this.#kvs.length * limits.recordOverheadBytes;
-    if (objectBytes >= this.#state.txnListsBytesMax * limits.replyObjectsShare)
-      this.#room.bytesLeft -= limits.replyReadBytes;
+    this.#room.bytesLeft -= this.#objectRoom;
   }
 
   #listBare(record: RawKeyValue): void {

@@ -196,3 +196,13 @@ test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
     expect(chunks.flatMap(({ last }) => last?.count ?? [])).toEqual([count]);
   },
 );
+
+test("the ranges of a transaction share that number", async () => {
+  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.replyObjectsShare;
+  const { store, close } = await openStore({ store: { txnListsBytesMax } });
+  onTestFinished(close);
+  for (let i = 0; i < 60; i++) store.put(putOf(`k${i}`, ""));
+  const ranges = [op.range(requestOf()), op.range(requestOf())];
+  const { responses } = store.txn(txnOf([op.put(putOf("z", "")), ...ranges]));
+  expect(responses.slice(1)).toMatchObject([{ kvs: { length: 60 } }, { kvs: { length: 40 } }]);
+});
