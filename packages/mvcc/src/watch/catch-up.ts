@@ -73,8 +73,12 @@ export class CatchUp {
     this.#isTurnOfNearest = !this.#isTurnOfNearest;
     const scanning = this.#serveFromIndex(this.#serveFromLog(chosen));
     if (scanning.length === 0) {
-      // The slices stay until they are idle: clients that reconnect arrive one by one.
-      if (this.#core.counters.slowWatchers === 0) this.#core.log.forgetBytes();
+      if (this.#core.counters.slowWatchers === 0) {
+        this.#core.log.forgetBytes();
+        this.#indexedSlices.clear();
+        // Clients that reconnect arrive one by one, and the next may want the same read.
+        this.#slices.keepFew();
+      }
       this.#isRunning = this.#ready.size > 0;
       if (this.#isRunning) this.#core.clock.soon(this.#turn);
       return;

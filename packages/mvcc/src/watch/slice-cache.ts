@@ -75,6 +75,11 @@ export class SliceCache {
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
   }
 
+  /** Drops all but the few that were used last. */
+  keepFew(): void {
+    this.#slices = this.#slices.slice(-watchLimits.slicesMax);
+  }
+
   clear(): void {
     this.#slices = [];
     this.#timer?.clear();

@@ -182,6 +182,17 @@ describe("watchers that resume one after the other", () => {
     expect(reads).toHaveBeenCalledTimes(1);
   });
 
+  it("leave only the last reads behind", async () => {
+    const reads = watchLimits.slicesMax + 2;
+    write((reads - 0.5) * watchLimits.revisionsPerBatchMax);
+    vi.spyOn(opened.store, "historyOf").mockReturnValue(undefined);
+    const history = vi.spyOn(opened.store, "history");
+    await resume("a", { events: 2 });
+    expect(history).toHaveBeenCalledTimes(reads);
+    await resume("a", { events: 2 });
+    expect(history.mock.calls.length).toBeGreaterThanOrEqual(reads + 2);
+  });
+
   it("use the index once they are past the compacted revision", async () => {
     write(5 * watchLimits.revisionsPerBatchMax);
     await opened.store.compact(2);
