@@ -135,7 +135,8 @@ test("an endpoint that lets a call time out is tried ever more rarely, until it 
   expect(await askedAfter(0)).toBe(3);
 });
 
-test("no call is spent on finding out whether an endpoint is still frozen", async () => {
+/** A client of two members, one of which has frozen and let a call time out. */
+async function afterFreeze() {
   const [frozen, other] = [await member(), await member()];
   const link = await linkTo(frozen.endpoint);
   const { client, clock } = clientOf([link.endpoint, other.endpoint]);
@@ -143,18 +144,17 @@ test("no call is spent on finding out whether an endpoint is still frozen", asyn
   while (frozen.asked === 0 || other.asked === 0) await put();
   link.sockets[0]!.pause();
   await expect(put().then(put)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  return { client, clock, put };
+}
+
+test("no call is spent on finding out whether an endpoint is still frozen", async () => {
+  const { clock, put } = await afterFreeze();
   clock.advance(1_000);
   for (let i = 0; i < 6; i++) await put();
 });
 
 test("closing the client ends a probe, which would keep the process alive", async () => {
-  const [frozen, other] = [await member(), await member()];
-  const link = await linkTo(frozen.endpoint);
-  const { client, clock } = clientOf([link.endpoint, other.endpoint]);
-  const put = () => client.kv.put("a", "b", { timeoutMs: 1_000 });
-  while (frozen.asked === 0 || other.asked === 0) await put();
-  link.sockets[0]!.pause();
-  await expect(put().then(put)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  const { client, clock, put } = await afterFreeze();
   const requests = vi.spyOn(GrpcClient.prototype, "makeUnaryRequest");
   closers.push(() => requests.mockRestore());
   clock.advance(1_000);

@@ -155,12 +155,7 @@ export class TreeIndex {
    * count exceeds `keysMax`.
    */
   sizeOf(range: KeyRange, keysMax: number): number {
-    let keys = 0;
-    this.#tree.walk(range, (_, from, to) => {
-      keys += to - from;
-      return keys <= keysMax;
-    });
-    return keys;
+    return this.#tree.sizeOf(range, keysMax);
   }
 
   /** Tells `sink` the revisions of the range's keys, key by key. */

@@ -52,14 +52,9 @@ export class LeasedKeys {
     }
   }
 
-  /** Counted leaf by leaf; no key is read. */
+  /** How many keys the lease has. */
   countOf(lease: LeaseId): number {
-    let count = 0;
-    this.#tree.walk(this.#rangeOf(lease), (_leaf, from, to) => {
-      count += to - from;
-      return true;
-    });
-    return count;
+    return this.#tree.sizeOf(this.#rangeOf(lease));
   }
 
   /** Of the lease's keys from `from` on; undefined if there are none. */

@@ -83,6 +83,16 @@ export class KeyTree {
     this.#leaf = leaf;
   }
 
+  /** Counts the range's keys leaf by leaf, and stops once there are more than `keysMax`. */
+  sizeOf(range: KeyRange, keysMax = Number.POSITIVE_INFINITY): number {
+    let keys = 0;
+    this.walk(range, (_, from, to) => {
+      keys += to - from;
+      return keys <= keysMax;
+    });
+    return keys;
+  }
+
   /**
    * Tells `visitor` the places `[from, to)` of the range's keys, leaf by leaf, until it returns false.
    * It may change values, and nothing else.
