@@ -10,7 +10,7 @@ export interface TlsOptions {
   readonly key?: Buffer;
   /** The server name to request and verify, instead of the endpoint's host. */
   readonly serverName?: string;
-  /** Accept any certificate. For tests only. */
+  /** Accept any certificate, and ignore `ca`. For tests only. */
   readonly insecureSkipVerify?: boolean;
 }
 

@@ -5,7 +5,7 @@ export const raftLimits = {
   /** Slots of compacted entries the log keeps before it moves the rest. Source: measured, 8 KiB. */
   deadSlotsMin: 1_024,
   /**
-   * A probe with more entries than this is repeated without them. Source: own choice; ten copies a
+   * A probe with more bytes of entries is repeated without them. Source: own choice; ten copies a
    * second take a third of a link of 1 Mbit/s.
    */
   repeatedProbeBytesMax: 4_096,

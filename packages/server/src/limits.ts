@@ -56,16 +56,16 @@ export const serverLimits = {
   /** The same in applied entries. */
   logMemoryEntriesMax: 50_000,
   /**
-   * What an entry takes beside its data. It counts in flight, in the apply loop's queue and when a
-   * start reads the log. Source: measured as some 170.
-   */
-  entryOverheadBytes: 200,
-  /**
    * The same for entries that no member is known to need. They die before the collector has moved
    * them to the old generation; a new leader reads from its disk what a follower still lacks.
    * Source: keeping 5,000 entries of 2 kB took 45 MB and a tenth more processor time.
    */
   logTailBytesMax: 64 * 1024,
+  /**
+   * What an entry takes beside its data. It counts in flight, in the apply loop's queue and when a
+   * start reads the log. Source: measured as some 170.
+   */
+  entryOverheadBytes: 200,
   /**
    * Entries are cut from allocations of this size, which die young as well. Source: of those of 1 MiB,
    * with a tail of 512 KiB, half grew old, and up to 64 MB waited for a full collection.

@@ -7,7 +7,7 @@ export const limits = {
   sinceBytesMin: 256 * 1024 ** 2,
   /**
    * Towards `sinceBytesMin` and the bounds of a stop, a smaller record counts as this many bytes.
-   * Source: a start took 1.5 to 3.5 µs for each record of 70 bytes.
+   * Source: a start took some 3 µs for each record of 70 bytes.
    */
   readRecordBytesMin: 256,
   /** `sinceBytesMin` as a share of the store, so that a larger store is checkpointed less often. */

@@ -197,7 +197,7 @@ export class Lessor implements LeaseAttachments {
     return [...this.#keys.of(id)];
   }
 
-  /** 0 for an unknown lease. */
+  /** How many keys are attached, without reading them; 0 for an unknown lease. */
   keyCountOf(id: LeaseId): number {
     return this.#keys.countOf(id);
   }

@@ -64,7 +64,10 @@ export class LeaseAuthority {
     this.#renewUntil(id, this.#clock.nowMs() + this.#timeoutMs, done);
   }
 
-  /** Undefined: there is no such lease. @throws ApiError noLeader | timeout | stopped | canceled */
+  /**
+   * Undefined: there is no such lease. With keys it may never settle once the asker has gone.
+   * @throws ApiError noLeader | timeout | stopped | canceled
+   */
   async timeToLive(id: LeaseId, withKeys: boolean, asker?: Asker): Promise<FoundLease | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     const caller = asker?.call;

@@ -113,7 +113,7 @@ export class SnapshotExchange {
     });
   }
 
-  /** What came of a snapshot that was sent. */
+  /** What came of a snapshot that was sent. Raft is told only within that snapshot's term. */
   report({ to, term }: Pick<Message, "to" | "term">, arrived: boolean): void {
     const { member, consensus } = this.#options;
     this.#inFlight--;
@@ -143,7 +143,7 @@ export class SnapshotExchange {
     this.#retries.stop();
   }
 
-  /** A leader's db file; resolves when it is durable. */
+  /** A leader's db file; resolves when it is durable. @throws Error once its term has ended */
   async receiveDatabase(message: Message, db: AsyncIterable<Buffer>): Promise<void> {
     const { place, member } = this.#options;
     const { snapshotDbSave, snapshotDbSync } = member.metrics.histograms;
@@ -158,7 +158,10 @@ export class SnapshotExchange {
     snapshotDbSave.observe(this.#secondsSince(startMs));
   }
 
-  /** A leader's records or files; resolves when they are durable in a store of their own. */
+  /**
+   * A leader's records or files; resolves when they are durable in a store of their own.
+   * @throws Error once their term has ended
+   */
   async receiveStore(message: Message, { form, source }: ArrivingStore): Promise<void> {
     const { received, member } = this.#options;
     const startMs = member.clock.nowMs();
