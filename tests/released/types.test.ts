@@ -11,6 +11,8 @@ import { type Client, op } from "@kvorum/client";
 import { type Io, kvorumctl, runTool } from "@kvorum/ctl";
 import { type EmbedOptions, Member, type MemberOptions } from "@kvorum/server";
 import { createServer } from "node:http";
+export { decodeDeleteRangeRequest, decodePutRequest, decodeTxnRequest } from "@kvorum/api";
+export { huffmanDecode } from "@kvorum/grpc";
 declare const client: Client, view: View, options: MemberOptions;
 declare const embed: EmbedOptions, engine: Engine;
 

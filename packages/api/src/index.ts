@@ -21,7 +21,12 @@ export {
   type ProposalMemory,
   type ProposalUser,
 } from "./codec/proposal.js";
-export { decodeRangeRequest } from "./codec/requests.js";
+export {
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+} from "./codec/requests.js";
 export { type Gap, HeaderEncoder, writeRangeChunk, writeResponse } from "./codec/responses.js";
 export { WireError, WireReader } from "./codec/wire-reader.js";
 export { WireWriter } from "./codec/wire-writer.js";

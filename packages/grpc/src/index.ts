@@ -1,4 +1,5 @@
 export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
+export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { KeepaliveOptions } from "./keepalive.js";
 export type { TransportLimits } from "./limits.js";

@@ -20,6 +20,21 @@ export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRequest(new WireReader(bytes), readRange);
 }
 
+/** As `decodeRangeRequest`. For programs; the server calls `decodePutWrite`. */
+export function decodePutRequest(bytes: Uint8Array): PutRequest {
+  return readRequest(new WireReader(bytes), readPut);
+}
+
+/** As `decodeRangeRequest`. For programs; the server calls `decodeDeleteRangeWrite`. */
+export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
+  return readRequest(new WireReader(bytes), readDeleteRange);
+}
+
+/** As `decodeRangeRequest`. For programs; the server calls `decodeTxnWrite`. */
+export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
+  return readRequest(new WireReader(bytes), readTxn);
+}
+
 /**
  * Reads a client's whole message as strictly as etcd. Entries of the log are read without this check:
  * they may be older than it.
