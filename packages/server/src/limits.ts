@@ -117,6 +117,11 @@ export const serverLimits = {
    */
   leaseRevokeKeysPendingMax: 4_000,
   /**
+   * Lists of a lease's keys that are under way for one connection. Source: as many as long reads
+   * run at once.
+   */
+  fetchedRepliesMax: 16,
+  /**
    * Questions about single leases that a follower has under way to the leader, a connection each.
    * After an election all clients wait, and a handshake for each would hold up the new leader.
    */

@@ -5,8 +5,9 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
+import type { Waiter } from "../work-turns.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
-import { type Asker, PrimaryLeases } from "./primary-leases.js";
+import { PrimaryLeases } from "./primary-leases.js";
 
 /** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
 export type RenewalDone = (outcome: number | ApiError) => void;
@@ -65,14 +66,17 @@ export class LeaseAuthority {
   }
 
   /**
-   * Undefined: there is no such lease. With keys it may never settle once the asker has gone.
+   * Undefined: there is no such lease.
    * @throws ApiError noLeader | timeout | stopped | canceled
    */
-  async timeToLive(id: LeaseId, withKeys: boolean, asker?: Asker): Promise<FoundLease | undefined> {
+  async timeToLive(
+    id: LeaseId,
+    withKeys: boolean,
+    caller?: Waiter,
+  ): Promise<FoundLease | undefined> {
     const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
-    const caller = asker?.call;
     for (;;) {
-      const own = await this.#primary.timeToLive(id, withKeys, asker);
+      const own = await this.#primary.timeToLive(id, withKeys, caller);
       const answer =
         own.kind === "not-primary"
           ? await this.#forwarder.timeToLive({ id, withKeys }, deadlineMs, caller)

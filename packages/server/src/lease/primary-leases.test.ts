@@ -183,16 +183,16 @@ test("long lists of keys take turns, and one that waited is not given by a depos
   ]);
 });
 
-test("no keys are listed while the connection has no room for them", async () => {
+test("a caller that goes while it waits for its turn is answered without a list", async () => {
   opened.lessor.grant(1n, 1_000);
-  const keysOf = vi.spyOn(opened.lessor, "keysOf");
-  const room = { isShort: true, whenFree: vi.fn() };
-  const call = { peer: {}, cancelled: false };
-  const answer = leases.timeToLive(1n, true, { call, room: room as never });
+  vi.spyOn(opened.lessor, "keysOf").mockImplementation(() => {
+    clock.stall(20);
+    return ["a"];
+  });
+  const caller = { peer: {}, cancelled: false };
+  const [first, second] = [1, 2].map(() => leases.timeToLive(1n, true, caller));
+  await first;
+  caller.cancelled = true;
   await clock.run(0);
-  expect(keysOf).not.toHaveBeenCalled();
-  room.isShort = false;
-  room.whenFree.mock.calls[0]![0]();
-  await clock.run(0);
-  expect((await answer).kind).toBe("found");
+  expect(await second).toMatchObject({ kind: "found", keys: [] });
 });

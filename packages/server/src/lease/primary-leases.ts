@@ -1,6 +1,5 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import { type Clock, type LeaseId, latin1ToBytes } from "@kvorum/base";
-import type { ConnectionRoom } from "@kvorum/grpc";
 import type { RenewCallback } from "@kvorum/mvcc";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
@@ -9,13 +8,7 @@ import { type Waiter, WorkTurns } from "../work-turns.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 
-/** Who asks for a lease's keys, and where the reply goes. */
-export interface Asker {
-  readonly call: Waiter;
-  readonly room?: ConnectionRoom | undefined;
-}
-
-const ANOTHER_MEMBER: Asker = { call: { peer: {}, cancelled: false } };
+const ANOTHER_MEMBER: Waiter = { peer: {}, cancelled: false };
 
 export interface PrimaryLeasesOptions {
   readonly opened: OpenedStore;
@@ -45,12 +38,12 @@ export class PrimaryLeases {
 
   /**
    * A lease's remaining TTL, reflecting every change that any member has acknowledged. Listing keys
-   * is long work and takes turns; it never settles for a caller that has gone by then.
+   * is long work and takes turns; a caller that has gone by then gets none.
    */
   async timeToLive(
     id: LeaseId,
     withKeys: boolean,
-    { call, room } = ANOTHER_MEMBER,
+    caller = ANOTHER_MEMBER,
   ): Promise<LeaseTimeToLiveAnswer> {
     const catchesUp = this.#isBehind() || this.#isUnknown(id);
     if (!(await this.#isPrimary({ catchesUp }))) return { kind: "not-primary" };
@@ -63,10 +56,12 @@ export class PrimaryLeases {
       return {
         kind: "found",
         ...found,
-        keys: withKeys ? lessor.keysOf(id).map(latin1ToBytes) : [],
+        keys: withKeys && !caller.cancelled ? lessor.keysOf(id).map(latin1ToBytes) : [],
       };
     };
-    return withKeys ? this.#turns.run(call, answer, room) : answer();
+    // The turns would never answer a cancelled caller, which holds a place of its connection.
+    const waiter = { peer: caller.peer, cancelled: false };
+    return withKeys ? this.#turns.run(waiter, answer) : answer();
   }
 
   /**

@@ -15,8 +15,9 @@ import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { KeepAlive, type Renewed } from "./keep-alive.js";
 import { type Answer, ownerOfCall } from "./owner-of-call.js";
-import { readInTurn, roomOf } from "./read-turns.js";
+import { readInTurn } from "./read-turns.js";
 import { fail, type Replier } from "./reply.js";
+import { ReplyTurns } from "./reply-turns.js";
 import { unary } from "./unary.js";
 
 const {
@@ -45,6 +46,7 @@ const NO_BYTES = new Uint8Array(0);
 /** etcdserverpb.Lease */
 export class LeaseService {
   readonly #options: LeaseServiceOptions;
+  readonly #listTurns = new ReplyTurns();
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
@@ -128,43 +130,32 @@ export class LeaseService {
   #timeToLive(call: UnaryCall, message: Buffer): void {
     const request = decodeMessage(LeaseTimeToLiveRequest, message);
     this.#identified(call, (who) => {
-      if (request.keys) this.#refuseUnpermitted(who, "read", request.ID);
-      else refuse(this.#options.opened.auth.anonymousRefusal(who));
-      this.#respondTimeToLive(call, request, who ?? NOBODY);
+      refuse(this.#options.opened.auth.anonymousRefusal(who));
+      const respond = () => this.#respondTimeToLive(call, request, who);
+      const responded = request.keys ? this.#listTurns.run(call, respond) : respond();
+      responded.catch((error: unknown) => failWith(call, error));
     });
   }
 
-  #respondTimeToLive(
+  async #respondTimeToLive(
     call: UnaryCall,
-    request: etcdserverpb.LeaseTimeToLiveRequest,
-    who: AuthInfo,
-  ): void {
-    const { authority, opened, refusals } = this.#options;
+    { ID, keys: withKeys }: etcdserverpb.LeaseTimeToLiveRequest,
+    who: AuthInfo | undefined,
+  ): Promise<void> {
+    const { authority, opened, refusals, replier } = this.#options;
+    if (withKeys) this.#refuseUnpermitted(who, "read", ID);
     const { revision } = opened.auth;
-    authority.timeToLive(request.ID, request.keys, { call, room: roomOf(call) }).then(
-      (found) => {
-        const { auth } = opened;
-        if (request.keys && auth.isEnabled && auth.revision !== revision) {
-          fail(call, apiError("authOldRevision"));
-          return;
-        }
-        // These keys come from the leader; a lagging member may not have checked them all.
-        const refusal = request.keys ? refusals.keys(who, "read", found?.keys ?? []) : undefined;
-        if (refusal !== undefined) {
-          fail(call, apiError(refusal));
-          return;
-        }
-        const body = LeaseTimeToLiveResponse.encode({
-          header: undefined,
-          ID: request.ID,
-          TTL: found?.ttlSeconds ?? -1,
-          grantedTTL: found?.grantedTtlSeconds ?? 0,
-          keys: [...(found?.keys ?? [])],
-        }).finish();
-        call.respond(this.#options.replier.withHeader(body));
-      },
-      (error: unknown) => failWith(call, error),
-    );
+    const found = await authority.timeToLive(ID, withKeys, call);
+    const keys = [...(found?.keys ?? [])];
+    if (withKeys) {
+      const { auth } = opened;
+      if (auth.isEnabled && auth.revision !== revision) throw apiError("authOldRevision");
+      // These keys come from the leader; a lagging member may not have checked them all.
+      refuse(refusals.keys(who ?? NOBODY, "read", keys));
+    }
+    const times = { TTL: found?.ttlSeconds ?? -1, grantedTTL: found?.grantedTtlSeconds ?? 0 };
+    const body = LeaseTimeToLiveResponse.encode({ header: undefined, ID, ...times, keys }).finish();
+    call.respond(replier.withHeader(body));
   }
 
   #leases(call: UnaryCall): void {
