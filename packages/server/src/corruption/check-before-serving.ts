@@ -22,6 +22,7 @@ export async function checkBeforeServing(
   const members = () => cluster.members();
   const { currentRevision, compactRevision } = opened.store.stat();
   const caller = waiterOf(signal);
+  const askPeers = askPeerHashes({ id, clusterId, members, peerClient, timeoutMs, logger });
   await checkInitially({
     id,
     revision: currentRevision,
@@ -29,7 +30,7 @@ export async function checkBeforeServing(
     timeoutMs,
     logger,
     hashKv: (revision) => opened.store.hashKv(revision, caller),
-    askPeers: askPeerHashes({ id, clusterId, members, peerClient, timeoutMs, logger, signal }),
+    askPeers: (revision) => askPeers(revision, { signal }),
   });
 }
 

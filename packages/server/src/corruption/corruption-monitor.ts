@@ -1,9 +1,11 @@
+import { setMaxListeners } from "node:events";
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import { goDuration, hexId, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Consensus } from "../consensus/consensus.js";
 import { proposeOnce } from "../consensus/propose-once.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
+import { waiterOf } from "../waiting-room.js";
 import { CompactHashChecker } from "./compact-hash-checker.js";
 import type { AskPeerHashes } from "./peer-hashes.js";
 import { checkPeriodically } from "./periodic-check.js";
@@ -20,12 +22,18 @@ export interface CorruptionMonitorOptions {
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];
-  /** Cancels a running hash, which the store would otherwise wait for before it closes. */
-  readonly #caller = { cancelled: false };
+  /** Ends the open questions and a running hash, which the store would wait for before it closes. */
+  readonly #stopping = new AbortController();
+  readonly #caller = waiterOf(this.#stopping.signal);
 
   constructor(options: CorruptionMonitorOptions) {
     this.#options = options;
-    const { id, member, opened, askPeers } = options;
+    const { id, member, opened } = options;
+    const { signal } = this.#stopping;
+    // There is a question for each member.
+    setMaxListeners(0, signal);
+    const askPeers: AskPeerHashes = (revision, patience) =>
+      options.askPeers(revision, { ...patience, signal });
     const { logger, corruptionChecks: checks } = member;
     if (checks === undefined) return;
     const raiseAlarm = (of: MemberId) => this.#raise(of);
@@ -40,6 +48,7 @@ export class CorruptionMonitor {
           askPeers,
           raiseAlarm,
           logger,
+          clock: member.clock,
           hashKv: (revision) => opened.store.hashKv(revision, this.#caller),
           revisions: () => opened.store.stat(),
           catchUp: () => this.#catchUp(),
@@ -60,7 +69,7 @@ export class CorruptionMonitor {
   }
 
   stop(): void {
-    this.#caller.cancelled = true;
+    this.#stopping.abort();
     for (const timer of this.#timers) timer.clear();
   }
 

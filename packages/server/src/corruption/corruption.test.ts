@@ -1,4 +1,4 @@
-import type { MainRevision, MemberId } from "@kvorum/base";
+import { type MainRevision, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { Hashes, RevisionHash } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
@@ -104,7 +104,7 @@ describe("from time to time, on the leader", () => {
   });
   const check = () =>
     checkPeriodically({
-      ...{ id: SELF, askPeers, raiseAlarm, logger },
+      ...{ id: SELF, askPeers, raiseAlarm, logger, clock: new SimulatedClock() },
       hashKv: async () => own.shift()!,
       revisions: () => own[0]!,
       catchUp: async () => void lines.push("catch up"),

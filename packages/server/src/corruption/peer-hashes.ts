@@ -11,8 +11,19 @@ export interface PeerHash {
   readonly reply: HashKvReply;
 }
 
+/** How long the others may take. */
+export interface Patience {
+  /** On top of the usual time-out. */
+  readonly extraMs?: number;
+  /** Makes the open questions fail. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** Asks every other member for its hash of a revision; never throws. */
-export type AskPeerHashes = (revision: MainRevision) => Promise<readonly PeerHash[]>;
+export type AskPeerHashes = (
+  revision: MainRevision,
+  patience?: Patience,
+) => Promise<readonly PeerHash[]>;
 
 /** `AskPeerHashes` over /members/hashkv; all members are asked at once, the URLs of each in turn. */
 export function askPeerHashes(options: {
@@ -23,11 +34,14 @@ export function askPeerHashes(options: {
   /** For each URL. */
   readonly timeoutMs: number;
   readonly logger: Logger;
-  /** Makes the open questions fail. */
-  readonly signal?: AbortSignal | undefined;
 }): AskPeerHashes {
-  const { id, clusterId, members, peerClient, timeoutMs, logger, signal } = options;
-  const ask = async (peer: ClusterMember, revision: MainRevision): Promise<PeerHash> => {
+  const { id, clusterId, members, peerClient, logger } = options;
+  const ask = async (
+    peer: ClusterMember,
+    revision: MainRevision,
+    { extraMs = 0, signal }: Patience,
+  ): Promise<PeerHash> => {
+    const timeoutMs = options.timeoutMs + Math.ceil(extraMs);
     let reply: HashKvReply = { kind: "failed", reason: "no peer URL" };
     for (const url of peer.peerUrls) {
       try {
@@ -35,7 +49,7 @@ export function askPeerHashes(options: {
       } catch (error) {
         reply = { kind: "failed", reason: messageOf(error) };
       }
-      if (reply.kind === "hash") break;
+      if (reply.kind === "hash" || signal?.aborted) break;
       logger.warn("failed hash kv request", {
         "local-member-id": hexId(id),
         "requested-revision": revision,
@@ -45,8 +59,8 @@ export function askPeerHashes(options: {
     }
     return { id: peer.id, peerUrls: peer.peerUrls, reply };
   };
-  return (revision) => {
+  return (revision, patience = {}) => {
     const others = members().filter((peer) => peer.id !== id && peer.peerUrls.length > 0);
-    return Promise.all(others.map((peer) => ask(peer, revision)));
+    return Promise.all(others.map((peer) => ask(peer, revision, patience)));
   };
 }

@@ -1,4 +1,4 @@
-import { hexId, type MainRevision, type MemberId } from "@kvorum/base";
+import { type Clock, hexId, type MainRevision, type MemberId } from "@kvorum/base";
 import type { Hashes } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
@@ -15,7 +15,14 @@ export interface PeriodicCheckOptions {
   readonly catchUp: () => Promise<void>;
   readonly raiseAlarm: (id: MemberId) => void;
   readonly logger: Logger;
+  readonly clock: Clock;
 }
+
+/**
+ * A follower gets this many times as long as the leader's hash took: its engine or disk may be slower.
+ * etcd gives it only the request time-out, and so never compares a large store.
+ */
+const PATIENCE_FACTOR = 4;
 
 /**
  * --corrupt-check-time: the leader compares its data with each follower's, and raises the CORRUPT
@@ -26,9 +33,11 @@ export interface PeriodicCheckOptions {
  * @throws ApiError | BackendError when this member could not make its own hashes
  */
 export async function checkPeriodically(options: PeriodicCheckOptions): Promise<void> {
-  const { id, hashKv, revisions, askPeers, catchUp, raiseAlarm, logger } = options;
+  const { id, hashKv, revisions, askPeers, catchUp, raiseAlarm, logger, clock } = options;
+  const startMs = clock.nowMs();
   const before = await hashKv(0);
-  const peers = await askPeers(before.hashRevision);
+  const extraMs = PATIENCE_FACTOR * (clock.nowMs() - startMs);
+  const peers = await askPeers(before.hashRevision, { extraMs });
   await catchUp();
   const after = revisions();
   const again = isSame(before, after) ? await hashKv(0) : undefined;

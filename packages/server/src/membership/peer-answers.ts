@@ -7,7 +7,6 @@ import {
   messageOf,
   rethrowInvariant,
 } from "@kvorum/base";
-import type { HashCaller } from "@kvorum/mvcc";
 import { refuse } from "../auth/auth-applier.js";
 import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
@@ -15,6 +14,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import { PrimaryLeases } from "../lease/primary-leases.js";
 import type {
   DowngradeAnswer,
+  HashAsker,
   HashKvAnswer,
   LeaseKeepAliveAnswer,
   LeaseTimeToLiveAnswer,
@@ -77,10 +77,10 @@ export class PeerAnswers implements PeerQueries {
     }
   }
 
-  async hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer> {
+  async hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer> {
     try {
       const { opened, clock, consensus } = this.#options;
-      const timed = timedCaller(caller, clock, consensus.requestTimeoutMs);
+      const timed = timedCaller(caller, clock, caller.timeoutMs ?? consensus.requestTimeoutMs);
       return { kind: "hash", ...(await opened.store.hashKv(revision, timed)) };
     } catch (error) {
       switch (error instanceof ApiError ? error.message : "") {

@@ -14,7 +14,7 @@ const BYTES_PER_MS_MIN = 100_000;
 const TIMEOUTS_MAX = 1.5;
 
 /**
- * Wraps another member's hash request, which waits no longer than the request time-out. Hashing is
+ * Wraps another member's hash request, which waits no longer than `timeoutMs`. Hashing is
  * aborted when the store is clearly too large to finish in time. Otherwise that member would wait
  * in vain at every start.
  */

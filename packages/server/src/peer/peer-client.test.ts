@@ -82,6 +82,8 @@ describe("a question to another member", () => {
     expect(await hash(3)).toEqual({ ...answer, hashRevision: 3 });
     expect(await hash(0)).toEqual({ ...answer, hashRevision: 0 });
     expect(await hash(3, 5n)).toEqual({ kind: "cluster-mismatch" });
+    host.hashKv = async (_, asker) => ({ ...answer, hashRevision: asker.timeoutMs ?? 0 });
+    expect(await hash(3), "it says how long it waits").toMatchObject({ hashRevision: timeoutMs });
     for (const kind of ["compacted", "future-revision"] as const) {
       host.hashKv = async () => ({ kind });
       expect(await hash(3)).toEqual({ kind });

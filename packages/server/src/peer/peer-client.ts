@@ -17,7 +17,7 @@ import { callPeer, type HttpAnswer } from "./http-call.js";
 import { peerLimits } from "./limits.js";
 import { parseMembers } from "./members-json.js";
 import { PeerError } from "./peer-error.js";
-import { headerOf, parseHexId } from "./peer-headers.js";
+import { headerOf, parseHexId, TIMEOUT_HEADER } from "./peer-headers.js";
 import type {
   HashKvAnswer,
   LeaseKeepAliveAnswer,
@@ -158,6 +158,7 @@ export class PeerClient {
     const headers = {
       "Content-Type": "application/json",
       "X-Etcd-Cluster-ID": hexId(clusterId),
+      [TIMEOUT_HEADER]: String(target.timeoutMs),
       // A GET with a body: node:http must be told that there is one.
       "Content-Length": String(body.length),
     };

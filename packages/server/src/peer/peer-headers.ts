@@ -110,3 +110,6 @@ function parseVersion(text: string): Version | undefined {
 function isOlder(left: Version, right: Version): boolean {
   return left.major === right.major ? left.minor < right.minor : left.major < right.major;
 }
+
+/** On a request for a hash: how many milliseconds the member will wait. etcd ignores it. */
+export const TIMEOUT_HEADER = "X-Kvorum-Timeout-Ms";

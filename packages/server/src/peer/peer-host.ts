@@ -36,7 +36,7 @@ export interface PeerQueries {
   /** @param token of the user who asked for it; undefined without one */
   promote(id: MemberId, token: string | undefined): Promise<PromoteAnswer>;
   /** @param revision 0 means the latest */
-  hashKv(revision: MainRevision, caller: HashCaller): Promise<HashKvAnswer>;
+  hashKv(revision: MainRevision, caller: HashAsker): Promise<HashKvAnswer>;
   /** @returns the TTL of each in seconds; 0 for one that is expired, unknown or has a checkpoint */
   renewLeases(ids: readonly LeaseId[]): Promise<number[]>;
   /** Waits until committed entries are applied before it reports a lease as not found. */
@@ -52,6 +52,11 @@ export type PromoteAnswer =
   | { readonly kind: "unknown-member" | "not-a-learner" | "learner-not-ready" }
   /** Logged; the caller is told nothing. */
   | { readonly kind: "failed"; readonly reason: string };
+
+export interface HashAsker extends HashCaller {
+  /** How long it waits, if it has said so. */
+  readonly timeoutMs?: number;
+}
 
 export type HashKvAnswer =
   | {

@@ -6,7 +6,7 @@ import { readBody } from "../http-call.js";
 import { peerLimits } from "../limits.js";
 import { membersToJson } from "../members-json.js";
 import { PeerError } from "../peer-error.js";
-import { headerOf } from "../peer-headers.js";
+import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
 import type { HashKvAnswer, LeaseRefusal } from "../peer-host.js";
 import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../renewals-codec.js";
 import type { Exchange, PeerPages } from "./exchange.js";
@@ -120,7 +120,9 @@ async function serveHashKv(pages: PeerPages, exchange: Exchange): Promise<void> 
     respondError(response, 400, "error unmarshalling request");
     return;
   }
+  const timeoutMs = Number(headerOf(request.headers, TIMEOUT_HEADER.toLowerCase()));
   const answer = await host.hashKv(revision, {
+    ...(timeoutMs > 0 && { timeoutMs }),
     get cancelled() {
       return response.destroyed;
     },
