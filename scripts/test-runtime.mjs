@@ -7,7 +7,7 @@ import { npm, root, run, setup } from "./setup.mjs";
 
 /** RocksDB, zstd, and what rests on how Node ends its threads and writes to its sockets. */
 const TESTS = [
-  "packages/rocksdb",
+  ...["packages/rocksdb", "compression/zstd", "compression/load-zstd"],
   ...["recordstream/codings", "peer/snapshot.test", "membership/snapshot-exchange"],
   ...["lmdb/exit-gate", "grpc/src/feed", "gateway/stream-json-call", "e2e/cold-store"],
 ];

@@ -1,4 +1,5 @@
 // What the bundler must know of this workspace.
+import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
 /**
@@ -29,10 +30,12 @@ function otherFile(root, id, name) {
   return `new URL("${place}", import.meta.resolve("kvorum/package.json"))`;
 }
 
+const DICTIONARY = /new URL\("([./]+)(dictionaries\/[\w.]+)", import\.meta\.url\)/g;
+
 const PAGE = 'new URL("../../../ui/dist-page/", import.meta.url)';
 
 /**
- * @param place gives the expression for the URL of a script, from its source and its file
+ * @param place gives the expression for the URL of a script or dictionary, from its source and its file
  * @param page is the expression for the URL of the folder with the page's files
  */
 function scripts(root, { place, page }) {
@@ -42,6 +45,7 @@ function scripts(root, { place, page }) {
       if (!code.includes("import.meta.url")) return null;
       const named = code
         .replaceAll(OTHER_FILE, (_, name) => otherFile(root, id, name))
+        .replaceAll(DICTIONARY, (_, up, name) => place.call(this, join(id, "..", up, name), name))
         .replace(PAGE, page);
       return named.replaceAll(SCRIPT, (_, up, path) => {
         const source = join(id, "..", up, "src", `${path}.ts`);
@@ -59,7 +63,10 @@ function scripts(root, { place, page }) {
 export function scriptsByUrl(root) {
   return scripts(root, {
     place(source, fileName) {
-      const reference = this.emitFile({ type: "chunk", id: source, fileName });
+      const content = source.endsWith(".ts")
+        ? { type: "chunk", id: source }
+        : { type: "asset", source: readFileSync(source) };
+      const reference = this.emitFile({ ...content, fileName });
       return `new URL(import.meta.ROLLUP_FILE_URL_${reference})`;
     },
     page: 'new URL("dist/ui/", import.meta.resolve("kvorum/package.json"))',

@@ -21,7 +21,10 @@ import { sampleOf, sampleSize } from "../support/sample.js";
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const rounds = Number(process.env.KVORUM_SMALL_ROUNDS ?? sampleSize({ whole: 3, sample: 1 }));
 const engines =
-  process.env.KVORUM_SMALL_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"], 2);
+  process.env.KVORUM_SMALL_BACKENDS?.split(",") ??
+  sampleOf(["lmdb", "leveldb", "sqlite"], 2).map((name, i) =>
+    (seed + i) % 2 === 0 ? name : `${name}?values=zstd`,
+  );
 
 const MAIN = fileURLToPath(new URL("../../packages/server/dist/main.js", import.meta.url));
 const SMALL_LIMITS = new URL("../support/small-limits.mjs", import.meta.url);

@@ -1,5 +1,7 @@
 export { claimFile } from "./claim-file.js";
 export { REPLACE_MEMBER } from "./common/replace-member.js";
+export { loadZstd } from "./compression/load-zstd.js";
+export { COMPRESSED_FORMAT_VERSION } from "./compression/value-form.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.js";

@@ -349,3 +349,19 @@ export const LEVELDB_HINT_TABLES_MS = 2_000;
  * time that it took: a quarter of the disk and of a processor at most, and some minutes for 20 GB.
  */
 export const LEVELDB_VERIFY_REST_RATIO = 3;
+
+/**
+ * Lengths of the values that are compressed. Both are part of the format: `plainLengthOf` reads no
+ * shorter header, and a damaged one must not ask for more memory. Source: a node's lease in
+ * Kubernetes has some 500 bytes, and etcd recommends requests of at most 10 MiB.
+ */
+export const COMPRESSED_VALUE_BYTES = { least: 256, most: 16 << 20 } as const;
+
+/** A value stays plain unless it shrinks to this share. Source: LevelDB's rule for its blocks. */
+export const COMPRESSED_SHARE_MAX = 7 / 8;
+
+/** Values of longer keys stay plain, since lmdb joins a long key to its value. A revision has 18. */
+export const COMPRESSED_KEY_BYTES_MAX = 64;
+
+/** Compressed without a pause where an engine has no thread for it: some milliseconds. */
+export const COMPRESSED_AT_ONCE_BYTES = 1 << 20;

@@ -155,10 +155,10 @@ export interface Engine {
   readonly capabilities: Capabilities;
   /**
    * The data directory format version that this engine's stores need. Default: 1. It stops older
-   * Kvorum releases from opening a store that a built-in engine has migrated. An engine that wraps
+   * Kvorum releases from opening a store that a built-in engine has migrated or compressed. An engine that wraps
    * a built-in one passes it on; other engines omit it.
    */
-  readonly formatVersion?: 1 | 2;
+  readonly formatVersion?: 1 | 2 | 3;
   /**
    * Returns this engine with the settings that follow its name in `--backend`. Absent if the engine
    * has no settings.

@@ -1,10 +1,12 @@
+import { FRAME_FIRST_BYTE, plainLengthOf } from "../compression/compressed-value.js";
+import { loadZstd } from "../compression/load-zstd.js";
 import type { PackedRecords } from "../packed-forms.js";
 import type { Bucket } from "../port.js";
 import { BatchChecksum } from "./batch-checksum.js";
 import type { BatchMemory } from "./batch-memory.js";
 import { BUCKET_IDS } from "./bucket-id.js";
 import { PackedBuilder, type StoredParts } from "./packed-batch.js";
-import { CHECKSUM_BYTES, damagedRecord, readUint32 } from "./record-checksum.js";
+import { CHECKSUM_BYTES, damagedRecord, readUint32, recordChecksum } from "./record-checksum.js";
 
 export interface CheckedBuilderOptions {
   /** What to name in errors. */
@@ -17,7 +19,10 @@ export interface CheckedBuilderOptions {
   readonly inOrder?: boolean;
 }
 
-/** A `PackedBuilder` of records with their stored checksums: no batch leaves it unchecked. */
+/**
+ * A `PackedBuilder` of records with their stored checksums: no batch leaves it unchecked. Compressed
+ * values are decompressed as they are added, which throws as `unseal` does.
+ */
 export class CheckedBuilder {
   readonly #options: CheckedBuilderOptions;
   readonly #builder: PackedBuilder;
@@ -48,14 +53,27 @@ export class CheckedBuilder {
    * `valueEnd`.
    */
   addJoined(source: Uint8Array, keyStart: number, valueStart: number, valueEnd: number): void {
+    const checksum = readUint32(source, valueEnd);
+    if (source[valueStart] === FRAME_FIRST_BYTE) {
+      const key = source.subarray(keyStart, valueStart);
+      this.addParts(key, source.subarray(valueStart, valueEnd), checksum);
+      return;
+    }
     this.#builder.addJoined(source, keyStart, valueStart, valueEnd);
-    this.#checksum.expect(valueEnd - keyStart, readUint32(source, valueEnd));
+    this.#checksum.expect(valueEnd - keyStart, checksum);
   }
 
   /** Adds a record whose parts stand apart. */
-  addParts(key: Uint8Array, value: Uint8Array, checksum: number): void {
-    this.#builder.addParts(key, value);
-    this.#checksum.expect(key.length + value.length, checksum);
+  addParts(key: Uint8Array, stored: Uint8Array, checksum: number): void {
+    let length = plainLengthOf(stored);
+    if (length === undefined || recordChecksum(this.#options.bucket, key, stored) === checksum) {
+      length = stored.length;
+      this.#builder.addParts(key, stored);
+    } else {
+      const value = this.#builder.addUnwritten(key, length);
+      if (!loadZstd().decompress({ frame: stored, value })) throw this.#damaged(key);
+    }
+    this.#checksum.expect(key.length + length, checksum);
   }
 
   /**
@@ -66,8 +84,13 @@ export class CheckedBuilder {
     const { key, keyLength, values, valueStart, valueEnd } = record;
     const end = valueEnd - CHECKSUM_BYTES;
     if (end < valueStart) throw this.#damaged(key.subarray(1, keyLength));
+    const checksum = readUint32(values, end);
+    if (values[valueStart] === FRAME_FIRST_BYTE) {
+      this.addParts(key.subarray(1, keyLength), values.subarray(valueStart, end), checksum);
+      return;
+    }
     this.#builder.addStored(record, CHECKSUM_BYTES);
-    this.#checksum.expect(keyLength - 1 + end - valueStart, readUint32(values, end));
+    this.#checksum.expect(keyLength - 1 + end - valueStart, checksum);
   }
 
   /**

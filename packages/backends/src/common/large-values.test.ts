@@ -16,7 +16,7 @@ import { SpareMemory } from "./spare-memory.js";
 /** Several leaves, each with megabytes of values. */
 const RECORDS = Array.from({ length: 400 }, (_, i): [Buffer, Buffer] => [
   Buffer.from(revisionKey(i, 0)),
-  Buffer.from(noise(i % 3 === 0 ? 10 : 100_000 + i, i)),
+  Buffer.alloc(i % 3 === 0 ? 10 : 100_000 + i, noise(101, i)),
 ]);
 
 function sqliteView(file: string, put: "put" | "putByStatement") {
@@ -26,15 +26,18 @@ function sqliteView(file: string, put: "put" | "putByStatement") {
   return store.view();
 }
 
+function lmdbView(file: string, values: "plain" | "zstd") {
+  const environment = openEnvironment(file);
+  onTestFinished(() => environment.root.close());
+  const ops = RECORDS.map(([key, value]) => ({ bucket: "key" as const, key, value }));
+  const { memory, length } = packOps(ops, new SpareMemory());
+  writeOps(environment, memory.subarray(0, length), { values });
+  return new FileView({ file, isVerified: true });
+}
+
 const VIEWS = {
-  lmdb(file: string) {
-    const environment = openEnvironment(file);
-    onTestFinished(() => environment.root.close());
-    const ops = RECORDS.map(([key, value]) => ({ bucket: "key" as const, key, value }));
-    const { memory, length } = packOps(ops, new SpareMemory());
-    writeOps(environment, memory.subarray(0, length));
-    return new FileView({ file, isVerified: true });
-  },
+  lmdb: (file: string) => lmdbView(file, "plain"),
+  "lmdb, compressed into its leaves": (file: string) => lmdbView(file, "zstd"),
   sqlite: (file: string) => sqliteView(file, "put"),
   "sqlite, format version 1": (file: string) => sqliteView(file, "putByStatement"),
 };

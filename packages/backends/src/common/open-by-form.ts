@@ -7,6 +7,8 @@ export interface KnownForm {
   byLibrary(): Promise<{ readonly engine: Engine }>;
   /** What to call the library. */
   readonly library: string;
+  /** What followed the engine's name; the other engine gets it, too. */
+  readonly settings?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -22,7 +24,8 @@ export async function openByForm(options: OpenOptions, form: KnownForm): Promise
   } catch (error) {
     if (!(error instanceof BackendError && error.code === "ENGINE")) throw error;
     const { engine } = await form.byLibrary();
-    const store = await engine.open(options).catch(() => undefined);
+    const configured = engine.configure?.(form.settings ?? {}) ?? engine;
+    const store = await configured.open(options).catch(() => undefined);
     if (store === undefined) throw error;
     warn?.(
       `${directory} is not in the form that Kvorum reads by itself, so ${form.library} does it, ` +

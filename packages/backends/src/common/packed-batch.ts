@@ -120,6 +120,15 @@ export class PackedBuilder {
     this.#bound(start, start + key.length, start + key.length + value.length);
   }
 
+  /** Adds a record whose value the caller writes at once, into the bytes that are returned. */
+  addUnwritten(key: Uint8Array, valueBytes: number): Uint8Array {
+    const start = this.#room(key.length + valueBytes);
+    const valueStart = start + key.length;
+    this.#bytes.set(key, start);
+    this.#bound(start, valueStart, valueStart + valueBytes);
+    return this.#bytes.subarray(valueStart, valueStart + valueBytes);
+  }
+
   /**
    * Adds a record from a store that puts one byte before each key and a trailer behind each value,
    * without them.

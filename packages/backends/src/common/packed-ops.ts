@@ -1,6 +1,7 @@
+import type { ValueForm } from "../compression/value-form.js";
 import type { Op } from "../port.js";
 import { BUCKET_IDS } from "./bucket-id.js";
-import { CHECKSUM_BYTES, checksumOf } from "./record-checksum.js";
+import { CHECKSUM_BYTES, checksumOf, compressSealed } from "./record-checksum.js";
 import type { SpareMemory } from "./spare-memory.js";
 
 /**
@@ -88,8 +89,8 @@ export interface OpVisitor {
   delete(bucketId: number, key: Buffer): void;
 }
 
-/** Calls `visitor` for each operation in order, having filled in the checksums. */
-export function unpackOps(packed: Buffer, visitor: OpVisitor): void {
+/** Calls `visitor` for each operation in order, having sealed its value in place. Call it once. */
+export function unpackOps(packed: Buffer, values: ValueForm, visitor: OpVisitor): void {
   let at = 0;
   while (at < packed.length) {
     const bucketId = packed[at]!;
@@ -101,7 +102,12 @@ export function unpackOps(packed: Buffer, visitor: OpVisitor): void {
     if (isPut) {
       const value = packed.subarray(valueStart, valueEnd);
       at = packed.writeUInt32LE(checksumOf(bucketId, key, value), valueEnd);
-      visitor.put(bucketId, key, packed.subarray(valueStart, at));
+      const sealed = packed.subarray(valueStart, at);
+      visitor.put(
+        bucketId,
+        key,
+        values === "zstd" ? compressSealed(bucketId, key, sealed) : sealed,
+      );
     } else {
       visitor.delete(bucketId, key);
       at = valueEnd;

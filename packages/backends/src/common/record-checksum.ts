@@ -1,5 +1,7 @@
 import { asBuffer } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
+import { compressedValue, plainLengthOf } from "../compression/compressed-value.js";
+import { loadZstd } from "../compression/load-zstd.js";
 import { BackendError, type Bucket } from "../port.js";
 import { BUCKET_IDS } from "./bucket-id.js";
 import { REPLACE_MEMBER } from "./replace-member.js";
@@ -11,6 +13,7 @@ import { REPLACE_MEMBER } from "./replace-member.js";
  *
  * So a damaged record, and one that stands under a wrong key or bucket, is found when it is read,
  * whatever the engine itself checks (LMDB and SQLite check nothing, LevelDB only on compaction).
+ * In the place of the value there may be a frame: see `compression/compressed-value.ts`.
  */
 export const CHECKSUM_BYTES = 4;
 
@@ -62,6 +65,22 @@ export function writeSealed(
   return target.writeUInt32LE(recordChecksum(bucket, key, value), offset + value.length);
 }
 
+/**
+ * Compresses a value with its checksum in place, if it is a revision and that pays.
+ * @returns the beginning of `sealed` that is to be stored
+ * @throws BackendError as `compressedValue`
+ */
+export function compressSealed(bucketId: number, key: Uint8Array, sealed: Buffer): Buffer {
+  if (bucketId !== BUCKET_IDS.key) return sealed;
+  const value = sealed.subarray(0, sealed.length - CHECKSUM_BYTES);
+  const checksum = readUint32(sealed, value.length);
+  const frame = compressedValue({ key, value });
+  // Once in 2^32 the checksum fits the frame, too, which a reader would then take for the value.
+  if (frame === undefined || checksumOf(bucketId, key, frame) === checksum) return sealed;
+  sealed.set(frame);
+  return sealed.subarray(0, sealed.writeUInt32LE(checksum, frame.length));
+}
+
 /** A record as it is stored, and the file to name when it is damaged. */
 export interface StoredRecord {
   readonly bucket: Bucket;
@@ -72,30 +91,42 @@ export interface StoredRecord {
 }
 
 /**
- * The value of a stored record: the same memory without the checksum.
- * @throws BackendError "CORRUPT"
+ * The value of a stored record: the same memory without the checksum, unless it was compressed.
+ * @throws BackendError "CORRUPT"; what `loadZstd` and `Zstd` throw
  */
 export function unseal(record: StoredRecord): Uint8Array {
-  const { bucket, key, stored, file } = record;
-  const length = stored.length - CHECKSUM_BYTES;
-  if (length >= 0) {
-    const value = stored.subarray(0, length);
-    if (recordChecksum(bucket, key, value) === readUint32(stored, length)) return value;
-  }
-  throw damagedRecord(file, bucket, key);
+  return plainValue(record) ?? decompressed(record);
 }
 
 /**
  * As `unseal`, but a copy: for memory that the engine uses again. A small one is cut from Node's pool.
- * @throws BackendError "CORRUPT"
  */
 export function unsealCopy(record: StoredRecord): Uint8Array {
-  const { bucket, key, stored, file } = record;
+  const value = plainValue(record);
+  if (value === undefined) return decompressed(record);
+  const copy = Buffer.allocUnsafe(value.length);
+  copy.set(value);
+  return copy;
+}
+
+/** Undefined if the checksum does not fit the stored bytes. */
+function plainValue({ bucket, key, stored }: StoredRecord): Uint8Array | undefined {
   const length = stored.length - CHECKSUM_BYTES;
-  if (length >= 0) {
+  if (length < 0) return undefined;
+  const value = stored.subarray(0, length);
+  return recordChecksum(bucket, key, value) === readUint32(stored, length) ? value : undefined;
+}
+
+function decompressed({ bucket, key, stored, file }: StoredRecord): Uint8Array {
+  // Not from the end: lmdb-js lends a longer buffer whose `length` it has overwritten.
+  const frame = stored.subarray(0, Math.max(0, stored.length - CHECKSUM_BYTES));
+  const length = plainLengthOf(frame);
+  if (length !== undefined) {
     const value = Buffer.allocUnsafe(length);
-    value.set(stored.subarray(0, length));
-    if (recordChecksum(bucket, key, value) === readUint32(stored, length)) return value;
+    const isWhole =
+      loadZstd().decompress({ frame, value }) &&
+      recordChecksum(bucket, key, value) === readUint32(stored, frame.length);
+    if (isWhole) return value;
   }
   throw damagedRecord(file, bucket, key);
 }

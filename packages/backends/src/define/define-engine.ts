@@ -1,5 +1,6 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
+import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
 import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
@@ -44,7 +45,7 @@ function engineWith(
   definition: EngineDefinition<SettingsDeclaration>,
   given: Readonly<Record<string, string>>,
 ): DefinedEngine {
-  const settings = readSettings(definition.settings ?? {}, given);
+  const { settings, values } = settingsOf(definition, given);
   const capabilities: Capabilities = {
     persistent: definition.persistent ?? true,
     ...{ onlineDefragment: false, compression: false, zeroCopyReads: false },
@@ -53,20 +54,34 @@ function engineWith(
     name: definition.name,
     capabilities,
     definition,
+    ...formatOf(values),
     ...(definition.fileForm !== undefined && { fileForm: definition.fileForm }),
     configure: (texts) => engineWith(definition, texts),
-    open: (options) => open(definition, { ...options, settings, capabilities }),
+    open: (options) => open(definition, { ...options, settings, values, capabilities }),
   });
+}
+
+/** Kvorum adds the setting `values`, unless the engine has one of that name or stores nothing. */
+function settingsOf(
+  { settings: declared = {}, persistent = true }: EngineDefinition<SettingsDeclaration>,
+  given: Readonly<Record<string, string>>,
+): Pick<Opening, "settings" | "values"> {
+  if (!persistent || "values" in declared) {
+    return { settings: readSettings(declared, given), values: "plain" };
+  }
+  const { values, ...settings } = readSettings({ ...declared, ...VALUE_SETTINGS }, given);
+  return { settings, values };
 }
 
 interface Opening extends OpenOptions {
   readonly settings: SettingValues<SettingsDeclaration>;
+  readonly values: ValueForm;
   readonly capabilities: Capabilities;
 }
 
 async function open(
   definition: EngineDefinition<SettingsDeclaration>,
-  { directory, warn, settings, capabilities }: Opening,
+  { directory, warn, settings, values, capabilities }: Opening,
 ): Promise<Backend> {
   const { name: engineName, module } = definition;
   let store: Store | undefined;
@@ -77,8 +92,8 @@ async function open(
     checkStore(engineName, store);
     store = withLongKeys(store, definition.keyBytesMax);
     if (store.copy !== undefined) await removeCopies(directory);
-    const workerData = module && { module, engineName, directory, settings };
-    writer = workerData ? await writerInThread(workerData) : writerHere(store);
+    const workerData = module && { module, engineName, directory, settings, values };
+    writer = workerData ? await writerInThread(workerData) : writerHere(store, values);
     // The names of files that were made.
     if (capabilities.persistent) await syncDirectory(directory);
     const { compactsDuringWrites = false } = definition;

@@ -71,8 +71,8 @@ test("what `open` gets has the types of the defaults", () => {
 });
 
 test.each([
-  ["lmdb?cache=64MB", 'the engine "lmdb" has no settings; give "lmdb" alone'],
-  ["memory?", 'the engine "memory" has no settings'],
+  ["lmdb?cache=64MB", 'it has no setting "cache"; there are, with defaults: values=plain'],
+  ["memory?", 'the engine "memory" has no settings; give "memory" alone'],
 ])("--backend %s is refused", async (backend, message) => {
   await expect(loadEngine(backend)).rejects.toMatchObject({
     code: "ENGINE",

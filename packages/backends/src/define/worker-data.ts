@@ -1,3 +1,4 @@
+import type { ValueForm } from "../compression/value-form.js";
 import type { SettingsDeclaration, SettingValues } from "./settings.js";
 
 /** What a thread needs to open the store once more. */
@@ -7,4 +8,5 @@ export interface WorkerData {
   readonly engineName: string;
   readonly directory: string;
   readonly settings: SettingValues<SettingsDeclaration>;
+  readonly values: ValueForm;
 }

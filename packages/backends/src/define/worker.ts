@@ -4,6 +4,7 @@ import { toBackendError } from "../common/backend-errors.js";
 import { BUCKET_NAMES } from "../common/bucket-id.js";
 import type { CommitAnswer, CommitRequest } from "../common/commit-messages.js";
 import { unpackOps } from "../common/packed-ops.js";
+import { loadZstd } from "../compression/load-zstd.js";
 import type { BackendError, BackendStat, Op } from "../port.js";
 import type { Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
@@ -14,7 +15,9 @@ import type { Work } from "./writer.js";
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
-const { directory } = data;
+const { directory, values } = data;
+// Now, since a commit must not fail for want of a descriptor.
+if (values === "zstd") loadZstd();
 
 type Request = CommitRequest<Work>;
 
@@ -57,7 +60,7 @@ function send(message: CommitAnswer<BackendStat | undefined>): void {
 /** The memory is not used again, so the engine may keep its parts. */
 function opsOf(packed: Buffer): Op[] {
   const ops: Op[] = [];
-  unpackOps(packed, {
+  unpackOps(packed, values, {
     put: (id, key, value) => ops.push({ bucket: BUCKET_NAMES[id]!, key, value }),
     delete: (id, key) => ops.push({ bucket: BUCKET_NAMES[id]!, key, value: undefined }),
   });

@@ -11,6 +11,7 @@ import { ReadAhead } from "../common/read-ahead.js";
 import { unseal } from "../common/record-checksum.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { ThreadView } from "../common/thread-view.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
@@ -54,6 +55,7 @@ interface LeftToDo {
 
 export interface LeveldbBackendOptions extends LeftToDo {
   readonly warn: OpenOptions["warn"];
+  readonly values: ValueForm;
 }
 
 /**
@@ -64,6 +66,7 @@ export class LeveldbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #store: LeveldbStore;
+  readonly #values: ValueForm;
   readonly #size: EstimatedSize;
   readonly #health: Health;
   readonly #scratch = new KeyScratch();
@@ -88,9 +91,11 @@ export class LeveldbBackend implements FastBackend {
   private constructor(
     directory: string,
     store: LeveldbStore,
-    { size, unverified, leftovers, warn }: LeveldbBackendOptions & { readonly size: EstimatedSize },
+    options: LeveldbBackendOptions & { readonly size: EstimatedSize },
   ) {
+    const { size, unverified, leftovers, warn, values } = options;
     this.#directory = directory;
+    this.#values = values;
     this.#store = store;
     this.#size = size;
     this.#health = new Health(directory);
@@ -296,6 +301,7 @@ export class LeveldbBackend implements FastBackend {
   #thread(unverified?: LinkedTables): StoreThread {
     this.#startedThread ??= new StoreThread({
       directory: this.#directory,
+      values: this.#values,
       unverified,
       onVerify: (message) => this.#receive(message),
       onGone: (error) => {

@@ -17,7 +17,7 @@ test("commits share one batch, which forgets each of them and is given up after 
     rmSync(directory, { recursive: true });
   });
   const made = vi.spyOn(store, "batch");
-  const writer = new BatchWriter(store);
+  const writer = new BatchWriter(store, "plain");
   const put = (key: string, bytes: number): Promise<void> => {
     const op = { bucket: "meta", key: Buffer.from(key), value: Buffer.alloc(bytes) } as const;
     const { memory, length } = packOps([op], new SpareMemory());
@@ -38,6 +38,6 @@ test("LevelDB is told to sync each commit", async () => {
   const batch = { _write: vi.fn(), _clear() {} };
   const store = { batch: () => batch } as unknown as Awaited<ReturnType<typeof openStore>>;
   const { memory, length } = packOps([], new SpareMemory());
-  await new BatchWriter(store).write(memory.subarray(0, length), undefined);
+  await new BatchWriter(store, "plain").write(memory.subarray(0, length), undefined);
   expect(batch._write).toHaveBeenCalledExactlyOnceWith({ sync: true });
 });

@@ -1,4 +1,5 @@
 import { unpackOps } from "../common/packed-ops.js";
+import type { ValueForm } from "../compression/value-form.js";
 import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
 import { prefixInto } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
@@ -23,9 +24,11 @@ interface NativeBatch {
  */
 export class BatchWriter {
   readonly #store: LeveldbStore;
+  readonly #values: ValueForm;
   #batch: NativeBatch | undefined;
 
-  constructor(store: LeveldbStore) {
+  constructor(store: LeveldbStore, values: ValueForm) {
+    this.#values = values;
     this.#store = store;
   }
 
@@ -38,7 +41,7 @@ export class BatchWriter {
   async write(packed: Buffer, alsoDeleted: Buffer | undefined): Promise<void> {
     const batch = this.#batch ?? (this.#store.batch() as unknown as NativeBatch);
     this.#batch = undefined;
-    unpackOps(packed, {
+    unpackOps(packed, this.#values, {
       // A batch copies at once, so the key may stand in memory that is used again.
       put: (bucketId, key, sealed) => batch._put(prefixInto(bucketId, key), sealed),
       delete: (bucketId, key) => batch._del(prefixInto(bucketId, key)),

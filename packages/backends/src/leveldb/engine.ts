@@ -2,6 +2,7 @@ import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import { REPLACE_MEMBER } from "../common/replace-member.js";
+import { formatOf, type ValueForm } from "../compression/value-form.js";
 import type { FastEngine } from "../fast-paths.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
 import { type Backend, BackendError, type OpenOptions } from "../port.js";
@@ -35,15 +36,14 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
   const form: KnownForm = {
     open: (options) => open(options, settings),
-    async byLibrary() {
-      const { engine } = await import("./by-library.js");
-      return { engine: engine.configure!(given) };
-    },
+    byLibrary: () => import("./by-library.js"),
     library: "LevelDB",
+    settings: given,
   };
   return ownEngine<FastEngine>({
     name: "leveldb",
     capabilities: CAPABILITIES,
+    ...formatOf(settings.values),
     fileForm: "1",
     configure: engineWith,
     open: (options) => openByForm(options, form),
@@ -53,7 +53,10 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
 }
 
 /** @throws BackendError "ENGINE" when the files are not in the form that is known */
-async function open({ directory, warn }: OpenOptions, settings: StoreSettings): Promise<Backend> {
+async function open(
+  { directory, warn }: OpenOptions,
+  { values, ...settings }: StoreSettings & { readonly values: ValueForm },
+): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;
   let store: LeveldbStore | undefined;
@@ -74,7 +77,7 @@ async function open({ directory, warn }: OpenOptions, settings: StoreSettings): 
     if (logs.length > 1) await redoLogs(store, logs);
     const leftovers = await oldLinks(directory, unverified?.links);
     if (live !== undefined) await joinVersions(store, { directory, live });
-    return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn });
+    return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn, values });
   } catch (error) {
     await store?.close();
     if (unverified !== undefined) await releaseLinks(directory, unverified.links);

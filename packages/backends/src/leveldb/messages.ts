@@ -1,4 +1,5 @@
 import type { SentError } from "../common/scan-messages.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { Backlog } from "./backlog.js";
 import type { LinkedTables } from "./table-links.js";
 import type { LiveTable } from "./version-edit.js";
@@ -6,6 +7,7 @@ import type { LiveTable } from "./version-edit.js";
 /** What the thread is started with. */
 export interface StoreThreadData {
   readonly directory: string;
+  readonly values: ValueForm;
   /** Whose large part is to be verified, if any. */
   readonly unverified: LinkedTables | undefined;
 }

@@ -1,3 +1,4 @@
+import { VALUE_SETTINGS } from "../compression/value-form.js";
 import { readSettings, type SettingValues } from "../define/settings.js";
 import { BackendError } from "../port.js";
 
@@ -14,8 +15,10 @@ export type LeveldbSettings = SettingValues<typeof SETTINGS>;
 const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
 
 /** @throws BackendError "ENGINE" that names a wrong one */
-export function settingsOf(given: Readonly<Record<string, string>>): LeveldbSettings {
-  const settings = readSettings(SETTINGS, given);
+export function settingsOf(
+  given: Readonly<Record<string, string>>,
+): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {
+  const settings = readSettings({ ...SETTINGS, ...VALUE_SETTINGS }, given);
   if (settings.block >= BLOCK_BYTES.least && settings.block <= BLOCK_BYTES.most) return settings;
   const text = `its setting "block" is a size from 1KiB to 4MiB, not "${given.block}"`;
   throw new BackendError("ENGINE", text);

@@ -3,6 +3,7 @@ import { type AnyOps, packOps } from "../common/packed-ops.js";
 import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { SpareMemory } from "../common/spare-memory.js";
+import type { ValueForm } from "../compression/value-form.js";
 import { BackendError } from "../port.js";
 import type { Backlog } from "./backlog.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
@@ -28,13 +29,14 @@ export class StoreThread {
 
   constructor(options: {
     readonly directory: string;
+    readonly values: ValueForm;
     /** Whose large part is to be verified, if any. */
     readonly unverified: LinkedTables | undefined;
     readonly onVerify: (message: VerifyMessage) => void;
     readonly onGone: (error: BackendError) => void;
   }) {
-    const { directory, unverified } = options;
-    const workerData: StoreThreadData = { directory, unverified };
+    const { directory, values, unverified } = options;
+    const workerData: StoreThreadData = { directory, values, unverified };
     this.scans = new ScanThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/leveldb/worker.js", import.meta.url),

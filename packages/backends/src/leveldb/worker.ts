@@ -4,6 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { SentError } from "../common/scan-messages.js";
 import { sentError, serveScans } from "../common/serve-scans.js";
 import { serveVerification } from "../common/serve-verification.js";
+import { loadZstd } from "../compression/load-zstd.js";
 import { LEVELDB_VERIFY_REST_RATIO } from "../limits.js";
 import type { Bucket } from "../port.js";
 import { type Backlog, backlogOf, CommitPace } from "./backlog.js";
@@ -24,7 +25,9 @@ import type { LiveTable } from "./version-edit.js";
 /** The thread that fills batches and scans, on the LevelDB that the store has opened. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { directory, unverified } = workerData as StoreThreadData;
+const { directory, values, unverified } = workerData as StoreThreadData;
+// Now, since a commit must not fail for want of a descriptor.
+if (values === "zstd") loadZstd();
 const store = await openStore(directory);
 const manifest = Manifest.open(directory);
 assert(manifest !== undefined, "an open store has a manifest");
@@ -51,7 +54,7 @@ let last: Promise<unknown> = Promise.resolve();
 /** Each commit changes the last key, too; `defragment` says why. */
 let isSpanning = false;
 const pace = new CommitPace(nodeClock);
-const writer = new BatchWriter(store);
+const writer = new BatchWriter(store, values);
 
 /** Undefined when all tables are verified. */
 let verification = unverified && startVerification(port, unverified);

@@ -14,6 +14,7 @@ import { ScanThread } from "../common/scan-thread.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { Verification } from "../common/verification.js";
 import { explainWrite } from "../common/write-error.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
@@ -51,6 +52,7 @@ export class LmdbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #warn: OpenOptions["warn"];
+  readonly #values: ValueForm;
   readonly #health: Health;
   readonly #coldReads: ColdReads;
   readonly #views = new Set<LmdbView>();
@@ -74,13 +76,14 @@ export class LmdbBackend implements FastBackend {
 
   /** @param structure the trees of the file that are to be checked; none in a new store */
   constructor(
-    { directory, warn }: OpenOptions,
+    { directory, warn, values }: OpenOptions & { readonly values: ValueForm },
     environment: Environment,
     structure: Structure | undefined,
   ) {
     const { file } = environment;
     this.#directory = directory;
     this.#warn = warn;
+    this.#values = values;
     const readAhead = new ReadAhead({ warn, isUrgent: true });
     this.#coldReads = new ColdReads(readAhead);
     this.#environment = environment;
@@ -258,8 +261,8 @@ export class LmdbBackend implements FastBackend {
       this.#health.check();
       // A commit changes pages, so all of them must be known to be whole.
       if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
-      const { file } = this.#environment;
-      this.#startedCommits ??= await awaitCommits({ file, isKnownForm: true }, this.#warn);
+      const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
+      this.#startedCommits ??= await awaitCommits(data, this.#warn);
       this.#idleCheck.used();
       return use(this.#startedCommits);
     });

@@ -4,6 +4,7 @@ import { compareBytes } from "@kvorum/base";
 import { CHECKSUM_BYTES, damagedRecord, unseal, writeSealed } from "../common/record-checksum.js";
 import { yieldToEvents } from "../common/scan-batch.js";
 import { explainWrite } from "../common/write-error.js";
+import { VALUE_SETTINGS } from "../compression/value-form.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
@@ -29,13 +30,15 @@ import { startCommits } from "./start-commits.js";
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
 export const engine = defineEngine({
   name: "lmdb",
-  async open({ directory }) {
+  // As its own setting, because its thread seals the values anew.
+  settings: VALUE_SETTINGS,
+  async open({ directory, settings: { values } }) {
     const file = await currentDataFile(directory);
     if (existsSync(file)) await checkVersion(directory, file);
     await removeOlderData(directory);
     await requireRoomForLock(file);
     let current = openEnvironment(file, { isScanned: true });
-    const commits = startCommits({ file, isKnownForm: false });
+    const commits = startCommits({ file, values, isKnownForm: false });
     return {
       get(bucket, key) {
         const stored = current.tables[bucket].getBinary(storedKey(key));

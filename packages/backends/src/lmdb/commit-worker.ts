@@ -7,6 +7,8 @@ import { deletedKeys } from "../common/packed-ops.js";
 import { ReadAhead } from "../common/read-ahead.js";
 import { type ServedStore, serveCommits, warnThrough } from "../common/serve-commits.js";
 import { sentError } from "../common/serve-scans.js";
+import { loadZstd } from "../compression/load-zstd.js";
+import type { ValueForm } from "../compression/value-form.js";
 import { BackendError } from "../port.js";
 import { copyFile } from "./data-file.js";
 import {
@@ -35,12 +37,17 @@ const STANDARD_ERROR = 2;
 class CommittingStore implements ServedStore<Work, Result> {
   readonly #readAhead: ReadAhead | undefined;
   readonly #open: (file: string) => Environment;
+  readonly #values: ValueForm;
   #file: string;
   #opened: Environment | undefined;
   #copy: StoreCopy | undefined;
 
-  constructor({ file, isUnsynced }: CommitThreadData, readAhead: ReadAhead | undefined) {
+  constructor(
+    { file, isUnsynced, values = "plain" }: CommitThreadData,
+    readAhead: ReadAhead | undefined,
+  ) {
     this.#open = isUnsynced ? openUnsyncedEnvironment : openAgain;
+    this.#values = values;
     this.#file = file;
     this.#readAhead = readAhead;
   }
@@ -48,7 +55,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   commit(packed: Buffer): Result {
     try {
       this.#readAheadFor(deletedKeys(packed, BUCKET_IDS.key));
-      writeOps(this.#environment(), packed, this.#copy);
+      writeOps(this.#environment(), packed, { values: this.#values, observer: this.#copy });
     } catch (error) {
       endPrintedLine(error);
       throw this.#explained(error);
@@ -152,6 +159,8 @@ const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data = workerData as CommitThreadData;
 const { file, isKnownForm, gate } = data;
+// Now, since a thread that fails to start is tried again, and a commit is not.
+if (data.values === "zstd") loadZstd();
 const readAhead = isKnownForm ? new ReadAhead({ warn: warnThrough(port) }) : undefined;
 const store = new CommittingStore(data, readAhead);
 serveCommits<Work, Result>(port, file, {

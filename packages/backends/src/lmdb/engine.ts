@@ -1,8 +1,10 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { openByForm } from "../common/open-by-form.js";
+import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import { explainWrite } from "../common/write-error.js";
+import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
+import { readSettings } from "../define/settings.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
@@ -14,16 +16,28 @@ import { startCommits } from "./start-commits.js";
 import { verifyRoots } from "./verify.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
-export const engine: FastEngine = ownEngine({
-  name: "lmdb",
-  capabilities: CAPABILITIES,
-  open: (options) =>
-    openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "LMDB" }),
-  openToFill,
-});
+export const engine: FastEngine = engineWith({});
+
+function engineWith(given: Readonly<Record<string, string>>): FastEngine {
+  const { values } = readSettings(VALUE_SETTINGS, given);
+  const form: KnownForm = {
+    open: (options) => open(options, values),
+    byLibrary: () => import("./by-library.js"),
+    library: "LMDB",
+    settings: given,
+  };
+  return ownEngine<FastEngine>({
+    name: "lmdb",
+    capabilities: CAPABILITIES,
+    ...formatOf(values),
+    configure: engineWith,
+    open: (options) => openByForm(options, form),
+    openToFill: (options) => openToFill(options, values),
+  });
+}
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
-async function open({ directory, warn }: OpenOptions): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
   let file = directory;
   try {
     await prepareDirectory(directory);
@@ -34,13 +48,13 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     await requireRoomForLock(file);
     const environment = openEnvironment(file);
     await syncDirectory(directory);
-    return new LmdbBackend({ directory, warn }, environment, structure);
+    return new LmdbBackend({ directory, warn, values }, environment, structure);
   } catch (error) {
     throw toBackendError(error, file);
   }
 }
 
-async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
+async function openToFill({ directory }: OpenOptions, values: ValueForm): Promise<FillingStore> {
   const file = dataFile(directory, 1);
   try {
     await prepareDirectory(directory);
@@ -48,7 +62,7 @@ async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
   } catch (error) {
     throw toBackendError(error, directory);
   }
-  const thread = startCommits({ file, isKnownForm: false, isUnsynced: true });
+  const thread = startCommits({ file, values, isKnownForm: false, isUnsynced: true });
   const explain = (error: unknown, bytes: number) =>
     explainWrite(error, { file, directory, bytes });
   const created = thread.commit([]).catch(async (error: unknown) => {

@@ -1,5 +1,6 @@
 import type { CommitThread } from "../common/commit-thread.js";
 import type { SentError } from "../common/scan-messages.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { BackendStat } from "../port.js";
 
 /** What the store asks of its writing thread besides commits. */
@@ -30,6 +31,8 @@ export type Commits = CommitThread<Work, Result>;
 /** What the thread is started with. */
 export interface CommitThreadData {
   readonly file: string;
+  /** Default: plain. */
+  readonly values?: ValueForm;
   /** The pages are in the form that Kvorum reads by itself. */
   readonly isKnownForm: boolean;
   /** Nothing is synced; no other thread has the file open. */

@@ -21,7 +21,7 @@ const STEP_BYTES = 20_000;
 
 function write(environment: Environment, ops: readonly Op[], copy?: StoreCopy): void {
   const { memory, length } = packOps(ops, new SpareMemory());
-  writeOps(environment, memory.subarray(0, length), copy);
+  writeOps(environment, memory.subarray(0, length), { observer: copy });
 }
 
 /** Puts and removals, half of them in the bucket of revisions; few keys, so that they meet again. */

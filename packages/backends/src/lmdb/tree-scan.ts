@@ -29,7 +29,7 @@ export interface KeyRange {
 export interface RecordVisitor {
   /** Memory of `leavesBytes`, to read leaf pages to; asked for whenever others were visited. */
   readonly window: Buffer;
-  /** It holds enough: the scan should yield before the next large value. */
+  /** It holds enough: the scan should yield before the next record. */
   readonly isFull: boolean;
   /** The value follows the key. */
   inline(bytes: Buffer, keyStart: number, valueStart: number, valueEnd: number): void;
@@ -95,7 +95,7 @@ export class TreeScan {
     for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
   }
 
-  /** Of leaves that stand side by side. Their large values may come to gigabytes. */
+  /** Of leaves that stand side by side. Their large or compressed values may come to gigabytes. */
   *#leafRun(leaves: readonly Child[]): Generator<void, void> {
     const first = leaves[0]!.number;
     this.#readLeaves(first, leaves.length);
@@ -172,8 +172,8 @@ export class TreeScan {
       previous = node;
       if (i < from || (cutsLow && compareKey(bytes, keyStart, keyEnd, start) < 0)) continue;
       if (cutsHigh && compareKey(bytes, keyStart, keyEnd, end) >= 0) break;
+      if (this.#visitor.isFull) return i;
       if (flags === 0) this.#visitor.inline(bytes, keyStart, keyEnd, keyEnd + dataBytes);
-      else if (this.#visitor.isFull) return i;
       else this.#large(number, bytes.subarray(keyStart, keyEnd), { bytes, keyEnd, dataBytes });
     }
     if (high !== undefined && previous >= 0) {

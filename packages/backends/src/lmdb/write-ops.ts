@@ -1,6 +1,7 @@
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { unpackOps } from "../common/packed-ops.js";
 import { CHECKSUM_BYTES, writeSealed } from "../common/record-checksum.js";
+import type { ValueForm } from "../compression/value-form.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Environment } from "./environment.js";
 import { isLongKey, joinLong, storedKey } from "./key-codec.js";
@@ -15,18 +16,21 @@ export interface CommitObserver {
   noteCommit(bytes: number): void;
 }
 
-/**
- * Makes the operations of one commit in one transaction and waits until it is synced.
- * @param observer is told of it
- */
+export interface WriteOptions {
+  readonly values?: ValueForm;
+  /** Is told of the commit. */
+  readonly observer?: CommitObserver | undefined;
+}
+
+/** Makes the operations of one commit in one transaction and waits until it is synced. */
 export function writeOps(
   { root, tables }: Environment,
   packed: Buffer,
-  observer?: CommitObserver,
+  { values = "plain", observer }: WriteOptions = {},
 ): void {
   observer?.noteCommit(packed.length);
   root.transactionSync(() => {
-    unpackOps(packed, {
+    unpackOps(packed, values, {
       put(bucketId, key, sealed) {
         const bucket = BUCKETS_BY_ID[bucketId]!;
         const stored = storedKey(key);

@@ -4,34 +4,48 @@ import { toBackendError } from "../common/backend-errors.js";
 import type { CommitWarning } from "../common/commit-messages.js";
 import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { openByForm } from "../common/open-by-form.js";
+import { type KnownForm, openByForm } from "../common/open-by-form.js";
 import { ScanThread } from "../common/scan-thread.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import { explainWrite } from "../common/write-error.js";
+import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
+import { readSettings } from "../define/settings.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openReadingConnection } from "./connection.js";
-import type { Committer } from "./messages.js";
+import type { Committer, WriterData } from "./messages.js";
 import { settleFile } from "./settle-file.js";
 
 /** SQLite: one file that every tool can open. */
-export const engine: FastEngine = ownEngine({
-  name: "sqlite",
-  capabilities: CAPABILITIES,
-  // Large values stand apart from their keys; `prepareTables` migrates.
-  formatVersion: 2,
-  open: (options) =>
-    openByForm(options, { open, byLibrary: () => import("./by-library.js"), library: "SQLite" }),
-  openToFill,
-});
+export const engine: FastEngine = engineWith({});
+
+function engineWith(given: Readonly<Record<string, string>>): FastEngine {
+  const { values } = readSettings(VALUE_SETTINGS, given);
+  const form: KnownForm = {
+    open: (options) => open(options, values),
+    byLibrary: () => import("./by-library.js"),
+    library: "SQLite",
+    settings: given,
+  };
+  return ownEngine<FastEngine>({
+    name: "sqlite",
+    capabilities: CAPABILITIES,
+    // Large values stand apart from their keys; `prepareTables` migrates.
+    formatVersion: 2,
+    ...formatOf(values),
+    configure: engineWith,
+    open: (options) => openByForm(options, form),
+    openToFill: (options) => openToFill(options, values),
+  });
+}
 
 const FILE = "data.sqlite";
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
-async function open({ directory, warn }: OpenOptions): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
   let scans: ScanThread | undefined;
@@ -45,7 +59,7 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
     committer = new CommitThread({
       // The built file from both the sources and the build: a worker can't run TypeScript.
       script: new URL("../../dist/sqlite/worker.js", import.meta.url),
-      workerData: { file },
+      workerData: { file, values } satisfies WriterData,
       file,
       warn,
     });
@@ -69,14 +83,14 @@ async function open({ directory, warn }: OpenOptions): Promise<Backend> {
 }
 
 /** Without a journal, with which SQLite would write each page twice. */
-async function openToFill({ directory }: OpenOptions): Promise<FillingStore> {
+async function openToFill({ directory }: OpenOptions, values: ValueForm): Promise<FillingStore> {
   await prepareDirectory(directory).catch((error: unknown) => {
     throw toBackendError(error, directory);
   });
   const file = join(directory, FILE);
   const thread = new CommitThread<"open", undefined>({
     script: new URL("../../dist/sqlite/fill-worker.js", import.meta.url),
-    workerData: { file },
+    workerData: { file, values } satisfies WriterData,
     file,
   });
   return UnsyncedStore.create({ file, thread, created: thread.ask("open") });

@@ -2,13 +2,14 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { serveCommits } from "../common/serve-commits.js";
 import { type Connection, openConnection } from "./connection.js";
+import type { WriterData } from "./messages.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables } from "./tables.js";
 
 /** The thread that writes for an `UnsyncedStore`, which sees to it that the pages are synced. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const file: string = workerData.file;
+const { file, values } = workerData as WriterData;
 
 let connection: Connection | undefined;
 let write: PackedWriter | undefined;
@@ -17,7 +18,7 @@ serveCommits<"open", undefined>(port, file, {
   work() {
     connection = openConnection(file, { isDurable: false });
     prepareTables(connection);
-    write = connection.transaction(openPackedWriter(connection));
+    write = connection.transaction(openPackedWriter(connection, values));
   },
   commit(packed) {
     assert(write !== undefined, "the store is opened before its first commit");

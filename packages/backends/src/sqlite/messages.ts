@@ -1,5 +1,12 @@
 import type { CommitThread } from "../common/commit-thread.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { BackendStat } from "../port.js";
+
+/** What a writing thread is started with. */
+export interface WriterData {
+  readonly file: string;
+  readonly values: ValueForm;
+}
 
 /** What the store asks of its writing thread besides commits. */
 export type Work =

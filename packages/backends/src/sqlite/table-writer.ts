@@ -1,5 +1,6 @@
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { unpackOps } from "../common/packed-ops.js";
+import type { ValueForm } from "../compression/value-form.js";
 import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "../limits.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
@@ -15,11 +16,11 @@ export interface TableWriter {
 /** Makes the changes of a commit, as `packOps` has them; the caller holds a transaction. */
 export type PackedWriter = (packed: Buffer) => void;
 
-export function openPackedWriter(connection: Connection): PackedWriter {
+export function openPackedWriter(connection: Connection, values: ValueForm): PackedWriter {
   const tables: TableWriter[] = [];
   for (const bucket of BUCKETS) tables[BUCKET_IDS[bucket]] = openTableWriter(connection, bucket);
   return (packed) =>
-    unpackOps(packed, {
+    unpackOps(packed, values, {
       put: (bucketId, key, sealed) => tables[bucketId]!.put(key, sealed),
       delete: (bucketId, key) => tables[bucketId]!.delete(key),
     });

@@ -6,6 +6,7 @@ import { BUCKET_IDS } from "../common/bucket-id.js";
 import { deletedKeys } from "../common/packed-ops.js";
 import { openForHints, ReadAhead } from "../common/read-ahead.js";
 import { serveCommits, warnThrough } from "../common/serve-commits.js";
+import { loadZstd } from "../compression/load-zstd.js";
 import {
   SQLITE_CACHE_KIB,
   SQLITE_JOURNAL_BYTES,
@@ -17,7 +18,7 @@ import {
 import type { BackendStat } from "../port.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
 import { keepJournal } from "./keep-journal.js";
-import type { Work } from "./messages.js";
+import type { Work, WriterData } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
@@ -26,7 +27,9 @@ import { readVacuumAhead } from "./vacuum-ahead.js";
 /** The thread that writes: it has the only connection that does. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const file: string = workerData.file;
+const { file, values } = workerData as WriterData;
+// Now, since a commit must not fail for want of a descriptor.
+if (values === "zstd") loadZstd();
 
 interface Writer {
   readonly connection: Connection;
@@ -164,7 +167,7 @@ function openWriter(): Writer {
   prepareTables(connection);
   return {
     connection,
-    write: openPackedWriter(connection),
+    write: openPackedWriter(connection, values),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),
     pageCount: connection.prepare("PRAGMA page_count").pluck(),

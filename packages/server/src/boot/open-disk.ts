@@ -1,4 +1,4 @@
-import { type Backend, isEngineName } from "@kvorum/backends";
+import { type Backend, COMPRESSED_FORMAT_VERSION, isEngineName, loadZstd } from "@kvorum/backends";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import {
   createJoiningRaftLog,
@@ -129,6 +129,8 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
   const path = dataDir.engineDirectory;
   if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
   await refuseLostStore(options, dataDir);
+  // Also without the setting: better a start that fails than a read that ends the member.
+  if (dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION) loadZstd((text) => logger.warn(text));
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {

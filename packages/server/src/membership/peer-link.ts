@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import type { RequestListener } from "node:http";
 import { apiError } from "@kvorum/api";
-import type { FastEngine } from "@kvorum/backends";
+import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
 import { hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import type { Cluster } from "../cluster/cluster.js";
@@ -67,7 +67,7 @@ export class PeerLink implements Peers {
       timeouts: member.peerTimeouts,
       // A non-persistent engine is rebuilt from the received db file at each start.
       takesRecords: member.engine.capabilities.persistent,
-      fileForm: fileFormOf(member.engine),
+      fileForm: fileFormOf(member.engine, options.place),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
         step: (message) => {
@@ -187,8 +187,11 @@ export class PeerLink implements Peers {
   }
 }
 
-function fileFormOf({ name, fileForm }: FastEngine): string | undefined {
-  return fileForm === undefined ? undefined : encodeURIComponent(`${name}-${fileForm}`);
+/** Files that may hold compressed values go only to a directory whose version allows for them. */
+function fileFormOf({ name, fileForm }: FastEngine, place: InstallPlace): string | undefined {
+  if (fileForm === undefined) return undefined;
+  const mayBeCompressed = place.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
+  return encodeURIComponent(`${name}-${fileForm}${mayBeCompressed ? "-zstd" : ""}`);
 }
 
 function isSnapshot(message: Message): boolean {

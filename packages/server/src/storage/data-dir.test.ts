@@ -129,7 +129,7 @@ describe("openDataDir", () => {
 
   for (const [name, text] of [
     ["no JSON", "lmdb"],
-    ["another version", '{"engine":"lmdb","version":3}'],
+    ["another version", '{"engine":"lmdb","version":4}'],
     ["no engine", '{"version":1}'],
   ] as const) {
     test(`refuses an engine file with ${name}`, async () => {

@@ -23,6 +23,8 @@ import { hasWal } from "./wal/read-wal.js";
 export interface DataDir extends DataDirPaths {
   /** True when a member ran here before. */
   readonly hasWal: boolean;
+  /** The highest that any engine setting has needed here; it never goes down. */
+  readonly formatVersion: number;
   /**
    * Switches the engine's directory to `name`, a sibling of the current one, from the next start
    * on. The switch is atomic and durable; the current directory may be removed afterwards.
@@ -52,7 +54,7 @@ export interface OpenDataDirOptions {
 }
 
 /** The versions of the format that this release opens; ARCHITECTURE.md says what each one is. */
-const FORMAT_VERSIONS: readonly number[] = [1, 2];
+const FORMAT_VERSIONS: readonly number[] = [1, 2, 3];
 
 /** What an advice names where no engine was chosen. */
 const DEFAULT_ENGINE = "lmdb";
@@ -92,6 +94,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
       hasWal: isRestart,
+      formatVersion: version,
       async useEngineDirectory(name) {
         try {
           await writeEngineFile(fs, paths, { engine, version, directory: name });
@@ -228,7 +231,7 @@ async function readEngineFile(
   }
   const { version } = content;
   if (typeof version !== "number" || !FORMAT_VERSIONS.includes(version)) {
-    const what = `has version ${JSON.stringify(version)}, ${FORMAT_VERSIONS.join(" or ")} was expected`;
+    const what = `has version ${JSON.stringify(version)}, 1 to ${FORMAT_VERSIONS.at(-1)} was expected`;
     throw damagedEngineFile(engineFile, `${what}: was it written by a newer Kvorum?`);
   }
   if (typeof content.engine !== "string" || content.engine === "") {

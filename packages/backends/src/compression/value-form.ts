@@ -1,0 +1,21 @@
+import type { Engine } from "../port.js";
+import { loadZstd } from "./load-zstd.js";
+
+/** How a store writes the values of revisions. It reads both forms. */
+export type ValueForm = (typeof VALUE_SETTINGS.values)[number];
+
+/** The setting that every persistent engine has. */
+export const VALUE_SETTINGS = { values: ["plain", "zstd"] } as const;
+
+/**
+ * What an engine declares if it writes this form: older releases must not open such a store.
+ * @throws BackendError "ENGINE" if zstd is missing, so before a data directory is raised for nothing
+ */
+export function formatOf(values: ValueForm): Pick<Engine, "formatVersion"> {
+  if (values === "plain") return {};
+  loadZstd();
+  return { formatVersion: COMPRESSED_FORMAT_VERSION };
+}
+
+/** From this version on, a data directory may hold compressed values. */
+export const COMPRESSED_FORMAT_VERSION = 3;
