@@ -14,6 +14,12 @@ export type RenewalDone = (outcome: number | ApiError) => void;
 
 type FoundLease = Extract<LeaseTimeToLiveAnswer, { kind: "found" }>;
 
+interface Asker {
+  readonly caller?: Waiter;
+  /** Of a request that has waited for its turn. */
+  readonly deadlineMs?: number;
+}
+
 export interface LeaseAuthorityParts {
   readonly options: Pick<MemberOptions, "clock" | "logger" | "peerClient" | "hasSpareDescriptors">;
   readonly opened: OpenedStore;
@@ -60,9 +66,14 @@ export class LeaseAuthority {
     this.#timeoutMs = consensus.requestTimeoutMs;
   }
 
+  /** Until when the leader is asked for a request that arrives now, on the clock's `nowMs`. */
+  deadlineMs(): number {
+    return this.#clock.nowMs() + this.#timeoutMs;
+  }
+
   /** Calls `done` once; its ApiError is noLeader | timeout | stopped. */
   renew(id: LeaseId, done: RenewalDone): void {
-    this.#renewUntil(id, this.#clock.nowMs() + this.#timeoutMs, done);
+    this.#renewUntil(id, this.deadlineMs(), done);
   }
 
   /**
@@ -72,9 +83,8 @@ export class LeaseAuthority {
   async timeToLive(
     id: LeaseId,
     withKeys: boolean,
-    caller?: Waiter,
+    { caller, deadlineMs = this.deadlineMs() }: Asker = {},
   ): Promise<FoundLease | undefined> {
-    const deadlineMs = this.#clock.nowMs() + this.#timeoutMs;
     for (;;) {
       const own = await this.#primary.timeToLive(id, withKeys, caller);
       const answer =

@@ -131,21 +131,23 @@ export class LeaseService {
     const request = decodeMessage(LeaseTimeToLiveRequest, message);
     this.#identified(call, (who) => {
       refuse(this.#options.opened.auth.anonymousRefusal(who));
-      const respond = () => this.#respondTimeToLive(call, request, who);
-      const responded = request.keys ? this.#listTurns.run(call, respond) : respond();
-      responded.catch((error: unknown) => failWith(call, error));
+      const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
+      const respond = () => this.#respondTimeToLive(call, asked, who);
+      if (request.keys) this.#listTurns.run(call, respond);
+      else respond().catch((error: unknown) => failWith(call, error));
     });
   }
 
   async #respondTimeToLive(
     call: UnaryCall,
-    { ID, keys: withKeys }: etcdserverpb.LeaseTimeToLiveRequest,
+    asked: etcdserverpb.LeaseTimeToLiveRequest & { readonly deadlineMs: number },
     who: AuthInfo | undefined,
   ): Promise<void> {
     const { authority, opened, refusals, replier } = this.#options;
+    const { ID, keys: withKeys, deadlineMs } = asked;
     if (withKeys) this.#refuseUnpermitted(who, "read", ID);
     const { revision } = opened.auth;
-    const found = await authority.timeToLive(ID, withKeys, call);
+    const found = await authority.timeToLive(ID, withKeys, { caller: call, deadlineMs });
     const keys = [...(found?.keys ?? [])];
     if (withKeys) {
       const { auth } = opened;

@@ -21,15 +21,20 @@ function connection() {
 }
 
 test("a lease's keys are fetched no faster than their client reads them", async () => {
+  let deadlineMs = 7_000;
   const timeToLive = vi.fn(async () => undefined);
   const service = new LeaseService({
-    ...{ identities: {}, authority: { timeToLive }, refusals: { keys() {} } },
+    ...{
+      identities: {},
+      authority: { timeToLive, deadlineMs: () => deadlineMs },
+      refusals: { keys() {} },
+    },
     ...{ opened: { auth: { anonymousRefusal() {} } }, replier: { withHeader() {} } },
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseTimeToLive")!;
   const ask = (call: object, keys: boolean) => {
     const request = etcdserverpb.LeaseTimeToLiveRequest.encode({ ID: 1n, keys }).finish();
-    if (method.kind === "unary") method.handle(call as never, Buffer.from(request));
+    if (method.kind === "unary") method.handle(Object.create(call), Buffer.from(request));
   };
   const { fetchedRepliesMax: places } = serverLimits;
   const [slow, other] = [connection(), connection()];
@@ -42,7 +47,10 @@ test("a lease's keys are fetched no faster than their client reads them", async 
   await settle();
   expect(timeToLive, "others do not wait").toHaveBeenCalledTimes(places + 2);
 
+  deadlineMs = 9_000;
   await slow.read();
+  const fromArrival = expect.objectContaining({ deadlineMs: 7_000 });
+  expect(timeToLive).toHaveBeenLastCalledWith(1n, true, fromArrival);
   expect(slow.call.respond).toHaveBeenCalledTimes(2 * places + 1);
   slow.call.cancelled = true;
   await slow.read();

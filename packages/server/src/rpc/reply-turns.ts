@@ -1,7 +1,19 @@
 import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
 import { serverLimits } from "../limits.js";
-import { WaitingRoom } from "../waiting-room.js";
+import { failWith } from "./guard.js";
 import { roomOf } from "./read-turns.js";
+
+/** Fetches a reply and queues it. A rejection fails the call. */
+type Answer = () => Promise<void>;
+
+/** The calls of one connection. */
+interface Line {
+  readonly room: ConnectionRoom;
+  /** Oldest first; bounded by the connection's open streams. */
+  readonly waiting: Map<UnaryCall, Answer>;
+  underWay: number;
+  awaitsRoom: boolean;
+}
 
 /**
  * Bounds the long replies that are being fetched for each connection, as from the leader. Such a reply
@@ -9,20 +21,48 @@ import { roomOf } from "./read-turns.js";
  * `WorkTurns` does not serve here: work that waits for a leader would take the places of all reads.
  */
 export class ReplyTurns {
-  readonly #turns = new WeakMap<ConnectionRoom, WaitingRoom>();
+  readonly #lines = new WeakMap<ConnectionRoom, Line>();
 
-  /**
-   * Runs `answer` once the call's connection has a place and room, unless the caller has gone by then.
-   * @param answer settles when the reply is queued; its rejection is passed on
-   */
-  run(call: UnaryCall, answer: () => Promise<void>): Promise<void> {
+  /** Runs `answer` once the connection has a place and room. Owns the call's `onCancel`. */
+  run(call: UnaryCall, answer: Answer): void {
     const room = roomOf(call);
-    if (room === undefined) return answer();
-    const turns = this.#turns.get(room) ?? new WaitingRoom(serverLimits.fetchedRepliesMax);
-    this.#turns.set(room, turns);
-    return turns.run(async () => {
-      while (room.isShort && !call.cancelled) await new Promise<void>((go) => room.whenFree(go));
-      if (!call.cancelled) await answer();
-    }, call);
+    if (room === undefined) {
+      void answerOrFail(call, answer);
+      return;
+    }
+    const line = this.#lines.get(room) ?? {
+      room,
+      waiting: new Map(),
+      underWay: 0,
+      awaitsRoom: false,
+    };
+    this.#lines.set(room, line);
+    line.waiting.set(call, answer);
+    call.onCancel = () => line.waiting.delete(call);
+    void advance(line);
   }
+}
+
+async function advance(line: Line): Promise<void> {
+  const { room, waiting } = line;
+  while (waiting.size > 0 && line.underWay < serverLimits.fetchedRepliesMax && !line.awaitsRoom) {
+    const [call, answer] = waiting.entries().next().value!;
+    if (call.cancelled) waiting.delete(call);
+    else if (room.isShort) {
+      line.awaitsRoom = true;
+      await new Promise<void>((resolve) => room.whenFree(resolve));
+      line.awaitsRoom = false;
+    } else {
+      waiting.delete(call);
+      line.underWay++;
+      void answerOrFail(call, answer).then(() => {
+        line.underWay--;
+        return advance(line);
+      });
+    }
+  }
+}
+
+function answerOrFail(call: UnaryCall, answer: Answer): Promise<void> {
+  return answer().catch((error: unknown) => failWith(call, error));
 }
