@@ -47,14 +47,14 @@ import { Client } from "kvorum/client";
 import { BUCKETS } from "kvorum/engine";
 import { testEngine } from "kvorum/engine/conformance";
 
-for (const backend of ["lmdb", "leveldb", "memory"]) {
+for (const backend of ["lmdb", "leveldb", "lmdb?values=zstd", "memory"]) {
   // The second start reads what the first stored, in the threads of the engine.
   for (const value of ["first", "second"]) {
     const server = await startEmbedded({ dataDir: backend, backend });
     const client = new Client({ endpoints: server.endpoints });
     const { kvs } = await client.kv.get("key");
-    console.log(backend, kvs[0]?.value.toString());
-    await client.kv.put("key", value);
+    console.log(backend, kvs[0]?.value.toString().trim());
+    await client.kv.put("key", value.padEnd(1000));
     client.close();
     await server.stop();
   }
@@ -87,7 +87,10 @@ async function expectCommandsAndModules(folder: string): Promise<void> {
   }
   writeFileSync(join(folder, "program.js"), PROGRAM);
   expect((await run(folder, process.execPath, ["program.js"])).split("\n")).toEqual([
-    ...["lmdb", "leveldb", "memory"].flatMap((name) => [`${name} undefined`, `${name} first`]),
+    ...["lmdb", "leveldb", "lmdb?values=zstd", "memory"].flatMap((name) => [
+      `${name} undefined`,
+      `${name} first`,
+    ]),
     "10 function",
     "",
   ]);

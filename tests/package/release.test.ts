@@ -65,7 +65,7 @@ describe.skipIf(!isForHere)("the archive", () => {
     symlinkSync(join(folder, "kvorum"), link);
     const data = [`--data-dir=${join(folder, "data")}`, `--initial-cluster=default=http://${peer}`];
     // The runtime has the library of SQLite that needs no compiler.
-    const args = [...data, ...urls, ...peers, "--backend=sqlite", "--log-level=error"];
+    const args = [...data, ...urls, ...peers, "--backend=sqlite?values=zstd", "--log-level=error"];
     const server = spawn(link, args, { env, stdio: "inherit" });
     try {
       const ask = (...words: string[]) => command("kvorumctl", "--endpoints", client!, ...words);

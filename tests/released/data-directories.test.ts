@@ -10,11 +10,16 @@ import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 
 test.each([
-  ["lmdb", 1],
-  ["leveldb", 1],
-  ["sqlite", 2],
-])("a released directory of %s opens whole, and has version %i then", async (backend, version) => {
-  const name = fileURLToPath(new URL(`4d62c22-${backend}`, import.meta.url));
+  ["4d62c22", "lmdb", 1],
+  ["4d62c22", "leveldb", 1],
+  ["4d62c22", "sqlite", 2],
+  ["4d62c22", "sqlite?values=zstd", 3],
+  ["c4b1d20", "lmdb", 3],
+  ["c4b1d20", "leveldb", 3],
+  ["c4b1d20", "sqlite", 3],
+])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
+  const [engine] = backend.split("?");
+  const name = fileURLToPath(new URL(`${commit}-${engine}`, import.meta.url));
   const lines = readFileSync(`${name}.expect`, "utf8").trim().split("\n");
   const wanted = Object.fromEntries(lines.map((line) => line.split(" ")));
   const directory = mkdtempSync(join(tmpdir(), "kvorum-released-"));
@@ -37,6 +42,6 @@ test.each([
       await server.stop();
     }
     const text = readFileSync(join(dataDir, "member", "engine.json"), "utf8");
-    expect(JSON.parse(text)).toEqual({ engine: backend, version });
+    expect(JSON.parse(text)).toEqual({ engine, version });
   }
 });

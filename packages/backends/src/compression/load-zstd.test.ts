@@ -32,3 +32,12 @@ test("nothing is compressed with a damaged dictionary", () => {
     fs.readFileSync = (path, how) => /zdict$/.test(path) ? read(path).fill(0, 900, 909) : read(path, how)`);
   expect(output).toMatch(/^plain works\nENGINE .*kubernetes.zdict \(it is damaged\): install/);
 });
+
+test("a shortage of descriptors is no broken installation", () => {
+  const output = outputAfter(`const fs = require("node:fs"), { readFileSync: read } = fs;
+    fs.readFileSync = (path, how) => {
+      if (/zdict$/.test(path)) throw Object.assign(new Error("EMFILE"), { code: "EMFILE" });
+      return read(path, how);
+    }`);
+  expect(output).toMatch(/EMFILE\n$/);
+});

@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "@kvorum/base";
+import { messageOf, systemCode } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
+import { toBackendError } from "../common/backend-errors.js";
 import { BackendError } from "../port.js";
 import { DirectZstd } from "./direct-zstd.js";
 import { zlibZstd } from "./zlib-zstd.js";
@@ -13,7 +14,7 @@ let loaded: Zstd | undefined;
 /**
  * This thread's zstd with Kvorum's dictionary. The first call opens files, and takes some 10 ms.
  * @param warn told if only the slow way is to be had
- * @throws BackendError "ENGINE" that says what to install
+ * @throws BackendError "ENGINE" that says what to install; "IO" while descriptors are short
  */
 export function loadZstd(warn?: (message: string) => void): Zstd {
   loaded ??= quickestZstd(readDictionary());
@@ -31,6 +32,8 @@ function quickestZstd(dictionary: Buffer): Zstd {
   try {
     return new DirectZstd(dictionary);
   } catch (cause) {
+    // Throws if descriptors are short, of which a loader says only that it found nothing.
+    readDictionary();
     const zstd = zlibZstd(dictionary);
     if (zstd !== undefined) return zstd;
     const [reason] = messageOf(cause).split("\n", 1);
@@ -44,7 +47,7 @@ function quickestZstd(dictionary: Buffer): Zstd {
 /** Values that were compressed with a damaged dictionary could not be read with a whole one. */
 const DICTIONARY_CHECKSUM = 0xa4f10dd7;
 
-/** It is part of format version 3: never change it. @throws BackendError "ENGINE" */
+/** It is part of format version 3: never change it. @throws BackendError "ENGINE" | "IO" */
 export function readDictionary(): Buffer {
   const path = fileURLToPath(new URL("../../dictionaries/kubernetes.zdict", import.meta.url));
   let reason = "it is damaged";
@@ -52,6 +55,7 @@ export function readDictionary(): Buffer {
     const dictionary = readFileSync(path);
     if (crc32c(dictionary) === DICTIONARY_CHECKSUM) return dictionary;
   } catch (error) {
+    if (/^E[MN]FILE$/.test(systemCode(error) ?? "")) throw toBackendError(error, path);
     reason = messageOf(error);
   }
   const text = `can't use the dictionary ${path} (${reason}): install Kvorum again`;

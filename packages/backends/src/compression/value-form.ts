@@ -4,7 +4,7 @@ import { loadZstd } from "./load-zstd.js";
 /** How a store writes the values of revisions. It reads both forms. */
 export type ValueForm = (typeof VALUE_SETTINGS.values)[number];
 
-/** The setting that every persistent engine has. */
+/** The setting that the persistent engines share. */
 export const VALUE_SETTINGS = { values: ["plain", "zstd"] } as const;
 
 /**

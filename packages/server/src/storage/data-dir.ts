@@ -281,6 +281,6 @@ function unknownEngine(paths: DataDirPaths): StorageError {
 }
 
 function damagedEngineFile(path: string, what: string, cause?: unknown): StorageError {
-  const message = `${path} ${what}; it should be {"engine":"NAME","version":1}`;
+  const message = `${path} ${what}; it should be {"engine":"NAME","version":1}, or version 3 after values=zstd`;
   return new StorageError("CORRUPT", message, { path, cause });
 }
