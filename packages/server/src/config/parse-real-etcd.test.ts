@@ -15,7 +15,7 @@ if (etcd === undefined) {
 function runEtcd(argv: readonly string[], env: Record<string, string> = {}) {
   const { status, stderr, stdout } = spawnSync(etcd!, argv, {
     encoding: "utf8",
-    env,
+    env: { PATH: process.env.PATH, ...env },
     timeout: 5000,
   });
   return { status, stderr, stdout };
