@@ -7,6 +7,7 @@ import {
 import type { FoundRevision } from "./found-revision.js";
 import { KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
+import type { KeyLeaf } from "./packed/key-leaf.js";
 
 /** A key's KeyIndex, or the main revision of one that was put once, at sub 0 and without a lease. */
 export type IndexEntry = number | KeyIndex;
@@ -43,6 +44,12 @@ export class KeyIndex {
   version: number;
   /** The lease that the key is attached to; 0n is "none". */
   lease: bigint;
+  /**
+   * The leaf in which the key stood when it got this object, and the object's handle there. They spare
+   * a compaction the search, unless the key has moved since.
+   */
+  leaf: KeyLeaf | undefined = undefined;
+  handle = 0;
   #past: KeyPast | undefined = undefined;
 
   /** One live generation whose only known revision is this one. */

@@ -292,9 +292,12 @@ export class TreeIndex {
 
   /** @returns whether the entry still has history */
   #compactEntry(entry: KeyIndex, at: number, dead: DeadRevisionSink): boolean {
-    const { key } = entry;
+    const { key, leaf, handle } = entry;
     const isLeft = entry.compact(at, dead);
     if (isLeft && entry.hasHistory) return true;
+    if (leaf !== undefined) this.#tree.lookAt(key, leaf, handle);
+    // A cache may keep the object, but not a leaf that has left the tree.
+    entry.leaf = undefined;
     this.#entries.free(this.#tree.get(key)!);
     if (isLeft) this.#tree.set(key, this.#entries.add(entry));
     else this.#tree.delete(key);
@@ -336,6 +339,7 @@ export class TreeIndex {
     const index = this.#entries.unpack(key, handle);
     this.#entries.free(handle);
     this.#tree.set(key, this.#entries.addObject(index));
+    index.leaf = this.#tree.leafOf(key);
     this.#withHistory.push(index);
     return index;
   }

@@ -100,7 +100,10 @@ export class EntryTable {
     const place = isNew ? this.#objects.length : this.#freeObject;
     if (!isNew) this.#freeObject = this.#objects[place] as number;
     this.#objects[place] = entry;
-    return handleOf(place, OBJECT);
+    // It may come from another index.
+    entry.leaf = undefined;
+    entry.handle = handleOf(place, OBJECT);
+    return entry.handle;
   }
 
   /** The handle may stand for another key afterwards. */

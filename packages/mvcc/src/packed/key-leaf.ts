@@ -94,6 +94,12 @@ export class KeyLeaf {
     return asInteger(this.#values[i]!);
   }
 
+  /** The first place with this value, if any. */
+  placeOfValue(value: number): number | undefined {
+    const place = this.#values.indexOf(value);
+    return place >= 0 && place < this.count ? place : undefined;
+  }
+
   setValue(i: number, value: number): void {
     this.#values[i] = value;
   }
@@ -200,7 +206,7 @@ export class KeyLeaf {
     return next;
   }
 
-  /** Takes the keys and the range of the next leaf. */
+  /** Takes the keys and the range of the next leaf, which is left empty. */
   joinNext(): void {
     const next = this.next!;
     const keys: string[] = [];
@@ -211,6 +217,7 @@ export class KeyLeaf {
         values.push(leaf.valueAt(i));
       }
     }
+    next.count = 0;
     this.high = next.high;
     this.next = next.next;
     this.isMarked ||= next.isMarked;
