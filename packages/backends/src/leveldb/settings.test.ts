@@ -7,7 +7,6 @@ import { Model, noise, revisionKey } from "../conformance/model.js";
 import { loadEngine } from "../load-engine.js";
 import type { Op } from "../port.js";
 import { engine } from "./engine.js";
-import { settingsOf } from "./settings.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
 afterAll(() => rmSync(parent, { recursive: true }));
@@ -53,9 +52,4 @@ test("a store that is filled from a snapshot gets few tables", async () => {
 
 test.each(["100B", "1GB", "large"])("a block of %s is refused", async (block) => {
   await expect(loadEngine(`leveldb?block=${block}`)).rejects.toThrow(`not "${block}"`);
-});
-
-test("compressed values get smaller blocks, unless a size is given", () => {
-  expect(settingsOf({ values: "zstd" }).block).toBe(8_192);
-  expect(settingsOf({ values: "zstd", block: "32KiB" }).block).toBe(32_768);
 });

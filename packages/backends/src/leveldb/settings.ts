@@ -9,9 +9,6 @@ import { BackendError } from "../port.js";
  */
 export const SETTINGS = { block: "32KiB" } as const;
 
-/** The default with `values=zstd`: a block then takes about as much of the disk as without. */
-const BLOCK_OF_COMPRESSED = "8KiB" as const;
-
 export type LeveldbSettings = SettingValues<typeof SETTINGS>;
 
 /** LevelDB would silently take the nearest of these. Source: SanitizeOptions in its db_impl.cc. */
@@ -21,8 +18,7 @@ const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
 export function settingsOf(
   given: Readonly<Record<string, string>>,
 ): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {
-  const block = given.values === "zstd" ? BLOCK_OF_COMPRESSED : SETTINGS.block;
-  const settings = readSettings({ block, ...VALUE_SETTINGS }, given);
+  const settings = readSettings({ ...SETTINGS, ...VALUE_SETTINGS }, given);
   if (settings.block >= BLOCK_BYTES.least && settings.block <= BLOCK_BYTES.most) return settings;
   const text = `its setting "block" is a size from 1KiB to 4MiB, not "${given.block}"`;
   throw new BackendError("ENGINE", text);
