@@ -130,7 +130,8 @@ export class LeaseService {
   #timeToLive(call: UnaryCall, message: Buffer): void {
     const request = decodeMessage(LeaseTimeToLiveRequest, message);
     this.#identified(call, (who) => {
-      refuse(this.#options.opened.auth.anonymousRefusal(who));
+      if (request.keys) this.#refuseUnpermitted(who, "read", request.ID);
+      else refuse(this.#options.opened.auth.anonymousRefusal(who));
       const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
       const respond = () => this.#respondTimeToLive(call, asked, who);
       if (request.keys) this.#listTurns.run(call, respond);
@@ -145,7 +146,6 @@ export class LeaseService {
   ): Promise<void> {
     const { authority, opened, refusals, replier } = this.#options;
     const { ID, keys: withKeys, deadlineMs } = asked;
-    if (withKeys) this.#refuseUnpermitted(who, "read", ID);
     const { revision } = opened.auth;
     const found = await authority.timeToLive(ID, withKeys, { caller: call, deadlineMs });
     const keys = [...(found?.keys ?? [])];

@@ -190,6 +190,7 @@ describe("a lease", () => {
     const lessor = { spanOf: () => ({ first: key, last: key }) };
     const refusals = new RequestRefusals(opened.auth, () => lessor as never);
     const authority = {
+      deadlineMs: () => 7_000,
       renew: () => heard.push("renewed"),
       timeToLive: async () => atLeader ?? new Promise(() => heard.push("listed")),
     };
