@@ -55,7 +55,9 @@ export async function loadEngine(backend: string): Promise<Engine> {
 /** A question mark begins the settings, unless it belongs to the name of a file. */
 function splitSettings(backend: string): { nameOrModule: string; settings: string | undefined } {
   const at = backend.indexOf("?");
-  if (at < 0 || existsSync(resolve(backend))) return { nameOrModule: backend, settings: undefined };
+  // An engine's name goes first: a data directory may be named after the whole value.
+  const isWhole = at < 0 || (!isEngineName(backend.slice(0, at)) && existsSync(resolve(backend)));
+  if (isWhole) return { nameOrModule: backend, settings: undefined };
   return { nameOrModule: backend.slice(0, at), settings: backend.slice(at + 1) };
 }
 
