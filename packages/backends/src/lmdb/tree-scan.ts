@@ -3,6 +3,7 @@ import { compareBytes } from "@kvorum/base";
 import { damagedPage } from "../common/damaged-page.js";
 import { LMDB_RUN_PAGES_MAX } from "../limits.js";
 import { type LeafFile, leafRuns } from "./leaf-runs.js";
+import type { PageAt } from "./page-file.js";
 import {
   BIG_DATA,
   BRANCH,
@@ -13,6 +14,7 @@ import {
   OVERFLOW,
   type Tree,
 } from "./page-format.js";
+import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
 
 /** Its descriptor is open for reading as long as the scan lasts. */
 export interface TreeScanOptions extends LeafFile {
@@ -42,9 +44,9 @@ export interface RecordVisitor {
  * Going through LMDB costs several times more per record. The caller keeps a transaction open that
  * pins the pages.
  *
- * Everything that a damaged page could break is checked: page numbers and kinds, record bounds, key
- * order, and that keys lie where the branches say. LMDB itself trusts its pages, and reads them
- * through a memory map, which counts towards the memory of the process.
+ * Everything that a damaged page could break is checked: page numbers and kinds, record counts and
+ * bounds, key order, and that keys lie where the branches say. LMDB itself trusts its pages,
+ * and reads them through a memory map, which counts towards the memory of the process.
  */
 export class TreeScan {
   readonly #options: TreeScanOptions;
@@ -117,6 +119,7 @@ export class TreeScan {
     if (count < 2) throw this.#damaged(number, "a branch");
     const numbers: number[] = [];
     const keys: Buffer[] = [];
+    let nodeBytes = 0;
     for (let i = 0; i < count; i++) {
       const node = HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
@@ -124,7 +127,9 @@ export class TreeScan {
       if (keyEnd > page.length) throw this.#damaged(number, "a branch");
       numbers.push(page.readUInt32LE(node) + page.readUInt16LE(node + 4) * 2 ** 32);
       keys.push(page.subarray(keyStart, keyEnd));
+      nodeBytes += padded(keyEnd - node);
     }
+    this.#account(number, { bytes: page, at: 0 }, nodeBytes);
     const { start, end } = this.#range;
     const children: Child[] = [];
     for (let i = 0; i < count; i++) {
@@ -153,6 +158,7 @@ export class TreeScan {
     const cutsLow = start !== undefined && (low === undefined || compareBytes(low, start) < 0);
     const cutsHigh = end !== undefined && (high === undefined || compareBytes(high, end) > 0);
     let previous = -1;
+    let nodeBytes = 0;
     for (let i = 0; i < count; i++) {
       const node = at + HEADER_BYTES + numbers.getUint16(at + HEADER_BYTES + 2 * i, true);
       const keyStart = node + NODE_BYTES;
@@ -170,12 +176,14 @@ export class TreeScan {
           : this.#rises(previous, node);
       if (!rises) throw this.#damaged(number, ORDER);
       previous = node;
+      nodeBytes += padded(keyEnd + stored - node);
       if (i < from || (cutsLow && compareKey(bytes, keyStart, keyEnd, start) < 0)) continue;
-      if (cutsHigh && compareKey(bytes, keyStart, keyEnd, end) >= 0) break;
+      if (cutsHigh && compareKey(bytes, keyStart, keyEnd, end) >= 0) continue;
       if (this.#visitor.isFull) return i;
       if (flags === 0) this.#visitor.inline(bytes, keyStart, keyEnd, keyEnd + dataBytes);
       else this.#large(number, bytes.subarray(keyStart, keyEnd), { bytes, keyEnd, dataBytes });
     }
+    this.#account(number, { bytes, at }, nodeBytes);
     if (high !== undefined && previous >= 0) {
       const lastStart = previous + NODE_BYTES;
       const lastEnd = lastStart + numbers.getUint16(previous + 6, true);
@@ -209,15 +217,17 @@ export class TreeScan {
     const { pageBytes } = this.#options;
     const first = Number(at.bytes.readBigUInt64LE(at.keyEnd));
     const pages = Math.ceil((at.dataBytes + HEADER_BYTES) / pageBytes);
-    if (at.bytes.readBigUInt64LE(at.keyEnd + 16) < pages) {
-      throw this.#damaged(number, "a large record");
-    }
+    const heldPages = Number(at.bytes.readBigUInt64LE(at.keyEnd + 16));
+    if (heldPages < pages) throw this.#damaged(number, "a large record");
     const length = pages * pageBytes;
     if (this.#value.length < length) this.#value = Buffer.allocUnsafeSlow(length);
     const bytes = this.#value;
     this.#read(bytes, first, pages);
     const isWhole =
-      bytes.readBigUInt64LE(0) === BigInt(first) && (bytes.readUInt16LE(18) & KIND) === OVERFLOW;
+      bytes.readBigUInt64LE(0) === BigInt(first) &&
+      (bytes.readUInt16LE(18) & KIND) === OVERFLOW &&
+      // LMDB frees as many pages as this says.
+      bytes.readUInt32LE(20) === heldPages;
     if (!isWhole) throw this.#damaged(first, "a large record");
     this.#visitor.large(key, bytes.subarray(HEADER_BYTES, HEADER_BYTES + at.dataBytes));
   }
@@ -226,19 +236,16 @@ export class TreeScan {
   #checkHeader(
     bytes: Buffer,
     at: number,
-    expected: { readonly number: number; readonly kind: number },
+    { number, kind }: { readonly number: number; readonly kind: number },
   ): number {
-    const lower = bytes.readUInt16LE(at + 20);
-    const upper = bytes.readUInt16LE(at + 22);
-    const isWhole =
-      bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32 === expected.number &&
-      (bytes.readUInt16LE(at + 18) & KIND) === expected.kind &&
-      lower % 2 === 0 &&
-      lower > 0 &&
-      lower <= upper &&
-      upper <= this.#options.pageBytes - HEADER_BYTES;
-    if (!isWhole) throw this.#damaged(expected.number, "a page");
-    return lower / 2;
+    const count = nodeCount({ bytes, at }, { number, kind, pageBytes: this.#options.pageBytes });
+    if (count === undefined) throw this.#damaged(number, "a page");
+    return count;
+  }
+
+  #account(number: number, page: PageAt, nodeBytes: number): void {
+    if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
+      throw this.#damaged(number, "a page");
   }
 
   #readLeaves(page: number, count: number): void {

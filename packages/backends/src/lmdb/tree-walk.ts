@@ -5,7 +5,6 @@ import {
   BIG_DATA,
   BRANCH,
   HEADER_BYTES,
-  KIND,
   LEAF,
   NODE_BYTES,
   readTree,
@@ -13,6 +12,7 @@ import {
   TREE_BYTES,
   type Tree,
 } from "./page-format.js";
+import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.js";
 import { PageSet } from "./page-set.js";
 import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
 
@@ -24,6 +24,8 @@ export interface Table {
 
 export interface TreeWalkOptions extends TreeScanOptions {
   readonly lastPage: number;
+  /** The one that wrote the trees, or a later one. */
+  readonly transaction: bigint;
 }
 
 interface Bounds {
@@ -40,8 +42,6 @@ interface Child extends Bounds {
 /**
  * Walks trees of one file and throws at the first thing that isn't as LMDB writes it.
  *
- *     page header = number (8) | transaction (8) | pad (2) | flags (2) | lower (2) | upper (2)
- *     page = header | offsets of nodes, from the end of the header (2 each) | free | nodes
  *     node = low and high half of data length or child (4) | flags, or bits of the child (2)
  *       | key length (2) | key | data
  *     data in overflow pages = first page (8) | transaction (8) | pages (8)
@@ -58,8 +58,6 @@ export class TreeWalk {
   #hasIntegerKeys = false;
   /** Set where only a part of the tree is walked. */
   #range: KeyRange | undefined;
-  /** A page has bytes in use that belong to none of its nodes. */
-  #hasGap = false;
 
   constructor(options: TreeWalkOptions) {
     this.#options = options;
@@ -79,16 +77,11 @@ export class TreeWalk {
     }
   }
 
-  /**
-   * Checks the pages of a range. The tree's counts are of no use for a part, so each page must
-   * account for its bytes instead: LMDB leaves no gap between nodes (mdb_node_del).
-   * @returns false when one doesn't; the walk of the whole tree decides then
-   */
-  isWholeIn(tree: Tree, range: KeyRange): boolean {
+  /** Checks the pages of a range, without the tree's counts. */
+  range(tree: Tree, range: KeyRange): void {
     this.#range = range;
     this.tree(tree);
     this.#range = undefined;
-    return !this.#hasGap;
   }
 
   /** As `tree`, with a pause after each hundred pages or so. One tree at a time. */
@@ -141,19 +134,11 @@ export class TreeWalk {
   ): { readonly page: PageAt; readonly count: number } {
     this.#visit(number, 1);
     const page = this.#file.page(number, runEnd);
-    const { bytes, at } = page;
-    const lower = bytes.readUInt16LE(at + 20);
-    const upper = bytes.readUInt16LE(at + 22);
-    const room = this.#options.pageBytes - HEADER_BYTES;
-    const isWhole =
-      bytes.readBigUInt64LE(at) === BigInt(number) &&
-      (bytes.readUInt16LE(at + 18) & KIND) === kind &&
-      lower % 2 === 0 &&
-      lower > 0 &&
-      lower <= upper &&
-      upper <= room;
-    if (!isWhole) throw this.#damaged(number, "a page");
-    return { page, count: lower / 2 };
+    const { pageBytes, transaction } = this.#options;
+    const count = nodeCount(page, { number, kind, pageBytes });
+    if (count === undefined || isLaterThan(page, transaction))
+      throw this.#damaged(number, "a page");
+    return { page, count };
   }
 
   #leaf(number: number, { bytes, at }: PageAt, count: number, bounds: Bounds): void {
@@ -181,7 +166,7 @@ export class TreeWalk {
         }
       }
       previous = node;
-      nodeBytes += even(data + stored - node);
+      nodeBytes += padded(data + stored - node);
       if (flags & BIG_DATA) this.#overflow(number, bytes, data, dataBytes);
       if (flags & TABLE) {
         if (dataBytes !== TREE_BYTES) throw this.#damaged(number, "the record of a table");
@@ -190,7 +175,7 @@ export class TreeWalk {
         this.#tables.push({ name, tree: readTree(bytes, data) });
       }
     }
-    this.#account({ bytes, at }, nodeBytes);
+    this.#account(number, { bytes, at }, nodeBytes);
   }
 
   #branch({ number, ...bounds }: Child): Child[] {
@@ -206,13 +191,13 @@ export class TreeWalk {
       const keyStart = node + NODE_BYTES;
       const keyEnd = keyStart <= end ? keyStart + bytes.readUInt16LE(node + 6) : end + 1;
       if (keyEnd > end) throw this.#damaged(number, "a branch");
-      nodeBytes += even(keyEnd - node);
+      nodeBytes += padded(keyEnd - node);
       numbers.push(bytes.readUInt32LE(node) + bytes.readUInt16LE(node + 4) * 2 ** 32);
       // A copy, because the memory is used for other pages below.
       keys.push(Buffer.from(bytes.subarray(keyStart, keyEnd)));
     }
     if (count < 2) throw this.#damaged(number, "a branch");
-    this.#account(page, nodeBytes);
+    this.#account(number, page, nodeBytes);
     return numbers.map((child, i) => {
       // The first key of a branch says nothing: its child has all that is less than the second.
       const low = i === 0 ? bounds.low : keys[i];
@@ -224,9 +209,9 @@ export class TreeWalk {
     });
   }
 
-  #account({ bytes, at }: PageAt, nodeBytes: number): void {
-    const upper = bytes.readUInt16LE(at + 22);
-    if (HEADER_BYTES + upper + nodeBytes !== this.#options.pageBytes) this.#hasGap = true;
+  #account(number: number, page: PageAt, nodeBytes: number): void {
+    if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
+      throw this.#damaged(number, "a page");
   }
 
   #overflow(number: number, bytes: Buffer, data: number, dataBytes: number): void {
@@ -273,10 +258,6 @@ function around({ start, end }: KeyRange, children: readonly Child[]): readonly 
   const below = children.filter(({ high }) => start && high && high.compare(start) <= 0).length;
   const above = children.filter(({ low }) => end && low && low.compare(end) >= 0).length;
   return children.slice(Math.max(0, below - 1), children.length - above + 1);
-}
-
-function even(bytes: number): number {
-  return bytes + (bytes % 2);
 }
 
 function isBelow(bytes: Buffer, start: number, end: number, bound: Buffer | undefined): boolean {

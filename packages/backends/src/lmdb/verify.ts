@@ -74,7 +74,7 @@ export function* verifyTables(
  */
 export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
   const options = { ...source, ...newestMeta(source.path, source.descriptor) };
-  if (!new TreeWalk(options).isWholeIn(tree, range)) new TreeWalk(options).tree(tree);
+  new TreeWalk(options).range(tree, range);
 }
 
 /** Tables of so many leaf pages are checked within a millisecond. */
