@@ -16,12 +16,20 @@ export interface FastEngine extends Engine {
   readonly fileForm?: string;
   /** Makes a new store in an empty directory, for a snapshot; `open` has it once it is closed. */
   openToFill?(options: OpenOptions): Promise<FillingStore>;
+  /** A store that is filled compresses its values, and takes a `CompressedOp` to save that work. */
+  readonly takesCompressed?: boolean;
+}
+
+/** A put whose value another store may have compressed already. */
+export interface CompressedOp extends Op {
+  /** What to store for `value`: its frame and checksum, which the caller has checked. */
+  readonly compressed?: Uint8Array | undefined;
 }
 
 /** A store that nobody needs unless all of it arrives, so a crash may leave it in any state. */
 export interface FillingStore {
   /** As `FastBackend.commit`, one at a time, but not durable yet. */
-  commit(ops: readonly Op[], onCopied?: () => void): Promise<void>;
+  commit(ops: readonly CompressedOp[], onCopied?: () => void): Promise<void>;
   /** Resolves when all is durable; call it once. @throws BackendError "IO" | "NO_SPACE" */
   close(): Promise<void>;
 }

@@ -7,6 +7,7 @@ export type { EngineDefinition, Store } from "./define/definition.js";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 export type {
   CommitInParts,
+  CompressedOp,
   FastBackend,
   FastBatch,
   FastEngine,

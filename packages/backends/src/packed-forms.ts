@@ -11,6 +11,8 @@ export interface PackedRecords {
   readonly bounds: Uint32Array;
   /** Each key was compared with the one before it, also that of the batch before. */
   readonly inOrder?: boolean | undefined;
+  /** The same records as they are stored, compressed and with checksums; see `BatchMemory`. */
+  readonly sealed?: PackedRecords | undefined;
   /**
    * Gives the memory back, for a later batch of the scan; from engines that can use it. A reader of
    * many records who keeps no bytes should call it, once: nobody may look at the batch afterwards.

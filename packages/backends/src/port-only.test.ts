@@ -21,7 +21,9 @@ test.each(["lmdb", "leveldb"])("nothing goes around a wrapper of %s", async (nam
   const backend = await engine.open({ directory });
   const view = await backend.view();
   await backend.close();
-  expect(["openToFill", "fileForm", "configure"].filter((each) => each in engine)).toEqual([]);
+  expect(
+    ["openToFill", "fileForm", "takesCompressed", "configure"].filter((each) => each in engine),
+  ).toEqual([]);
   expect(["commitInParts", "readAhead"].filter((each) => each in backend)).toEqual([]);
   expect(["pages", "blocks", "files"].filter((each) => each in view)).toEqual([]);
 });

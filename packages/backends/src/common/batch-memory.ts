@@ -6,6 +6,13 @@
 export class BatchMemory {
   readonly #spare: ArrayBuffer[] = [];
 
+  /** Set if the reader also wants each batch as it is stored: the memory for those copies. */
+  readonly sealed: BatchMemory | undefined;
+
+  constructor(sealed?: BatchMemory) {
+    this.sealed = sealed;
+  }
+
   give(memory: readonly ArrayBuffer[]): void {
     this.#spare.push(...memory);
   }

@@ -26,11 +26,14 @@ export interface CheckedBuilderOptions {
 export class CheckedBuilder {
   readonly #options: CheckedBuilderOptions;
   readonly #builder: PackedBuilder;
+  readonly #sealed: PackedBuilder | undefined;
   readonly #checksum: BatchChecksum;
 
   constructor(options: CheckedBuilderOptions) {
     this.#options = options;
     this.#builder = new PackedBuilder(options);
+    const memory = options.memory?.sealed;
+    this.#sealed = memory && new PackedBuilder({ memory });
     this.#checksum = new BatchChecksum(BUCKET_IDS[options.bucket]);
   }
 
@@ -54,7 +57,7 @@ export class CheckedBuilder {
    */
   addJoined(source: Uint8Array, keyStart: number, valueStart: number, valueEnd: number): void {
     const checksum = readUint32(source, valueEnd);
-    if (source[valueStart] === FRAME_FIRST_BYTE) {
+    if (source[valueStart] === FRAME_FIRST_BYTE || this.#sealed !== undefined) {
       const key = source.subarray(keyStart, valueStart);
       this.addParts(key, source.subarray(valueStart, valueEnd), checksum);
       return;
@@ -65,6 +68,9 @@ export class CheckedBuilder {
 
   /** Adds a record whose parts stand apart. */
   addParts(key: Uint8Array, stored: Uint8Array, checksum: number): void {
+    const sealed = this.#sealed?.addUnwritten(key, stored.length + CHECKSUM_BYTES);
+    sealed?.set(stored);
+    sealed?.writeUInt32LE(checksum, stored.length);
     let length = plainLengthOf(stored);
     if (length === undefined || recordChecksum(this.#options.bucket, key, stored) === checksum) {
       length = stored.length;
@@ -85,7 +91,7 @@ export class CheckedBuilder {
     const end = valueEnd - CHECKSUM_BYTES;
     if (end < valueStart) throw this.#damaged(key.subarray(1, keyLength));
     const checksum = readUint32(values, end);
-    if (values[valueStart] === FRAME_FIRST_BYTE) {
+    if (values[valueStart] === FRAME_FIRST_BYTE || this.#sealed !== undefined) {
       this.addParts(key.subarray(1, keyLength), values.subarray(valueStart, end), checksum);
       return;
     }
@@ -98,7 +104,8 @@ export class CheckedBuilder {
    * @throws BackendError "CORRUPT"
    */
   take(): PackedRecords {
-    const records = { ...this.#builder.take(), inOrder: this.#options.inOrder };
+    const { inOrder } = this.#options;
+    const records = { ...this.#builder.take(), inOrder, sealed: this.#sealed?.take() };
     const index = this.#checksum.findDamaged(records);
     if (index === undefined) return records;
     const { bytes, bounds } = records;

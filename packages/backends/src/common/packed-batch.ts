@@ -121,7 +121,7 @@ export class PackedBuilder {
   }
 
   /** Adds a record whose value the caller writes at once, into the bytes that are returned. */
-  addUnwritten(key: Uint8Array, valueBytes: number): Uint8Array {
+  addUnwritten(key: Uint8Array, valueBytes: number): Buffer {
     const start = this.#room(key.length + valueBytes);
     const valueStart = start + key.length;
     this.#bytes.set(key, start);

@@ -1,5 +1,5 @@
 import type { ValueForm } from "../compression/value-form.js";
-import type { Op } from "../port.js";
+import type { CompressedOp } from "../fast-paths.js";
 import { BUCKET_IDS } from "./bucket-id.js";
 import { CHECKSUM_BYTES, checksumOf, compressSealed } from "./record-checksum.js";
 import type { SpareMemory } from "./spare-memory.js";
@@ -7,12 +7,16 @@ import type { SpareMemory } from "./spare-memory.js";
 /**
  * The operations of one commit in one piece of memory, which moves to the worker without a copy:
  *
- *     bucket id (1) | 1 put, 0 delete (1) | key length (4, LE) | value length (4, LE)
+ *     bucket id (1) | kind (1) | key length (4, LE) | value length (4, LE)
  *     | key | value | room for the checksum (4), in a put
  *
- * The worker fills in the checksum, so that this thread doesn't spend the time.
+ * The worker fills in the checksum, so that this thread doesn't spend the time. A compressed
+ * put has a frame in the place of its value, and brings the checksum along.
  */
 const HEADER_BYTES = 10;
+const DELETE = 0;
+const PUT = 1;
+const COMPRESSED_PUT = 2;
 
 /** The first `length` bytes of `memory`, whose ArrayBuffer is its own. */
 export interface PackedOps extends OpTotals {
@@ -28,7 +32,7 @@ export interface OpTotals {
 }
 
 /** The operations of one commit in either form. */
-export type AnyOps = readonly Op[] | PackedOps;
+export type AnyOps = readonly CompressedOp[] | PackedOps;
 
 export function packOps(ops: AnyOps, spare: SpareMemory): PackedOps {
   if ("memory" in ops) return ops;
@@ -43,11 +47,15 @@ export function totalsOf(ops: AnyOps): OpTotals {
   if ("memory" in ops) return ops;
   let bytes = 0;
   let deletions = 0;
-  for (const { key, value } of ops) {
-    bytes += key.length + (value?.length ?? 0);
-    if (value === undefined) deletions++;
+  for (const op of ops) {
+    bytes += op.key.length + valueBytesOf(op);
+    if (op.value === undefined) deletions++;
   }
   return { count: ops.length, deletions, bytes };
+}
+
+function valueBytesOf({ value, compressed }: CompressedOp): number {
+  return compressed === undefined ? (value?.length ?? 0) : compressed.length - CHECKSUM_BYTES;
 }
 
 export function packedLength({ count, deletions, bytes }: OpTotals): number {
@@ -55,18 +63,20 @@ export function packedLength({ count, deletions, bytes }: OpTotals): number {
 }
 
 /** `packed` has room for them from `start` on. */
-export function packOpsAt(ops: readonly Op[], packed: Buffer, start: number): void {
+export function packOpsAt(ops: readonly CompressedOp[], packed: Buffer, start: number): void {
   let at = start;
-  for (const { bucket, key, value } of ops) {
+  for (const op of ops) {
+    const { bucket, key, value, compressed } = op;
+    const valueBytes = valueBytesOf(op);
     packed[at] = BUCKET_IDS[bucket];
-    packed[at + 1] = value === undefined ? 0 : 1;
+    packed[at + 1] = value === undefined ? DELETE : compressed === undefined ? PUT : COMPRESSED_PUT;
     packed.writeUInt32LE(key.length, at + 2);
-    packed.writeUInt32LE(value?.length ?? 0, at + 6);
+    packed.writeUInt32LE(valueBytes, at + 6);
     packed.set(key, at + HEADER_BYTES);
     at += HEADER_BYTES + key.length;
     if (value === undefined) continue;
-    packed.set(value, at);
-    at += value.length + CHECKSUM_BYTES;
+    packed.set(compressed ?? value, at);
+    at += valueBytes + CHECKSUM_BYTES;
   }
 }
 
@@ -74,7 +84,7 @@ export function packOpsAt(ops: readonly Op[], packed: Buffer, start: number): vo
 export function deletedKeys(packed: Buffer, bucketId: number): Buffer[] {
   const keys: Buffer[] = [];
   for (let at = 0; at < packed.length; ) {
-    const isPut = packed[at + 1] === 1;
+    const isPut = packed[at + 1] !== DELETE;
     const keyEnd = at + HEADER_BYTES + packed.readUInt32LE(at + 2);
     if (!isPut && packed[at] === bucketId) keys.push(packed.subarray(at + HEADER_BYTES, keyEnd));
     at = isPut ? keyEnd + packed.readUInt32LE(at + 6) + CHECKSUM_BYTES : keyEnd;
@@ -94,12 +104,12 @@ export function unpackOps(packed: Buffer, values: ValueForm, visitor: OpVisitor)
   let at = 0;
   while (at < packed.length) {
     const bucketId = packed[at]!;
-    const isPut = packed[at + 1] === 1;
+    const kind = packed[at + 1];
     const keyStart = at + HEADER_BYTES;
     const valueStart = keyStart + packed.readUInt32LE(at + 2);
     const valueEnd = valueStart + packed.readUInt32LE(at + 6);
     const key = packed.subarray(keyStart, valueStart);
-    if (isPut) {
+    if (kind === PUT) {
       const value = packed.subarray(valueStart, valueEnd);
       at = packed.writeUInt32LE(checksumOf(bucketId, key, value), valueEnd);
       const sealed = packed.subarray(valueStart, at);
@@ -108,6 +118,9 @@ export function unpackOps(packed: Buffer, values: ValueForm, visitor: OpVisitor)
         key,
         values === "zstd" ? compressSealed(bucketId, key, sealed) : sealed,
       );
+    } else if (kind === COMPRESSED_PUT) {
+      at = valueEnd + CHECKSUM_BYTES;
+      visitor.put(bucketId, key, packed.subarray(valueStart, at));
     } else {
       visitor.delete(bucketId, key);
       at = valueEnd;

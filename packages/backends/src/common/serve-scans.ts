@@ -5,6 +5,7 @@ import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { type SentFile, writePieces } from "../filestream/write-pieces.js";
 import type { PackedRecords, PagesLayout } from "../packed-forms.js";
 import type { Bucket, ScanBatch, ScanRange } from "../port.js";
+import { allowsSealed } from "../recordstream/codings.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
 import { toBackendError } from "./backend-errors.js";
 import { BatchMemory } from "./batch-memory.js";
@@ -177,7 +178,13 @@ function partsOf(
   request: ChunksRequest,
   memory: ChunkMemory,
 ): ServedScan["parts"] {
-  const source = { scan: (bucket: Bucket) => batchesOf(from, bucket) };
+  const wantsSealed = request.kind === "blocks" && allowsSealed(request.coding);
+  const source = {
+    scan(bucket: Bucket) {
+      const sealed = wantsSealed && bucket === "key" ? new BatchMemory() : undefined;
+      return batchesOf(from, bucket, new BatchMemory(sealed));
+    },
+  };
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
   }
@@ -186,13 +193,19 @@ function partsOf(
   return writePieces(from.files(), memory);
 }
 
-async function* batchesOf(from: ServedView, bucket: Bucket): AsyncGenerator<ScanBatch> {
-  const memory = new BatchMemory();
+async function* batchesOf(
+  from: ServedView,
+  bucket: Bucket,
+  memory: BatchMemory,
+): AsyncGenerator<ScanBatch> {
   const batches = from.scan(bucket, {}, memory);
   try {
     for (let step = await batches.next(); !step.done; step = await batches.next()) {
       const records = step.value;
-      const recycle = (): void => memory.give([records.bytes.buffer as ArrayBuffer]);
+      const recycle = (): void => {
+        memory.give([records.bytes.buffer as ArrayBuffer]);
+        if (records.sealed) memory.sealed?.give([records.sealed.bytes.buffer as ArrayBuffer]);
+      };
       yield new PackedBatch({ ...records, recycle });
     }
   } finally {

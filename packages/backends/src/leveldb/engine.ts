@@ -45,6 +45,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     capabilities: CAPABILITIES,
     ...formatOf(settings.values),
     fileForm: "1",
+    takesCompressed: settings.values === "zstd",
     configure: engineWith,
     open: (options) => openByForm(options, form),
     openToFill: (options) =>

@@ -1,13 +1,11 @@
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { type KnownForm, openByForm } from "../common/open-by-form.js";
+import { pagedEngine } from "../common/paged-engine.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import { explainWrite } from "../common/write-error.js";
-import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
-import { readSettings } from "../define/settings.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
-import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
 import { currentDataFile, dataFile, removeOlderData, requireRoomForLock } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
@@ -16,25 +14,14 @@ import { startCommits } from "./start-commits.js";
 import { verifyRoots } from "./verify.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
-export const engine: FastEngine = engineWith({});
-
-function engineWith(given: Readonly<Record<string, string>>): FastEngine {
-  const { values } = readSettings(VALUE_SETTINGS, given);
-  const form: KnownForm = {
-    open: (options) => open(options, values),
-    byLibrary: () => import("./by-library.js"),
-    library: "LMDB",
-    settings: given,
-  };
-  return ownEngine<FastEngine>({
-    name: "lmdb",
-    capabilities: CAPABILITIES,
-    ...formatOf(values),
-    configure: engineWith,
-    open: (options) => openByForm(options, form),
-    openToFill: (options) => openToFill(options, values),
-  });
-}
+export const engine: FastEngine = pagedEngine({
+  name: "lmdb",
+  capabilities: CAPABILITIES,
+  library: "LMDB",
+  byLibrary: () => import("./by-library.js"),
+  open,
+  openToFill,
+});
 
 /** @throws BackendError "ENGINE" when the file is not in the form that is known */
 async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {

@@ -1,8 +1,12 @@
 import { promisify } from "node:util";
 import * as zlib from "node:zlib";
 
-/** How the blocks of a stream are compressed. */
-export type Coding = "brotli" | "zstd";
+/** How the blocks of a stream are compressed; with "+sealed", stored frames may go as they are. */
+export type Coding = `${"brotli" | "zstd"}${"" | "+sealed"}`;
+
+export function allowsSealed(coding: Coding): boolean {
+  return coding.endsWith("+sealed");
+}
 
 export interface Codec {
   /** What stands in the header of a block. */
@@ -63,7 +67,7 @@ export const BEST_CODING: Coding = ZSTD === undefined ? "brotli" : "zstd";
 
 /** Brotli in the place of one that this Node lacks. */
 export function codecOf(coding: Coding): Codec {
-  return (coding === "zstd" ? ZSTD : undefined) ?? BROTLI;
+  return (coding.startsWith("zstd") ? ZSTD : undefined) ?? BROTLI;
 }
 
 /** Undefined for a number that this Node can't read. */

@@ -1,4 +1,5 @@
-import { BackendError } from "../port.js";
+import { BUCKET_IDS } from "../common/bucket-id.js";
+import { BackendError, type Bucket, type ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 
 /**
@@ -10,7 +11,8 @@ import { codecWith } from "./codings.js";
  *  4  bytes of the content (4): the payload, decompressed
  *  8  records (4)
  * 12  number of the bucket (1), 0 in the end mark
- * 13  coding of the payload (1): 0 the content itself, 1 Brotli, 2 zstd
+ * 13  coding of the payload (1): 0 the content itself, 1 Brotli, 2 zstd, 3 the content itself
+ *     with revisions as they are stored: each value or its frame, then its checksum
  * 14  0 (2)
  * 16  CRC-32C (4) of the bytes before and the payload, continued from that of the block before
  * 20  payload
@@ -19,7 +21,7 @@ import { codecWith } from "./codings.js";
  * that of a end = records (8) and bytes (8) of the content of all blocks
  * ```
  * The checksums go on from block to block, so the last one stands for the whole stream. Every receiver
- * reads Brotli; zstd goes only to one that has said that it reads that.
+ * reads Brotli; codings 2 and 3 go only to one that has asked for them.
  */
 export interface BlockHeader {
   readonly payloadBytes: number;
@@ -27,6 +29,15 @@ export interface BlockHeader {
   readonly records: number;
   readonly bucketId: number;
   readonly coding: number;
+}
+
+/** The records of one block, in the order of the sender's view. */
+export interface RecordBlock extends ScanBatch {
+  readonly bucket: Bucket;
+  /** For each value that came compressed, what `CompressedOp` takes. */
+  readonly compressed?: readonly (Uint8Array | undefined)[];
+  /** May be called once, when nobody reads the keys and values any more. */
+  free(): void;
 }
 
 /** What the two ends of a transfer agree on by name. */
@@ -40,6 +51,7 @@ export const LENGTHS_BYTES = 8;
 export const END_BYTES = 16;
 export const END_MARK = 0;
 export const CODING_NONE = 0;
+export const CODING_SEALED = 3;
 
 /** A block holds a batch, or a single larger record. Source: bbolt's largest value, halved. */
 export const CONTENT_BYTES_MAX = 2 ** 30;
@@ -63,7 +75,11 @@ export function readHeader(bytes: Buffer): BlockHeader {
     coding: bytes[13]!,
   };
   const { payloadBytes, contentBytes, coding } = header;
-  const isKnown = coding === CODING_NONE || codecWith(coding) !== undefined;
+  const hasRevisions = header.bucketId === BUCKET_IDS.key && header.records > 0;
+  const isKnown =
+    coding === CODING_SEALED
+      ? hasRevisions
+      : coding === CODING_NONE || codecWith(coding) !== undefined;
   if (Math.max(payloadBytes, contentBytes) > CONTENT_BYTES_MAX || !isKnown) {
     throw damagedStream(`no block begins with (hex)${bytes.toString("hex")}`);
   }

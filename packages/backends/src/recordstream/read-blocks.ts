@@ -7,13 +7,16 @@ import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
   CHECKED_HEADER_BYTES,
+  CODING_SEALED,
   damagedStream,
   END_BYTES,
   END_MARK,
   LENGTHS_BYTES,
+  type RecordBlock,
   readHeader,
 } from "./format.js";
 import { freeMemory } from "./free-memory.js";
+import { Unsealer } from "./unsealer.js";
 
 /** Bytes that arrive. */
 export interface ByteSource {
@@ -21,13 +24,6 @@ export interface ByteSource {
   read(count: number): Promise<Buffer>;
   /** Resolves when it has ended in order; throws when it breaks off, or when more comes. */
   end(): Promise<void>;
-}
-
-/** The records of one block, in the order of the sender's view. */
-export interface RecordBlock extends ScanBatch {
-  readonly bucket: Bucket;
-  /** May be called when nobody reads the keys and values any more. */
-  free(): void;
 }
 
 /**
@@ -45,11 +41,12 @@ export async function* readBlocks(
   source: ByteSource,
 ): AsyncGenerator<RecordBlock, void, undefined> {
   const reader = new BlockReader(source);
+  const unsealer = new Unsealer();
   const ahead: Promise<RecordBlock | undefined>[] = [];
   let arrived: Promise<ArrivedBlock | undefined> = reader.next();
   for (;;) {
     while (ahead.length < BLOCKS_AHEAD) {
-      const block = arrived.then(decode);
+      const block = arrived.then((each) => each && decode(each, unsealer));
       // When the caller gives up, nobody awaits these.
       block.catch(() => {});
       ahead.push(block);
@@ -118,10 +115,10 @@ class BlockReader {
 
 const NOTHING = Buffer.alloc(0);
 
-async function decode(arrived: ArrivedBlock | undefined): Promise<RecordBlock | undefined> {
-  if (arrived === undefined) return undefined;
+async function decode(arrived: ArrivedBlock, unsealer: Unsealer): Promise<RecordBlock> {
   const { bucket, header, payload } = arrived;
   const content = await contentOf(payload, header);
+  if (header.coding === CODING_SEALED) return unsealer.unseal(recordsOf(content, header.records));
   // A payload may share its memory with other bytes of the source.
   const free = (): void => (content === payload ? undefined : freeMemory(content));
   return { bucket, ...recordsOf(content, header.records), free };

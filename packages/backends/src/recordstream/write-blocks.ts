@@ -12,6 +12,7 @@ import {
   type BlockHeader,
   CHECKED_HEADER_BYTES,
   CODING_NONE,
+  CODING_SEALED,
   END_BYTES,
   END_MARK,
   LENGTHS_BYTES,
@@ -48,6 +49,8 @@ export async function* writeBlocks(
 const CONTENT_BYTES = (1 << 20) + (1 << 17);
 /** What saves less than a tenth isn't worth the time of decompressing it. */
 const WORTHWHILE_RATIO = 0.9;
+/** Stored records above this share of their plain bytes are mostly plain: compress their block. */
+const SEALED_SHARE_MAX = 0.8;
 /**
  * Of the blocks that shrink by more than this factor, one in as many travels as it is. Both ends take
  * silence for a failure, and one chunk could stand for 10 GB of values that repeat one byte.
@@ -69,37 +72,55 @@ class BlockWriter {
   }
 
   add(bucketId: number, records: PackedRecords): void {
-    const content = this.#contentOf(records);
-    const compressed = this.#codec.compress(content);
-    const isTiny = compressed.length * SHRINK_FACTOR_MAX < content.length;
-    const isSmaller = isTiny
-      ? ++this.#tinyBlocks % SHRINK_FACTOR_MAX !== 0
-      : compressed.length < content.length * WORTHWHILE_RATIO;
-    const payload = isSmaller ? compressed : content;
-    this.#write(payload, {
-      payloadBytes: payload.length,
-      contentBytes: content.length,
-      records: records.count,
-      bucketId,
-      coding: isSmaller ? this.#codec.id : CODING_NONE,
-    });
-    freeMemory(compressed);
-    this.#records += records.count;
-    this.#bytes += content.length;
+    const { sealed } = records;
+    const share = sealed === undefined ? 1 : contentBytesOf(sealed) / contentBytesOf(records);
+    if (sealed === undefined || share > SEALED_SHARE_MAX) this.#addCompressed(bucketId, records);
+    else {
+      const pays = this.#pays(share);
+      const content = this.#contentOf(pays ? sealed : records);
+      const coding = pays ? CODING_SEALED : CODING_NONE;
+      this.#write(content, {
+        contentBytes: content.length,
+        records: records.count,
+        bucketId,
+        coding,
+      });
+    }
   }
 
   end(): void {
     const payload = Buffer.alloc(END_BYTES);
     payload.writeBigUInt64LE(BigInt(this.#records), 0);
     payload.writeBigUInt64LE(BigInt(this.#bytes), 8);
-    const sizes = { payloadBytes: END_BYTES, contentBytes: END_BYTES, records: 0 };
+    const sizes = { contentBytes: END_BYTES, records: 0 };
     this.#write(payload, { ...sizes, bucketId: END_MARK, coding: CODING_NONE });
   }
 
-  #write(payload: Buffer, header: BlockHeader): void {
+  #addCompressed(bucketId: number, records: PackedRecords): void {
+    const content = this.#contentOf(records);
+    const compressed = this.#codec.compress(content);
+    const pays = this.#pays(compressed.length / content.length);
+    this.#write(pays ? compressed : content, {
+      contentBytes: content.length,
+      records: records.count,
+      bucketId,
+      coding: pays ? this.#codec.id : CODING_NONE,
+    });
+    freeMemory(compressed);
+  }
+
+  /** Whether to send the next block in a form that has this share of its plain bytes. */
+  #pays(share: number): boolean {
+    const isTiny = share * SHRINK_FACTOR_MAX < 1;
+    return isTiny ? ++this.#tinyBlocks % SHRINK_FACTOR_MAX !== 0 : share < WORTHWHILE_RATIO;
+  }
+
+  #write(payload: Buffer, header: Omit<BlockHeader, "payloadBytes">): void {
+    this.#records += header.records;
+    this.#bytes += header.contentBytes;
     const at = this.#output.reserve(BLOCK_HEADER_BYTES + payload.length);
     const { chunk } = this.#output;
-    writeHeader(chunk, at, header);
+    writeHeader(chunk, at, { ...header, payloadBytes: payload.length });
     const checked = chunk.subarray(at, at + CHECKED_HEADER_BYTES);
     this.#checksum = crc32c(payload, crc32c(checked, this.#checksum));
     chunk.writeUInt32LE(this.#checksum, at + CHECKED_HEADER_BYTES);
@@ -107,9 +128,9 @@ class BlockWriter {
   }
 
   /** Valid until the next call. Records that stand one behind the other are copied as one. */
-  #contentOf({ bytes, bounds, count }: PackedRecords): Buffer {
-    let length = count * LENGTHS_BYTES;
-    for (let i = 0; i < 3 * count; i += 3) length += bounds[i + 2]! - bounds[i]!;
+  #contentOf(records: PackedRecords): Buffer {
+    const { bytes, bounds, count } = records;
+    const length = contentBytesOf(records);
     const content =
       length > CONTENT_BYTES ? Buffer.allocUnsafeSlow(length) : this.#memory.subarray(0, length);
     const source = asBuffer(bytes);
@@ -131,4 +152,10 @@ class BlockWriter {
     source.copy(content, to, runStart, runEnd);
     return content;
   }
+}
+
+function contentBytesOf({ bounds, count }: PackedRecords): number {
+  let length = count * LENGTHS_BYTES;
+  for (let i = 0; i < 3 * count; i += 3) length += bounds[i + 2]! - bounds[i]!;
+  return length;
 }

@@ -4,15 +4,13 @@ import { toBackendError } from "../common/backend-errors.js";
 import type { CommitWarning } from "../common/commit-messages.js";
 import { CommitThread } from "../common/commit-thread.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { type KnownForm, openByForm } from "../common/open-by-form.js";
+import { pagedEngine } from "../common/paged-engine.js";
 import { ScanThread } from "../common/scan-thread.js";
 import { UnsyncedStore } from "../common/unsynced-store.js";
 import { explainWrite } from "../common/write-error.js";
-import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
-import { readSettings } from "../define/settings.js";
+import type { ValueForm } from "../compression/value-form.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, OpenOptions } from "../port.js";
-import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
 import { checkVersion } from "./check-version.js";
 import { type Connection, openReadingConnection } from "./connection.js";
@@ -20,27 +18,16 @@ import type { Committer, WriterData } from "./messages.js";
 import { settleFile } from "./settle-file.js";
 
 /** SQLite: one file that every tool can open. */
-export const engine: FastEngine = engineWith({});
-
-function engineWith(given: Readonly<Record<string, string>>): FastEngine {
-  const { values } = readSettings(VALUE_SETTINGS, given);
-  const form: KnownForm = {
-    open: (options) => open(options, values),
-    byLibrary: () => import("./by-library.js"),
-    library: "SQLite",
-    settings: given,
-  };
-  return ownEngine<FastEngine>({
-    name: "sqlite",
-    capabilities: CAPABILITIES,
-    // Large values stand apart from their keys; `prepareTables` migrates.
-    formatVersion: 2,
-    ...formatOf(values),
-    configure: engineWith,
-    open: (options) => openByForm(options, form),
-    openToFill: (options) => openToFill(options, values),
-  });
-}
+export const engine: FastEngine = pagedEngine({
+  name: "sqlite",
+  capabilities: CAPABILITIES,
+  // Large values stand apart from their keys; `prepareTables` migrates.
+  formatVersion: 2,
+  library: "SQLite",
+  byLibrary: () => import("./by-library.js"),
+  open,
+  openToFill,
+});
 
 const FILE = "data.sqlite";
 

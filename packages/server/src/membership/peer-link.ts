@@ -12,6 +12,7 @@ import type { MemberOptions } from "../member-options.js";
 import { KeptConnections } from "../peer/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
+import type { TakenForms } from "../peer/snapshot-form.js";
 import type { InstallPlace } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
@@ -65,9 +66,7 @@ export class PeerLink implements Peers {
       logger: member.logger,
       metrics: member.metrics,
       timeouts: member.peerTimeouts,
-      // A non-persistent engine is rebuilt from the received db file at each start.
-      takesRecords: member.engine.capabilities.persistent,
-      fileForm: fileFormOf(member.engine, options.place),
+      ...takenForms(member.engine, options.place),
       ...(member.dialTls === undefined ? {} : { dialTls: member.dialTls }),
       host: {
         step: (message) => {
@@ -185,6 +184,15 @@ export class PeerLink implements Peers {
     }
     return undefined;
   }
+}
+
+function takenForms(engine: FastEngine, place: InstallPlace): TakenForms {
+  return {
+    // A non-persistent engine is rebuilt from the received db file at each start.
+    takesRecords: engine.capabilities.persistent,
+    takesCompressed: engine.takesCompressed,
+    fileForm: fileFormOf(engine, place),
+  };
 }
 
 /** Files that may hold compressed values go only to a directory whose version allows for them. */

@@ -33,6 +33,8 @@ export interface PeerTransportOptions {
   readonly host: PeerHost;
   /** The others may send their snapshots as records. Default false. */
   readonly takesRecords?: boolean;
+  /** As of `TakenForms`. */
+  readonly takesCompressed?: boolean | undefined;
   /** Members with the same file form may send each other their engine's files as snapshots. */
   readonly fileForm?: string | undefined;
 }
@@ -87,8 +89,9 @@ export class PeerTransport {
   constructor(options: PeerTransportOptions) {
     const { memberId, clusterId, ownPeerUrls, clock, logger, host, electionTimeoutMs } = options;
     const { timeouts = defaultStreamTimeouts } = options;
-    const { takesRecords = false, fileForm } = options;
-    const local: LocalIdentity = { memberId, clusterId, ownPeerUrls, takesRecords, fileForm };
+    const { takesRecords = false, takesCompressed, fileForm } = options;
+    const forms = { takesRecords, takesCompressed, fileForm };
+    const local: LocalIdentity = { memberId, clusterId, ownPeerUrls, ...forms };
     const dialTimeoutMs = peerLimits.dialTimeoutBaseMs + electionTimeoutMs;
     const dialer = new Dialer({ tls: options.dialTls, clock, dialTimeoutMs });
     const entries = new EntriesEncoder();

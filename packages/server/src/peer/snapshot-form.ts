@@ -17,6 +17,8 @@ export const SNAPSHOT_PATHS: Readonly<Record<SnapshotForm, string>> = {
 /** What a member takes beside the db file. */
 export interface TakenForms {
   readonly takesRecords: boolean;
+  /** Its engine stores values that come compressed as they are. */
+  readonly takesCompressed?: boolean | undefined;
   /** The engine and the form of its files, which it sends and takes; undefined when it does neither. */
   readonly fileForm: string | undefined;
 }
@@ -24,12 +26,15 @@ export interface TakenForms {
 /** etcd passes these over. */
 const RECORDS_HEADER = "X-Kvorum-Snapshot-Form";
 const CODING_HEADER = "X-Kvorum-Snapshot-Coding";
+const VALUES_HEADER = "X-Kvorum-Snapshot-Values";
 const FILES_HEADER = "X-Kvorum-Snapshot-Files";
 
 /** What a member's requests to the others say of it. */
-export function formHeaders({ takesRecords, fileForm }: TakenForms): Record<string, string> {
+export function formHeaders(forms: TakenForms): Record<string, string> {
+  const { takesRecords, takesCompressed, fileForm } = forms;
   return {
     ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM, [CODING_HEADER]: BEST_CODING } : {}),
+    ...(takesCompressed ? { [VALUES_HEADER]: "zstd" } : {}),
     ...(fileForm === undefined ? {} : { [FILES_HEADER]: fileForm }),
   };
 }
@@ -43,5 +48,6 @@ export function formFor(headers: IncomingHttpHeaders, { fileForm }: TakenForms):
 
 /** The quickest coding of records that the sender of a request reads. */
 export function codingFor(headers: IncomingHttpHeaders): Coding {
-  return headers[CODING_HEADER.toLowerCase()] === "zstd" ? "zstd" : "brotli";
+  const codec = headers[CODING_HEADER.toLowerCase()] === "zstd" ? "zstd" : "brotli";
+  return headers[VALUES_HEADER.toLowerCase()] === "zstd" ? `${codec}+sealed` : codec;
 }

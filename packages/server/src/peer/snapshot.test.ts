@@ -203,6 +203,12 @@ describe("a snapshot as records", () => {
     expect(one.transport.snapshotCoding(3n)).toBe("brotli");
   });
 
+  it("may have compressed values for a member that asks for them", async () => {
+    const three = await cluster.start({ id: 3n, takesRecords: true, takesCompressed: true });
+    cluster.introduce([one, two, three]);
+    await expect.poll(() => one.transport.snapshotCoding(3n)).toBe(`${BEST_CODING}+sealed`);
+  });
+
   it("is dropped when its sender was removed while it arrived", async () => {
     two.host.onStore = async (_, { source: records }) => {
       await records.read(CHUNK_BYTES);

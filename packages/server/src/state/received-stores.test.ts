@@ -10,7 +10,7 @@ import {
   type Op,
   type View,
 } from "@kvorum/backends";
-import type { ByteSource } from "@kvorum/backends/recordstream";
+import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -26,7 +26,7 @@ import {
   saveReceivedDatabase,
 } from "./install-snapshot.js";
 import { ReceivedStores } from "./received-stores.js";
-import { keyValueOf, recordsOf } from "./testing/records-of.js";
+import { arriving, keyValueOf, recordsOf } from "./testing/records-of.js";
 
 const INDEX = 50;
 const KEY = Buffer.concat([bigintToBytes(2n), utf8("_"), bigintToBytes(0n)]);
@@ -247,4 +247,16 @@ describe("a leader's db file", () => {
       `checkpoint-${basename(directory)}.index`,
     );
   }, 120_000);
+});
+
+test("an engine that has not asked for compressed values stores them plain", async () => {
+  const text = "text".repeat(100_000);
+  leader = await (await loadEngine("lmdb?values=zstd")).open({ directory: join(path, "leader") });
+  const { chunks } = recordStream(await leaderAt(INDEX, text), "brotli+sealed");
+  const stores = receiver();
+  await stores.receive(INDEX, { form: "records", source: arriving(chunks) });
+  const { backend } = stores.take(INDEX)!;
+  const found = [textIn(backend) === text, backend.stat().sizeInUseBytes > text.length];
+  await Promise.all([leader.close(), backend.close()]);
+  expect(found).toEqual([true, true]);
 });

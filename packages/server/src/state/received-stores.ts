@@ -1,4 +1,5 @@
 import { basename, join } from "node:path";
+import type { FastEngine } from "@kvorum/backends";
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf, removeInSteps } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
@@ -173,9 +174,13 @@ export class ReceivedStores {
 type OpenContent = StoreContent["open"];
 
 function openerOfRecords(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
+  const { takesCompressed }: FastEngine = engine;
   return (directory) => {
     const fill = withCheckpoint({ fs, directory }, (store, index) =>
-      importRecords(source, store, (block) => index.add(block.bucket, block)),
+      importRecords(source, store, {
+        takesCompressed,
+        onBlock: (block) => index.add(block.bucket, block),
+      }),
     );
     return fillStore(engine, { directory, warn, fill });
   };

@@ -32,6 +32,7 @@ export interface TestMemberOptions {
   readonly metrics?: PeerTransportOptions["metrics"];
   readonly timeouts?: PeerTransportOptions["timeouts"];
   readonly takesRecords?: boolean;
+  readonly takesCompressed?: boolean;
   readonly fileForm?: string;
   /** Undefined: the machine's. */
   readonly clock?: Clock;
@@ -70,6 +71,7 @@ export class TestCluster {
       host,
       timeouts: options.timeouts,
       takesRecords: options.takesRecords ?? false,
+      takesCompressed: options.takesCompressed,
       fileForm: options.fileForm,
       ...(dialTls === undefined ? {} : { dialTls }),
       ...(metrics === undefined ? {} : { metrics }),

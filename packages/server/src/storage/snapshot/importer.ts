@@ -1,4 +1,5 @@
-import type { Bucket, FillingStore, Op, ScanBatch } from "@kvorum/backends";
+import type { Bucket, CompressedOp, FillingStore } from "@kvorum/backends";
+import type { RecordBlock } from "@kvorum/backends/recordstream";
 import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
 
 /**
@@ -8,7 +9,7 @@ import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
 export class Importer {
   readonly #backend: Pick<FillingStore, "commit">;
   readonly #onCommitted: (doneBytes: number) => void;
-  #ops: Op[] = [];
+  #ops: CompressedOp[] = [];
   #opsBytes = 0;
   /** Of the batches whose last record is among the operations. */
   #frees: (() => void)[] = [];
@@ -25,11 +26,17 @@ export class Importer {
    * Resolves when there is room for more.
    * @param free called when the engine says that it has copied all of the batch, which it need not
    */
-  async add(bucket: Bucket, { keys, values }: ScanBatch, free?: () => void): Promise<void> {
+  async add(
+    bucket: Bucket,
+    { keys, values, compressed }: Pick<RecordBlock, "keys" | "values" | "compressed">,
+    free?: () => void,
+  ): Promise<void> {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const value = values[i]!;
-      this.#ops.push({ bucket, key, value });
+      this.#ops.push(
+        compressed ? { bucket, key, value, compressed: compressed[i] } : { bucket, key, value },
+      );
       this.#opsBytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
       this.records++;
       if (this.#ops.length >= IMPORT_COMMIT_OPS || this.#opsBytes >= IMPORT_COMMIT_BYTES) {

@@ -1,0 +1,40 @@
+import { BatchMemory } from "../common/batch-memory.js";
+import { CheckedBuilder } from "../common/checked-builder.js";
+import { PackedBatch } from "../common/packed-batch.js";
+import { CHECKSUM_BYTES, readUint32 } from "../common/record-checksum.js";
+import { BackendError, type ScanBatch } from "../port.js";
+import { damagedStream, type RecordBlock } from "./format.js";
+
+/**
+ * Decompresses and checks revisions that have arrived as their sender stores them. The index needs the
+ * values; the engine can store what has arrived.
+ */
+export class Unsealer {
+  readonly #memory = new BatchMemory();
+  readonly #builder = new CheckedBuilder({ file: "", bucket: "key", memory: this.#memory });
+
+  /** @throws BackendError "FORMAT"; what `loadZstd` and `Zstd` throw */
+  unseal(sealed: ScanBatch): RecordBlock {
+    const { packed, values } = this.#checked(sealed);
+    const compressed = sealed.values.map((stored, i) =>
+      stored.length - CHECKSUM_BYTES < values[i]!.length ? stored : undefined,
+    );
+    const free = (): void => this.#memory.give([packed.bytes.buffer as ArrayBuffer]);
+    return { bucket: "key", keys: sealed.keys, values, compressed, free };
+  }
+
+  #checked({ keys, values }: ScanBatch): PackedBatch {
+    try {
+      for (const [i, stored] of values.entries()) {
+        const end = stored.length - CHECKSUM_BYTES;
+        if (end < 0) throw damagedStream("a stored value has no checksum");
+        this.#builder.addParts(keys[i]!, stored.subarray(0, end), readUint32(stored, end));
+      }
+      return new PackedBatch(this.#builder.take());
+    } catch (error) {
+      // "CORRUPT" would blame this member's store.
+      const isDamage = error instanceof BackendError && error.code === "CORRUPT";
+      throw isDamage ? damagedStream("a stored value does not fit its checksum") : error;
+    }
+  }
+}
