@@ -45,13 +45,14 @@ func list(l *load, report *Report) error {
 // listStream reads all pods with one RangeStream; a call is a whole list.
 func listStream(l *load, report *Report) error {
 	calls := report.calls("list-stream")
-	if err := l.streamAll(); status.Code(err) == codes.Unimplemented {
+	// The server's processor time is that of the whole phase, so this asks for one pod only.
+	if err := l.stream(1, clientv3.WithLimit(1)); status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w: RangeStream, which etcd has from 3.7 on", errMissing)
 	}
 	report.begin()
 	l.repeat(func() {
 		start := time.Now()
-		calls.note(start, l.streamAll())
+		calls.note(start, l.stream(l.Pods))
 	})
 	return nil
 }
@@ -102,10 +103,11 @@ func (l *load) listPage(at position) (position, error) {
 	return at, nil
 }
 
-func (l *load) streamAll() error {
+// stream wants so many pods, from the first on.
+func (l *load) stream(pods int, options ...clientv3.OpOption) error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	stream, err := l.client.GetStream(ctx, l.pods.prefix, clientv3.WithPrefix())
+	stream, err := l.client.GetStream(ctx, l.pods.prefix, append(options, clientv3.WithPrefix())...)
 	if err != nil {
 		return err
 	}
@@ -119,8 +121,8 @@ func (l *load) streamAll() error {
 		}
 		next += len(part.Kvs)
 	}
-	if next != l.Pods {
-		return fmt.Errorf("a stream has %d of %d pods", next, l.Pods)
+	if next != pods {
+		return fmt.Errorf("a stream has %d of %d pods", next, pods)
 	}
 	return nil
 }

@@ -74,6 +74,10 @@ describe.skipIf(reason !== undefined)("the load through etcd's Go client", () =>
     // Two pages a list, and 100 lists.
     expect(counts).toMatchObject({ list: 200, "list-stream": 100, get: 2 * PODS });
     expect(counts.steady).toBeGreaterThan(40);
+    // Beside the 100 lists one message: the processor time of another list would be charged to them.
+    const metrics = await (await fetch(`http://${load.endpoints[0]}/metrics`)).text();
+    const sent = /^grpc_server_msg_sent_total.*"RangeStream".* (\d+)$/m.exec(metrics);
+    expect(Number(sent?.[1]) % 100).toBe(1);
   });
 
   it("counts a value that somebody else has put", async () => {
