@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { eventually, idOf, kvorumOn, settled, statusOf, TestCluster } from "../support/cluster.js";
 import { promoted } from "../support/cluster-faults.js";
 import { sleep } from "../support/cluster-load.js";
@@ -340,8 +340,10 @@ describe("without a quorum", () => {
     const update = last.rpc.call(memberUpdate, change, 30_000);
     const other = cluster.members.find((member) => member !== last)!;
     other.launch();
-    expect(await promotion).toEqual([5, "etcdserver: member not found"]);
-    const { members } = await update;
+    // A second try must start it again.
+    onTestFinished(async () => void (await other.stop("SIGKILL")));
+    const [refused, { members }] = await Promise.all([promotion, update]);
+    expect(refused).toEqual([5, "etcdserver: member not found"]);
     expect(members.find(({ ID }) => ID === change.ID)?.peerURLs).toEqual([last.peerUrl]);
   });
 });

@@ -34,6 +34,8 @@ async function run(folder: string, command: string, args: readonly string[]): Pr
 
 async function install(name: string, source: string): Promise<string> {
   const folder = join(place, name);
+  // A second try finds what the first has left.
+  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   // Without it npm takes the next folder above that has one.
   writeFileSync(join(folder, "package.json"), '{"type": "module"}');

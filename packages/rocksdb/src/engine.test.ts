@@ -42,6 +42,24 @@ if (missing === undefined) {
   });
 } else test.skipIf(true)("conformance", () => {});
 
+test.skipIf(missing !== undefined)("values=zstd compresses, and any setting reads it", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const { engine } = await import(built);
+  const op = { bucket: "key", key: Buffer.of(1), value: Buffer.alloc(500_000, "text") };
+  const store = await engine.configure({ values: "zstd", compression: "none" }).open({ directory });
+  await store.commit([op]);
+  await store.close();
+  const files = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile());
+  const part = op.value.subarray(0, 100);
+  expect(files.filter(({ name }) => readFileSync(join(directory, name)).includes(part))).toEqual(
+    [],
+  );
+  const again = await engine.open({ directory });
+  onTestFinished(() => again.close());
+  expect(op.value.equals(again.get("key", op.key))).toBe(true);
+});
+
 test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
   try {
