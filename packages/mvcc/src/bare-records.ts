@@ -1,21 +1,25 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
 import { varintSize } from "@kvorum/base";
+import { lastAtOrBelow } from "./last-at-or-below.js";
 import { limits } from "./limits.js";
 
 /** Records back to back. */
 interface Block {
   readonly bytes: Buffer;
-  readonly lengths: Uint32Array;
+  /** Where each begins, and where the last one ends. */
+  readonly bounds: Uint32Array;
 }
 
 /**
- * The later KeyValues of a long keys_only reply, packed into blocks: a Buffer each would take
+ * KeyValues of a long keys_only reply, packed into blocks: a Buffer each would take
  * several times the size of the data. They no longer depend on the store.
  */
 export class BareRecords implements UnreadList {
   count = 0;
   listBytes = 0;
   readonly #blocks: Block[] = [];
+  /** The number of each block's first record. */
+  readonly #firsts: number[] = [];
   #last: RawKeyValue[] = [];
   #lastBytes = 0;
 
@@ -32,10 +36,22 @@ export class BareRecords implements UnreadList {
   /** Ends the block; due after the last record. */
   pack(): void {
     if (this.#last.length === 0) return;
-    const lengths = Uint32Array.from(this.#last, (each) => each.length);
-    this.#blocks.push({ bytes: Buffer.concat(this.#last), lengths });
+    const bounds = new Uint32Array(this.#last.length + 1);
+    for (let i = 0; i < this.#last.length; i++) bounds[i + 1] = bounds[i]! + this.#last[i]!.length;
+    this.#blocks.push({ bytes: Buffer.concat(this.#last), bounds });
+    this.#firsts.push(this.count - this.#last.length);
     this.#last = [];
     this.#lastBytes = 0;
+  }
+
+  /** A record by its number. It may be a view, which holds its whole block. */
+  at(index: number): RawKeyValue {
+    const packed = this.count - this.#last.length;
+    if (index >= packed) return this.#last[index - packed]!;
+    const number = lastAtOrBelow(this.#firsts, this.#firsts.length, index);
+    const { bytes, bounds } = this.#blocks[number]!;
+    const place = index - this.#firsts[number]!;
+    return bytes.subarray(bounds[place], bounds[place + 1]);
   }
 
   keep(): () => void {
@@ -43,13 +59,9 @@ export class BareRecords implements UnreadList {
   }
 
   *batches(): Generator<RawKeyValue[], void, void> {
-    for (const { bytes, lengths } of this.#blocks) {
+    for (const { bytes, bounds } of this.#blocks) {
       const batch: RawKeyValue[] = [];
-      let start = 0;
-      for (const length of lengths) {
-        batch.push(bytes.subarray(start, start + length));
-        start += length;
-      }
+      for (let i = 1; i < bounds.length; i++) batch.push(bytes.subarray(bounds[i - 1], bounds[i]));
       yield batch;
     }
   }

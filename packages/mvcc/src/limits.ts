@@ -82,8 +82,15 @@ export const limits = {
    * Source: twice what a socket is handed in a turn.
    */
   unreadBatchBytes: 1024 ** 2,
-  /** Memory for one record that is still to be read, in bytes. Source: two numbers in arrays. */
+  /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
+  /** The same for one key of a sorted range. Source: three numbers, and two places in the sort. */
+  rangeItemBytes: 20,
+  /**
+   * The share of `txnListsBytesMax` beyond which only one long read grows at a time. Source: sixteen
+   * that wait then hold an eighth of the memory.
+   */
+  largeReadShare: 1 / 16,
   /**
    * The share of `txnListsBytesMax` that the objects of one reply's records may take. Source: sixteen
    * long reads then take a quarter of the memory.

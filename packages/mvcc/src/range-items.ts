@@ -1,105 +1,156 @@
 import { etcdserverpb, type RawKeyValue } from "@kvorum/api";
-import { latin1ToBytes } from "@kvorum/base";
+import { BareRecords } from "./bare-records.js";
 import type { FoundRevision } from "./found-revision.js";
-import { encodeKeyValue, KeyValueReader } from "./key-value.js";
+import { encodeIndexedKey } from "./key-value.js";
+import { limits } from "./limits.js";
+import type { KeyLeaf } from "./packed/key-leaf.js";
+import { NumberList } from "./packed/number-list.js";
+import { withoutValue } from "./range-options.js";
+import type { RecordReader } from "./record-reader.js";
+import { SteppedSort } from "./stepped-sort.js";
+import type { Revision } from "./types.js";
+import { ValueSort } from "./value-sort.js";
 
-/** What the index says of one key of a range. */
-export interface IndexedItem extends Readonly<FoundRevision> {
-  readonly key: string;
-}
-
-/** One key of a range before its record is spliced into the reply; `key` is "" unless keys_only. */
-export interface RangeItem extends IndexedItem {
-  /** The KeyValue of keys_only, where it was made of the record. */
-  readonly bare: RawKeyValue | undefined;
-}
-
-export type ItemOrder = (left: Readonly<FoundRevision>, right: Readonly<FoundRevision>) => number;
-
-type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 
-/** Whether the index's own order is the one asked for, or close enough not to fetch everything. */
-export function isDefaultOrdering({ sortOrder, sortTarget }: RangeRequest): boolean {
-  return (
-    sortOrder === SortOrder.NONE ||
-    (sortTarget === SortTarget.KEY && sortOrder === SortOrder.ASCEND)
-  );
-}
-
-export function hasRevisionFilters(request: RangeRequest): boolean {
-  return (
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0
-  );
-}
-
-/** 0 leaves a bound open; bounds are inclusive. */
-export function passesFilters(request: RangeRequest, { main, created }: FoundRevision): boolean {
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-  return (
-    (maxModRevision === 0 || main <= maxModRevision) &&
-    (minModRevision === 0 || main >= minModRevision) &&
-    (maxCreateRevision === 0 || created <= maxCreateRevision) &&
-    (minCreateRevision === 0 || created >= minCreateRevision)
-  );
-}
-
 /**
- * The order of a reply by what the index knows, for a stable sort: items of equal rank stay in key
- * order, which etcd leaves open. NONE means ASCEND then.
+ * The keys of a sorted or filtered range, until their records are listed. Each is a row of numbers
+ * outside the heap, which objects for all keys of a store would exhaust.
+ *
+ *     add (in key order) ... --> sort ... --> count, revisionAt, bareAt (in the reply's order)
+ *
+ * Keys of equal rank stay in key order, which etcd leaves open. The order NONE means ASCEND.
  */
-export function orderOfItems({ sortOrder, sortTarget }: RangeRequest): ItemOrder {
-  const compare = comparatorOf(sortTarget);
-  return sortOrder === SortOrder.DESCEND ? (left, right) => compare(right, left) : compare;
-}
+export class RangeItems {
+  readonly #reader: RecordReader;
+  readonly #limit: number;
+  readonly #sign: 1 | -1;
+  readonly #keepsKeys: boolean;
+  /** At most one of these two is set; with neither, the order is by key. */
+  readonly #rankedBy: keyof FoundRevision | undefined;
+  readonly #byValue: ValueSort | undefined;
+  #byRank: SteppedSort | undefined;
+  #rows = noRows();
+  /** A later key needs a lower signed rank to be within the limit. */
+  #rankEnd = Number.POSITIVE_INFINITY;
 
-/** Drops the items that can't be among the first `limit` of the reply, whichever later keys come. */
-export function keepFirst(items: RangeItem[], request: RangeRequest): void {
-  const { sortTarget, sortOrder, limit } = request;
-  if (sortTarget !== SortTarget.KEY) items.sort(orderOfItems(request));
-  else if (sortOrder === SortOrder.DESCEND) items.copyWithin(0, items.length - limit);
-  items.length = limit;
-}
-
-/** The value in a record, as a view of it. */
-export function valueOfRecord(record: RawKeyValue): Uint8Array {
-  return reader.read(record).value();
-}
-
-/** The KeyValue of keys_only: without lease, as etcd 3.7 builds it from its index. */
-export function keyOnly({ key, main, created, version }: IndexedItem): RawKeyValue {
-  return encodeKeyValue({
-    key: latin1ToBytes(key),
-    createRevision: created,
-    modRevision: main,
-    version,
-    value: NO_VALUE,
-    lease: 0n,
-  });
-}
-
-/** The KeyValue of keys_only when the order is by value: the record with its value emptied. */
-export function withoutValue(record: RawKeyValue): RawKeyValue {
-  const { createRevision, modRevision, version, lease } = reader.read(record);
-  const key = reader.key();
-  return encodeKeyValue({ key, createRevision, modRevision, version, value: NO_VALUE, lease });
-}
-
-const NO_VALUE = Buffer.alloc(0);
-const reader = new KeyValueReader();
-
-function comparatorOf(target: etcdserverpb.RangeRequest_SortTarget): ItemOrder {
-  switch (target) {
-    case SortTarget.VERSION:
-      return (left, right) => left.version - right.version;
-    case SortTarget.CREATE:
-      return (left, right) => left.created - right.created;
-    case SortTarget.MOD:
-      return (left, right) => left.main - right.main;
-    default:
-      return () => 0;
+  constructor(reader: RecordReader, request: etcdserverpb.RangeRequest) {
+    const { limit, sortOrder, sortTarget, keysOnly } = request;
+    const isDescending = sortOrder === SortOrder.DESCEND;
+    this.#reader = reader;
+    this.#limit = limit > 0 ? limit : Number.POSITIVE_INFINITY;
+    this.#sign = isDescending ? -1 : 1;
+    this.#rankedBy = RANKS.get(sortTarget);
+    this.#keepsKeys = keysOnly && sortTarget !== SortTarget.VALUE;
+    if (sortTarget !== SortTarget.VALUE) return;
+    const read = (row: number) => this.#recordOf(row);
+    this.#byValue = new ValueSort({ read, isDescending, itemsMax: this.#limit });
   }
+
+  /** Those within the limit. */
+  get count(): number {
+    return Math.min(this.#rows.mains.length, this.#limit);
+  }
+
+  /** Roughly, including what the sort will take. */
+  get heldBytes(): number {
+    const { mains, bare } = this.#rows;
+    const valueBytes = this.#byValue?.unsortedBytes ?? 0;
+    return mains.length * limits.rangeItemBytes + bare.listBytes + valueBytes;
+  }
+
+  /** @returns false if the key is beyond the limit already @throws as `RecordReader.read` */
+  add(found: FoundRevision, leaf: KeyLeaf, place: number): boolean {
+    const { mains, subs, ranks, bare } = this.#rows;
+    if (this.#rankedBy !== undefined) {
+      const rank = found[this.#rankedBy];
+      if (this.#sign * rank >= this.#rankEnd) return false;
+      // Locks ask for one key.
+      if (this.#limit === 1) this.#rankEnd = this.#sign * rank;
+      ranks.push(rank);
+    } else if (this.#byValue === undefined && this.#sign === 1 && mains.length >= this.#limit) {
+      return false;
+    }
+    mains.push(found.main);
+    subs.push(found.sub);
+    if (this.#keepsKeys) bare.add(encodeIndexedKey(leaf, place, found));
+    const { sortRunRecords: run } = limits;
+    if (this.#byValue !== undefined) this.#byValue.add(mains.length - 1);
+    else if (this.#limit <= run && mains.length === this.#limit + run) this.#keepFirst();
+    return true;
+  }
+
+  /** Places about `most` keys. @returns whether all are in order @throws as `RecordReader.read` */
+  sort(most: number): boolean {
+    if (this.#rankedBy === undefined) return this.#byValue?.step(most) ?? true;
+    const { ranks } = this.#rows;
+    const compare = (left: number, right: number) => ranks.at(left) - ranks.at(right);
+    const inOrder: typeof compare =
+      this.#sign === 1 ? compare : (left, right) => compare(right, left);
+    this.#byRank ??= new SteppedSort(ranks.length, inOrder);
+    return this.#byRank.step(most);
+  }
+
+  revisionAt(place: number): Revision {
+    const row = this.#rowAt(place);
+    return { main: this.#rows.mains.at(row), sub: this.#rows.subs.at(row) };
+  }
+
+  /** The KeyValue of keys_only. @throws as `RecordReader.read` */
+  bareAt(place: number): RawKeyValue {
+    const row = this.#rowAt(place);
+    return this.#keepsKeys ? this.#keyOf(row) : withoutValue(this.#recordOf(row));
+  }
+
+  #rowAt(place: number): number {
+    if (this.#byValue !== undefined) return this.#byValue.items.at(place);
+    if (this.#byRank !== undefined) return this.#byRank.items[place]!;
+    return this.#sign === 1 ? place : this.#rows.mains.length - 1 - place;
+  }
+
+  /** A copy: a view would hold a whole block of other keys. */
+  #keyOf(row: number): RawKeyValue {
+    return Buffer.from(this.#rows.bare.at(row));
+  }
+
+  #recordOf(row: number): RawKeyValue {
+    return this.#reader.read(this.#rows.mains.at(row), this.#rows.subs.at(row), true);
+  }
+
+  /** Drops the rows that can't be within the limit, whichever keys come later. */
+  #keepFirst(): void {
+    this.sort(Number.POSITIVE_INFINITY);
+    const { mains, subs, ranks } = this.#rows;
+    const first = new Uint32Array(this.#limit).map((_, place) => this.#rowAt(place));
+    const isRanked = this.#rankedBy !== undefined;
+    if (isRanked) this.#rankEnd = this.#sign * ranks.at(first.at(-1)!);
+    const kept = noRows();
+    for (const row of first.sort()) {
+      kept.mains.push(mains.at(row));
+      kept.subs.push(subs.at(row));
+      if (isRanked) kept.ranks.push(ranks.at(row));
+      if (this.#keepsKeys) kept.bare.add(this.#keyOf(row));
+    }
+    this.#rows = kept;
+    this.#byRank = undefined;
+  }
+}
+
+const RANKS = new Map<etcdserverpb.RangeRequest_SortTarget, keyof FoundRevision>([
+  [SortTarget.VERSION, "version"],
+  [SortTarget.CREATE, "created"],
+  [SortTarget.MOD, "main"],
+]);
+
+/** Columns in key order; those that a request doesn't need stay empty. */
+interface Rows {
+  readonly mains: NumberList;
+  readonly subs: NumberList;
+  readonly ranks: NumberList;
+  readonly bare: BareRecords;
+}
+
+function noRows(): Rows {
+  const [mains, subs, ranks] = [new NumberList(), new NumberList(), new NumberList()];
+  return { mains, subs, ranks, bare: new BareRecords() };
 }

@@ -1,11 +1,11 @@
-import { apiError, etcdserverpb, type RawKeyValue } from "@kvorum/api";
+import { apiError, etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { encodeIndexedKey } from "./key-value.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
-import { RangeRead } from "./range.js";
-import { hasRevisionFilters, isDefaultOrdering } from "./range-items.js";
+import { type RangeAt, RangeRead } from "./range.js";
+import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
@@ -46,12 +46,7 @@ export function* rangeChunks(
     };
     if (isWhole) {
       const when = { at, headerRevision: revision };
-      const range = new RangeRead(state, request, when, { room: replyRoom() });
-      while (!workAStretch(state.clock, range)) {
-        yield { kvs: [], last: undefined };
-        refuseIfLost();
-      }
-      const { kvs, unread, more, count } = range.response();
+      const { kvs, unread, more, count } = yield* readWhole(state, { request, when, refuseIfLost });
       if (unread !== undefined) {
         yield { kvs, last: undefined };
         for (const later of unread.batches()) yield { kvs: later, last: undefined };
@@ -65,6 +60,28 @@ export function* rangeChunks(
     }
   } finally {
     pin.release();
+  }
+}
+
+/** Yields only empty chunks, so it never waits for the client. */
+function* readWhole(
+  state: StoreState,
+  options: {
+    readonly request: etcdserverpb.RangeRequest;
+    readonly when: RangeAt;
+    readonly refuseIfLost: () => void;
+  },
+): Generator<RangeChunk, RawRangeResponse, void> {
+  const { clock, largeReads } = state;
+  const range = new RangeRead(state, options.request, options.when, { room: replyRoom() });
+  try {
+    while (!(largeReads.admits(range) && workAStretch(clock, range))) {
+      yield { kvs: [], last: undefined };
+      options.refuseIfLost();
+    }
+    return range.response();
+  } finally {
+    largeReads.leave(range);
   }
 }
 

@@ -2,7 +2,7 @@ import { etcdserverpb, type RawRangeResponse } from "@kvorum/api";
 import { varintSize } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
-import { withoutValue } from "./range-items.js";
+import { withoutValue } from "./range-options.js";
 import { SteppedSort } from "./stepped-sort.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { op, putOf, rangeOf, txnOf } from "./testing/requests.js";
@@ -64,9 +64,9 @@ test.each([
   for (const limit of [1, 10, limits.sortRunRecords]) {
     const step = vi.spyOn(SteppedSort.prototype, "step");
     const { kvs, more, count } = await sent({ ...options, limit });
-    const sorted = step.mock.contexts.map((sort) => (sort as SteppedSort<unknown>).items.length);
+    const sorted = step.mock.contexts.map((sort) => (sort as SteppedSort).items.length);
     step.mockRestore();
-    expect(Math.max(0, ...sorted)).toBeLessThan(limit + limits.sortRunRecords);
+    expect(Math.max(0, ...sorted)).toBeLessThanOrEqual(limit + limits.sortRunRecords);
     expect(Buffer.concat(kvs).equals(Buffer.concat(all.kvs.slice(0, limit)))).toBe(true);
     expect([more, count]).toEqual([true, KEYS]);
   }

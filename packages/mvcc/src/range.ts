@@ -8,27 +8,22 @@ import { limits } from "./limits.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import type { KeyRange } from "./packed/key-tree.js";
+import { RangeItems } from "./range-items.js";
 import {
   hasRevisionFilters,
   type IndexedItem,
-  type ItemOrder,
   isDefaultOrdering,
-  keepFirst,
   keyOnly,
-  orderOfItems,
   passesFilters,
-  type RangeItem,
   withoutValue,
-} from "./range-items.js";
-import { SteppedSort } from "./stepped-sort.js";
+} from "./range-options.js";
 import { type StoreState, toKeyOrRange } from "./store-state.js";
 import { type RangeReader, readAtOnce, readInStretches, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
 import { type ReplyRoom, replyRoom, UnreadRecords } from "./unread-records.js";
-import { ValueSort } from "./value-sort.js";
 
 type RangeRequest = etcdserverpb.RangeRequest;
-const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
+const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 
 export interface RangeAt {
   /** The readable revision that is read. */
@@ -115,16 +110,10 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   /** Items or records wanted before the cut. */
   readonly #fetchMax: number;
   readonly #limit: number;
-  /** When this many items have been collected, they are cut down to the limit. */
-  readonly #itemsMax: number;
-  readonly #readsDirectly: boolean;
-  readonly #byValue: ValueSort | undefined;
-  /** Set for limit 1 sorted by revision or version, as locks ask: only the best item is kept. */
-  readonly #orderOfOne: ItemOrder | undefined;
+  /** Undefined if the walk reads the records directly. */
+  readonly #items: RangeItems | undefined;
+  #isArranged = false;
   readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
-  #items: RangeItem[] = [];
-  /** Set after the walk, until the items are sorted and their records can be read. */
-  #sort: SteppedSort<RangeItem> | ValueSort | undefined;
   /** Keys that have passed the filters. */
   #noted = 0;
   readonly #kvs: RawKeyValue[] = [];
@@ -157,24 +146,24 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-    const { sortRunRecords: run } = limits;
-    this.#itemsMax = this.#limit <= run ? this.#limit + run : Number.POSITIVE_INFINITY;
-    this.#readsDirectly = !fetchesAll && isSortedByKey;
-    if (request.sortTarget === SortTarget.VALUE) {
-      const isDescending = request.sortOrder === SortOrder.DESCEND;
-      this.#byValue = new ValueSort({ reader: state.reader, isDescending, itemsMax: this.#limit });
-    } else if (!isSortedByKey && this.#limit === 1) this.#orderOfOne = orderOfItems(request);
+    if (fetchesAll || !isSortedByKey) this.#items = new RangeItems(state.reader, request);
     if (request.countOnly) this.#fetchMax = 0;
     else if (this.#readsDirectly) this.#fetchMax = this.#limit;
     else this.#fetchMax = fetchesAll ? Number.POSITIVE_INFINITY : this.#limit + 1;
   }
 
+  get heldBytes(): number {
+    const unreadBytes = (this.#unread?.count ?? 0) * limits.unreadRecordBytes;
+    return unreadBytes + (this.#bare?.listBytes ?? 0) + (this.#items?.heldBytes ?? 0);
+  }
+
   step(units: number): boolean {
-    if (this.#next !== undefined || this.#sort !== undefined) {
-      if (!this.#arrange(units)) return false;
-      if (this.#items.length > KEYS_AFTER_WALK) return false;
+    const items = this.#items;
+    if (!this.#isArranged) {
+      this.#isArranged = this.#arrange(units);
+      if (!this.#isArranged || (items?.count ?? 0) > KEYS_AFTER_WALK) return false;
     }
-    return this.#materialize(units);
+    return items === undefined || this.#materialize(items, units);
   }
 
   response(): RawRangeResponse {
@@ -188,6 +177,10 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#bare?.pack();
     const unread = this.#unread ?? this.#bare;
     return unread === undefined ? response : { ...response, unread };
+  }
+
+  get #readsDirectly(): boolean {
+    return this.#items === undefined;
   }
 
   /** Records of the reply so far. */
@@ -226,11 +219,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       this.#next = undefined;
       const isReading = this.#readsDirectly
         ? this.#room.bytesLeft > 0 && !this.#request.keysOnly
-        : this.#byValue !== undefined;
+        : this.#request.sortTarget === SortTarget.VALUE;
       if (isReading) this.#readAhead(range, units);
       this.#state.index.visit(range, this.#when.at, this.#found, (key, leaf, place) => {
         this.#count++;
-        left -= this.#note(key, leaf, place) ? limits.rangeFetchUnits : 1;
+        left -= this.#note(leaf, place) ? limits.rangeFetchUnits : 1;
         if (left > 0 && !this.#hasFetched()) return true;
         this.#next = keyAfter(key());
         return false;
@@ -265,73 +258,49 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   /** @returns whether the key was fetched, not only counted */
-  #note(key: () => string, leaf: KeyLeaf, place: number): boolean {
-    const { main, sub, created, version } = this.#found;
-    const { keysOnly } = this.#request;
-    if (this.#readsDirectly) {
-      if (keysOnly) this.#listBare(encodeIndexedKey(leaf, place, this.#found));
-      else this.#list(main, sub, this.#kvs.length >= limits.rangeScanKeys);
+  #note(leaf: KeyLeaf, place: number): boolean {
+    const found = this.#found;
+    if (this.#items === undefined) {
+      if (this.#request.keysOnly) this.#listBare(encodeIndexedKey(leaf, place, found));
+      else this.#list(found.main, found.sub, this.#kvs.length >= limits.rangeScanKeys);
       return true;
     }
-    if (!passesFilters(this.#request, this.#found)) return false;
+    if (!passesFilters(this.#request, found)) return false;
     this.#noted++;
-    if (this.#orderOfOne !== undefined && this.#items.length > 0) {
-      if (this.#orderOfOne(this.#found, this.#items[0]!) >= 0) return false;
-      this.#items.pop();
-    }
-    const record = this.#byValue && this.#state.reader.read(main, sub, true);
-    const bare = record && keysOnly ? withoutValue(record) : undefined;
-    const item = { key: keysOnly ? key() : "", main, sub, created, version, bare };
-    if (record !== undefined) this.#byValue!.add(item, record);
-    else if (this.#items.push(item) === this.#itemsMax) keepFirst(this.#items, this.#request);
-    return true;
+    return this.#items.add(found, leaf, place);
   }
 
-  /** Walks, then sorts and cuts. @returns whether the items are those of the reply */
+  /** Walks, then sorts. @returns whether the keys of the reply and their order are known */
   #arrange(units: number): boolean {
-    if (this.#next !== undefined) {
-      this.#walk(units);
-      if (this.#next !== undefined) return false;
-      const { countOnly, sortOrder, sortTarget } = this.#request;
-      if (countOnly) return true;
-      if (this.#readsDirectly) {
-        this.#more = this.#count > this.#limit;
-        if (this.#more) {
-          this.#rests?.note(this.#when.at, this.#rest!, this.#count - this.#limit);
-        }
-        return true;
-      }
-      if (sortTarget !== SortTarget.KEY) {
-        this.#sort = this.#byValue ?? new SteppedSort(this.#items, orderOfItems(this.#request));
-      } else if (sortOrder === SortOrder.DESCEND) {
-        // Keys are distinct and the items come in key order.
-        this.#items.reverse();
-      }
+    if (this.#next !== undefined) this.#walk(units);
+    if (this.#next !== undefined) return false;
+    if (this.#request.countOnly) return true;
+    if (this.#items !== undefined) {
+      this.#more = this.#noted > this.#limit;
+      return this.#items.sort(Math.ceil(units / limits.rangeFetchUnits));
     }
-    if (this.#sort !== undefined) {
-      if (!this.#sort.step(Math.ceil(units / limits.rangeFetchUnits))) return false;
-      this.#items = this.#sort.items;
-      this.#sort = undefined;
-    }
-    this.#more = this.#noted > this.#limit;
-    if (this.#more) this.#items.length = this.#limit;
+    this.#more = this.#count > this.#limit;
+    if (this.#more) this.#rests?.note(this.#when.at, this.#rest!, this.#count - this.#limit);
     return true;
   }
 
-  #materialize(units: number): boolean {
+  #materialize(items: RangeItems, units: number): boolean {
+    const { keysOnly, sortTarget } = this.#request;
     const from = this.#listed;
-    if (this.#readsDirectly) return true;
-    const to = Math.min(this.#items.length, from + units / limits.rangeFetchUnits);
-    if (!this.#request.keysOnly && this.#room.bytesLeft > 0 && this.#state.records.isCold) {
-      readAheadRevisions(this.#state, this.#items.slice(from, to));
+    const to = Math.min(items.count, from + units / limits.rangeFetchUnits);
+    const isReading = keysOnly ? sortTarget === SortTarget.VALUE : this.#room.bytesLeft > 0;
+    if (isReading && this.#state.records.isCold) {
+      const revisions = Array.from({ length: to - from }, (_, i) => items.revisionAt(from + i));
+      readAheadRevisions(this.#state, revisions);
     }
-    for (let i = from; i < to; i++) this.#listItem(this.#items[i]!);
-    return to === this.#items.length;
-  }
-
-  #listItem(item: RangeItem): void {
-    if (this.#request.keysOnly) this.#listBare(item.bare ?? keyOnly(item));
-    else this.#list(item.main, item.sub, false);
+    for (let i = from; i < to; i++) {
+      if (keysOnly) this.#listBare(items.bareAt(i));
+      else {
+        const { main, sub } = items.revisionAt(i);
+        this.#list(main, sub, false);
+      }
+    }
+    return to === items.count;
   }
 }
 

@@ -1,16 +1,16 @@
 /**
- * A stable sort of many items that runs in steps, so other work can run in between. Short runs are
- * sorted natively, then merged in pairs.
+ * A stable sort of items that are numbered from 0 on. It runs in steps, so other work can run in
+ * between. Short runs are sorted natively, then merged in pairs.
  *
  *   | 3 7 | 1 9 | 2 8 | 4 |  ->  | 1 3 7 9 | 2 4 8 |  ->  | 1 2 3 4 7 8 9 |
  */
-export class SteppedSort<Item> {
-  readonly #compare: (left: Item, right: Item) => number;
+export class SteppedSort {
+  readonly #compare: (left: number, right: number) => number;
   /** Holds sorted runs of `#width` items from `#at` on back; while 0, runs are still being made. */
-  #items: Item[];
+  #items: Uint32Array;
   #width = 0;
   /** Where the next pass puts the items, and how many of them it has put there. */
-  #merged: Item[] = [];
+  #merged: Uint32Array;
   #at = 0;
   /** Of the two runs that are being merged: what is next in each, and where each ends. */
   #left = 0;
@@ -18,14 +18,14 @@ export class SteppedSort<Item> {
   #right = 0;
   #rightEnd = 0;
 
-  /** @param items taken over */
-  constructor(items: Item[], compare: (left: Item, right: Item) => number) {
-    this.#items = items;
+  constructor(count: number, compare: (left: number, right: number) => number) {
+    this.#items = new Uint32Array(count);
+    this.#merged = new Uint32Array(count > RUN ? count : 0);
     this.#compare = compare;
   }
 
   /** In order once `step` has returned true. */
-  get items(): Item[] {
+  get items(): Uint32Array {
     return this.#items;
   }
 
@@ -44,8 +44,9 @@ export class SteppedSort<Item> {
     const items = this.#items;
     const start = this.#at;
     const end = Math.min(items.length, start + RUN);
-    const run = items.slice(start, end).sort(this.#compare);
-    for (let i = start; i < end; i++) items[i] = run[i - start]!;
+    const run: number[] = [];
+    for (let i = start; i < end; i++) run.push(i);
+    items.set(run.sort(this.#compare), start);
     this.#at = end;
     if (end === items.length) {
       this.#at = 0;

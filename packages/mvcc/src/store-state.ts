@@ -1,5 +1,6 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, type Clock, type MainRevision } from "@kvorum/base";
+import type { LargeReads } from "./large-reads.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
@@ -69,6 +70,7 @@ export interface StoreState {
   readonly clock: Clock;
   readonly pins: Pins;
   readonly rests: ListedRests;
+  readonly largeReads: LargeReads;
   /** See `TxnLists`. */
   readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */

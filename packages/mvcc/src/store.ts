@@ -15,6 +15,7 @@ import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-read
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { readHistory } from "./history.js";
 import { readIndexedHistory } from "./indexed-history.js";
+import { LargeReads } from "./large-reads.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
@@ -93,6 +94,7 @@ export class Store implements WatchSource {
   static async open(options: StoreOptions): Promise<Store> {
     const { backend: records, clock, leases, checkpoints, log, onGap, signal } = options;
     const restored = await restoreStore({ records, leases, checkpoints, log, onGap, signal });
+    const { txnListsBytesMax = Number.POSITIVE_INFINITY } = options;
     const state: StoreState = {
       index: restored.index,
       strays: restored.strays,
@@ -106,7 +108,8 @@ export class Store implements WatchSource {
       clock,
       pins: new Pins(clock),
       rests: new ListedRests(restored.index),
-      txnListsBytesMax: options.txnListsBytesMax ?? Number.POSITIVE_INFINITY,
+      largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare),
+      txnListsBytesMax,
       slab: new Slab(),
       counters: options.counters ?? noCounts(),
       timings: options.timings,

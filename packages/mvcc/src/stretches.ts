@@ -1,9 +1,10 @@
 import type { Clock } from "@kvorum/base";
+import type { GrowingRead } from "./large-reads.js";
 import { limits } from "./limits.js";
 import type { StoreState } from "./store-state.js";
 
 /** A read that can be interrupted between any two steps. */
-export interface SteppedRead<Response> {
+export interface SteppedRead<Response> extends GrowingRead {
   /** Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the reply is ready */
   step(units: number): boolean;
   response(): Response;
@@ -27,7 +28,7 @@ export function readAtOnce<Response>(read: SteppedRead<Response>): Response {
  * @throws what a step throws; after the first stretch the promise is rejected with it
  */
 export function readInStretches<Response>(
-  { clock, pins }: StoreState,
+  { clock, pins, largeReads }: StoreState,
   read: SteppedRead<Response>,
   oldest: number,
   reader?: RangeReader,
@@ -37,14 +38,19 @@ export function readInStretches<Response>(
   return new Promise<Response>((resolve, reject) => {
     const goOn = (): void => {
       try {
-        if (reader?.cancelled === true || workAStretch(clock, read)) resolve(read.response());
+        const isGone = reader?.cancelled === true;
+        if (isGone || (largeReads.admits(read) && workAStretch(clock, read)))
+          resolve(read.response());
         else clock.soon(goOn);
       } catch (error) {
         reject(error);
       }
     };
     clock.soon(goOn);
-  }).finally(release);
+  }).finally(() => {
+    largeReads.leave(read);
+    release();
+  });
 }
 
 /**

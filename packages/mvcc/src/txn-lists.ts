@@ -10,16 +10,17 @@ export class TxnLists {
   /** A range was left out, so the reply must not be sent. */
   isCut = false;
   #replyBytesLeft: number = limits.replyBytesMax;
-  #heldBytesLeft: number;
+  /** Memory of the ranges so far, beyond `limits.replyReadBytes`. */
+  heldBytes = 0;
+  readonly #heldBytesMax: number;
 
-  /** @param heldBytesMax memory for what is listed beyond `limits.replyReadBytes` */
   constructor(heldBytesMax: number) {
-    this.#heldBytesLeft = heldBytesMax;
+    this.#heldBytesMax = heldBytesMax;
   }
 
   /** Whether to read this range. One that returns at most one key never causes the cut. */
   admit({ rangeEnd, countOnly }: etcdserverpb.RangeRequest): boolean {
-    const isFull = this.#replyBytesLeft < 0 || this.#heldBytesLeft < 0;
+    const isFull = this.#replyBytesLeft < 0 || this.heldBytes > this.#heldBytesMax;
     this.isCut ||= isFull && rangeEnd.length > 0 && !countOnly;
     return !this.isCut;
   }
@@ -28,6 +29,6 @@ export class TxnLists {
   add({ keysOnly }: etcdserverpb.RangeRequest, { unread }: RawRangeResponse): void {
     if (unread === undefined) return;
     this.#replyBytesLeft -= unread.listBytes;
-    this.#heldBytesLeft -= keysOnly ? unread.listBytes : unread.count * limits.unreadRecordBytes;
+    this.heldBytes += keysOnly ? unread.listBytes : unread.count * limits.unreadRecordBytes;
   }
 }

@@ -50,6 +50,10 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
     return oldest;
   }
 
+  get heldBytes(): number {
+    return this.#lists.heldBytes + (this.#range?.heldBytes ?? 0);
+  }
+
   step(units: number): boolean {
     if (this.#ranges === undefined) {
       if (!this.#stepCompares(units)) return false;

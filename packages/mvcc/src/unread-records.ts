@@ -3,9 +3,10 @@ import { assert, varintSize } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
+import { NumberList } from "./packed/number-list.js";
 import { storedBytes } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
-import type { UnreadKeyValues } from "./types.js";
+import type { Revision, UnreadKeyValues } from "./types.js";
 
 /** What the lists of one reply may still read at once; their later records stay unread. */
 export interface ReplyRoom {
@@ -23,8 +24,8 @@ export function replyRoom(): ReplyRoom {
 export class UnreadRecords implements UnreadKeyValues {
   readonly #state: StoreState;
   readonly #at: number;
-  readonly #mains: number[] = [];
-  readonly #subs: number[] = [];
+  readonly #mains = new NumberList();
+  readonly #subs = new NumberList();
   #listBytes = 0;
 
   /** @param at the revision that is read */
@@ -81,7 +82,7 @@ export class UnreadRecords implements UnreadKeyValues {
     const mayBeGone = this.#at < compactRevision;
     const batch: RawKeyValue[] = [];
     for (let i = from, bytes = 0; i < this.count && bytes < limits.unreadBatchBytes; i++) {
-      const [main, sub] = [this.#mains[i]!, this.#subs[i]!];
+      const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       if (mayBeGone && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
       fetch(i);
       const record = reader.read(main, sub, true);
@@ -95,10 +96,12 @@ export class UnreadRecords implements UnreadKeyValues {
 
   /** @returns the first record that it has left on the disk */
   #fetchFrom(from: number): number {
-    const mains = this.#mains.slice(from, from + limits.readAheadRecords);
-    const revisions = mains.map((main, i) => ({ main, sub: this.#subs[from + i]! }));
+    const end = Math.min(this.count, from + limits.readAheadRecords);
+    const revisions: Revision[] = [];
+    for (let i = from; i < end; i++)
+      revisions.push({ main: this.#mains.at(i), sub: this.#subs.at(i) });
     readAheadRevisions(this.#state, revisions);
-    return from + mains.length;
+    return end;
   }
 
   /** Negative when a compaction has deleted it. */

@@ -24,12 +24,11 @@ function sorted(records: readonly Uint8Array[], isDescending: boolean, itemsMax:
     reads++;
     return records[main]!;
   };
-  const sort = new ValueSort({ reader: { read }, isDescending, itemsMax });
-  for (const [main, record] of records.entries()) {
-    sort.add({ key: "k", main, sub: 0, created: 1, version: 1, bare: undefined }, record);
-  }
+  const sort = new ValueSort({ read, isDescending, itemsMax });
+  for (const number of records.keys()) sort.add(number);
+  reads = 0;
   while (!sort.step(77));
-  return { order: sort.items.map(({ main }) => main), reads };
+  return { order: Array.from({ length: sort.items.length }, (_, i) => sort.items.at(i)), reads };
 }
 
 test.each([

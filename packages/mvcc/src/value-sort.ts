@@ -1,11 +1,12 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
 import { limits } from "./limits.js";
-import { type RangeItem, valueOfRecord } from "./range-items.js";
-import type { RecordReader } from "./record-reader.js";
+import { NumberList } from "./packed/number-list.js";
+import { valueOfRecord } from "./range-options.js";
 
 export interface ValueSortOptions {
-  readonly reader: Pick<RecordReader, "read">;
+  /** The record of an item, by its number. */
+  readonly read: (item: number) => RawKeyValue;
   readonly isDescending: boolean;
   /** Of the first items, so many are wanted. */
   readonly itemsMax: number;
@@ -25,10 +26,10 @@ interface Head {
  */
 export class ValueSort {
   /** In order once `step` has returned true. */
-  readonly items: RangeItem[] = [];
+  readonly items = new NumberList();
   readonly #options: ValueSortOptions;
-  readonly #runs: RangeItem[][] = [];
-  #unsorted: { readonly item: RangeItem; readonly value: Uint8Array }[] = [];
+  readonly #runs: Uint32Array[] = [];
+  #unsorted: { readonly item: number; readonly value: Uint8Array }[] = [];
   #unsortedBytes = 0;
   /** The next one stands last. */
   readonly #heads: Head[] = [];
@@ -39,8 +40,14 @@ export class ValueSort {
     this.#options = options;
   }
 
-  /** Items come in key order. The record is held until its run is sorted. */
-  add(item: RangeItem, record: RawKeyValue): void {
+  /** Of the records that are held until their run is sorted. */
+  get unsortedBytes(): number {
+    return this.#unsortedBytes;
+  }
+
+  /** Items come in key order. @throws as `read` */
+  add(item: number): void {
+    const record = this.#options.read(item);
     this.#unsortedBytes += record.length;
     const count = this.#unsorted.push({ item, value: valueOfRecord(record) });
     if (count === limits.sortRunRecords || this.#unsortedBytes >= limits.sortRunBytes)
@@ -50,7 +57,7 @@ export class ValueSort {
   /**
    * After the last `add`: reads about `most` values.
    * @returns whether all are in order
-   * @throws as `RecordReader.read`
+   * @throws as `read`
    */
   step(most: number): boolean {
     if (this.#unsorted.length > 0) this.#endRun();
@@ -61,7 +68,8 @@ export class ValueSort {
       }
       const head = this.#heads.pop();
       if (head === undefined) return true;
-      if (this.items.push(this.#runs[head.run]![head.at]!) === this.#options.itemsMax) return true;
+      this.items.push(this.#runs[head.run]![head.at]!);
+      if (this.items.length === this.#options.itemsMax) return true;
       this.#lineUp(head.run, head.at + 1);
     }
     return false;
@@ -69,7 +77,7 @@ export class ValueSort {
 
   #endRun(): void {
     const sorted = this.#unsorted.sort((left, right) => this.#compare(left.value, right.value));
-    this.#runs.push(sorted.slice(0, this.#options.itemsMax).map(({ item }) => item));
+    this.#runs.push(Uint32Array.from(sorted.slice(0, this.#options.itemsMax), ({ item }) => item));
     this.#unsorted = [];
     this.#unsortedBytes = 0;
   }
@@ -78,7 +86,7 @@ export class ValueSort {
   #lineUp(run: number, at: number): void {
     const item = this.#runs[run]![at];
     if (item === undefined) return;
-    const value = valueOfRecord(this.#options.reader.read(item.main, item.sub, true));
+    const value = valueOfRecord(this.#options.read(item));
     let [low, high] = [0, this.#heads.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
