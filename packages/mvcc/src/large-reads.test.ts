@@ -1,5 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { LargeReads } from "./large-reads.js";
 import { type OpenedStore, openStore, UNTIMED } from "./testing/open-store.js";
 import { op, putOf, rangeOf, txnOf } from "./testing/requests.js";
 
@@ -37,4 +38,12 @@ test("large reads go on one at a time, and hold up no small one", async () => {
   first.return();
   await Promise.all(reads);
   expect(ended).toEqual(["gone", "range", "txn"]);
+});
+
+test("a read that has become small again gives up its place", () => {
+  const reads = new LargeReads(10);
+  const both = [{ heldBytes: 11 }, { heldBytes: 11 }];
+  expect(both.map((read) => reads.admits(read))).toEqual([true, false]);
+  both[0]!.heldBytes = 0;
+  expect(both.map((read) => reads.admits(read))).toEqual([true, true]);
 });

@@ -18,7 +18,11 @@ export class LargeReads {
 
   /** Whether it may work in this turn. Whoever asks does so in each turn, until it calls `leave`. */
   admits(read: GrowingRead): boolean {
-    if ((read.heldBytes ?? 0) <= this.#bytesMax) return true;
+    if ((read.heldBytes ?? 0) <= this.#bytesMax) {
+      // A transaction may have finished the range that made it large.
+      this.leave(read);
+      return true;
+    }
     const [first] = this.#line.add(read);
     return first === read;
   }

@@ -88,7 +88,7 @@ export const limits = {
   rangeItemBytes: 20,
   /**
    * The share of `txnListsBytesMax` beyond which only one long read grows at a time. Source: sixteen
-   * that wait then hold an eighth of the memory.
+   * ranges that wait then hold an eighth of the memory.
    */
   largeReadShare: 1 / 16,
   /**

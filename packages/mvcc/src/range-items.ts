@@ -52,11 +52,10 @@ export class RangeItems {
     return Math.min(this.#rows.mains.length, this.#limit);
   }
 
-  /** Roughly, including what the sort will take. */
+  /** Roughly what grows with the keys, including what the sort will take. */
   get heldBytes(): number {
     const { mains, bare } = this.#rows;
-    const valueBytes = this.#byValue?.unsortedBytes ?? 0;
-    return mains.length * limits.rangeItemBytes + bare.listBytes + valueBytes;
+    return mains.length * limits.rangeItemBytes + bare.listBytes;
   }
 
   /** @returns false if the key is beyond the limit already @throws as `RecordReader.read` */

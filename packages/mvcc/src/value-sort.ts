@@ -40,12 +40,7 @@ export class ValueSort {
     this.#options = options;
   }
 
-  /** Of the records that are held until their run is sorted. */
-  get unsortedBytes(): number {
-    return this.#unsortedBytes;
-  }
-
-  /** Items come in key order. @throws as `read` */
+  /** Items come in key order. The record is held until its run is sorted. @throws as `read` */
   add(item: number): void {
     const record = this.#options.read(item);
     this.#unsortedBytes += record.length;
