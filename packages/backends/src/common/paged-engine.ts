@@ -8,7 +8,7 @@ import { type KnownForm, openByForm } from "./open-by-form.js";
 export interface PagedEngineParts
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,
     Pick<KnownForm, "byLibrary" | "library"> {
-  /** As of a `KnownForm`. */
+  /** See `KnownForm`. */
   readonly open: (options: OpenOptions, values: ValueForm) => Promise<Backend>;
   readonly openToFill: (options: OpenOptions, values: ValueForm) => Promise<FillingStore>;
 }

@@ -37,6 +37,7 @@ export class FileView implements ServedView {
   readonly #file: string;
   readonly #descriptor: number;
   readonly #pageBytes: number;
+  readonly #transaction: bigint;
   readonly #trees: ReadonlyMap<string, Tree>;
   readonly #isVerified: boolean;
   readonly #readAhead: ReadAhead | undefined;
@@ -49,6 +50,7 @@ export class FileView implements ServedView {
     try {
       const { meta, tables } = readTables(file, this.#descriptor);
       this.#pageBytes = meta.pageBytes;
+      this.#transaction = meta.transaction;
       this.#trees = new Map(tables.map(({ name, tree }) => [name, tree]));
     } catch (error) {
       closeSync(this.#descriptor);
@@ -72,6 +74,7 @@ export class FileView implements ServedView {
       path: this.#file,
       descriptor: this.#descriptor,
       pageBytes: this.#pageBytes,
+      transaction: this.#transaction,
       readAhead: this.#readAhead,
     };
     // Other scans wait for the check of the whole table, see `Verification`.

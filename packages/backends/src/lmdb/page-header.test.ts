@@ -7,7 +7,7 @@ import { noise, revisionKey } from "../conformance/model.js";
 import type { Op } from "../port.js";
 import { dataFile } from "./data-file.js";
 import { engine } from "./engine.js";
-import { BRANCH, KIND, LEAF, OVERFLOW } from "./page-format.js";
+import { BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES, OVERFLOW } from "./page-format.js";
 import { verifyDataFile } from "./test-verify.js";
 
 const PAGE_BYTES = 4_096;
@@ -55,4 +55,33 @@ test.each([
 test.each([LEAF, BRANCH])("a start finds a page of a future transaction (%#)", async (kind) => {
   const { file } = await damaged(kind, (page) => page.writeUInt8(1, 12));
   expect(() => verifyDataFile(file)).toThrow(expect.objectContaining(CORRUPT));
+});
+
+test("a scan finds a large value of a future transaction", async () => {
+  const { store } = await damaged(OVERFLOW, (page) => page.writeUInt8(1, 12));
+  await expect(collectNow(store, "key").then(() => "passed")).rejects.toMatchObject(CORRUPT);
+});
+
+test("a raised key of a branch does not cut a range short", async () => {
+  let end: Buffer | undefined;
+  const { store } = await damaged(BRANCH, (page) => {
+    const keyAt = HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * 5) + NODE_BYTES;
+    end = revisionKey(page.readUInt32BE(keyAt + 4) + 2, 0);
+    end.copy(page, keyAt);
+  });
+  await expect(collectNow(store, "key", { end }).then(() => "passed")).rejects.toMatchObject(
+    CORRUPT,
+  );
+});
+
+test("a whole scan finds a leaf that is intact, but lacks a record", async () => {
+  // As its older copy would be. The record that was put last lies lowest.
+  const { store } = await damaged(LEAF, (page) => {
+    const lower = page.readUInt16LE(20) - 2;
+    page.writeUInt16LE(lower, 20);
+    page.writeUInt16LE(page.readUInt16LE(HEADER_BYTES + lower - 2), 22);
+  });
+  await expect(collectNow(store, "key").then(() => "passed")).rejects.toThrow(
+    "the number of records",
+  );
 });

@@ -6,6 +6,8 @@ export interface ExpectedPage {
   readonly number: number;
   readonly kind: number;
   readonly pageBytes: number;
+  /** The latest one that may have written it. */
+  readonly transaction: bigint;
 }
 
 /**
@@ -20,6 +22,7 @@ export function nodeCount({ bytes, at }: PageAt, expected: ExpectedPage): number
   const isWhole =
     bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32 === expected.number &&
     (bytes.readUInt16LE(at + 18) & KIND) === expected.kind &&
+    !isLaterThan({ bytes, at }, expected.transaction) &&
     lower % 2 === 0 &&
     lower > 0 &&
     lower <= upper &&
@@ -28,8 +31,8 @@ export function nodeCount({ bytes, at }: PageAt, expected: ExpectedPage): number
 }
 
 /**
- * What the nodes of a page must add up to, each `padded`. Only this shows a count that is too low, and
- * hides intact records. Source: mdb_node_del, which leaves no gap.
+ * What the nodes of a page must add up to, each `padded`. Only this shows a count that is too low, which
+ * would hide intact records. Source: mdb_node_del, which leaves no gap.
  */
 export function nodeBytesOf({ bytes, at }: PageAt, pageBytes: number): number {
   return pageBytes - HEADER_BYTES - bytes.readUInt16LE(at + 22);

@@ -39,7 +39,7 @@ export class RecordFinder {
     const range = { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
     const descriptor = openSync(this.#path, "r");
     try {
-      const file = { path: this.#path, descriptor, pageBytes: meta.pageBytes };
+      const file = { path: this.#path, descriptor, ...meta, mayMiss: true };
       for (const _ of new TreeScan(file, tree, range, visitor).run());
       return found;
     } finally {

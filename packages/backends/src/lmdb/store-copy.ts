@@ -117,7 +117,7 @@ export class StoreCopy {
 
   #copyUntil(enough: number): boolean {
     const { meta, tables } = readTables(this.#source.file, this.#descriptor);
-    const { pageBytes } = meta;
+    const { pageBytes, transaction } = meta;
     for (;;) {
       const bucket = ORDER[this.#bucketIndex]!;
       const tree = tables.find(({ name }) => name === bucket)?.tree;
@@ -126,6 +126,7 @@ export class StoreCopy {
         path: this.#source.file,
         descriptor: this.#descriptor,
         pageBytes,
+        transaction,
         readAhead: this.#readAhead,
       };
       const appender = new Appender(this.#copy, bucket, {

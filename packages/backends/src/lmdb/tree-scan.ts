@@ -2,6 +2,7 @@ import { readSync } from "node:fs";
 import { compareBytes } from "@kvorum/base";
 import { damagedPage } from "../common/damaged-page.js";
 import { LMDB_RUN_PAGES_MAX } from "../limits.js";
+import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.js";
 import { type LeafFile, leafRuns } from "./leaf-runs.js";
 import type { PageAt } from "./page-file.js";
 import {
@@ -14,17 +15,15 @@ import {
   OVERFLOW,
   type Tree,
 } from "./page-format.js";
-import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
+import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.js";
 
 /** Its descriptor is open for reading as long as the scan lasts. */
 export interface TreeScanOptions extends LeafFile {
   readonly path: string;
-}
-
-export interface KeyRange {
-  /** Inclusive and exclusive; undefined means no bound. */
-  readonly start: Buffer | undefined;
-  readonly end: Buffer | undefined;
+  /** The one that wrote the tree, or a later one. */
+  readonly transaction: bigint;
+  /** Nothing is concluded from a missing record, so the pages beside the range are not read. */
+  readonly mayMiss?: boolean;
 }
 
 /** Where a record stands in `bytes`; both are valid until the next record. */
@@ -44,9 +43,9 @@ export interface RecordVisitor {
  * Going through LMDB costs several times more per record. The caller keeps a transaction open that
  * pins the pages.
  *
- * Everything that a damaged page could break is checked: page numbers and kinds, record counts and
- * bounds, key order, and that keys lie where the branches say. LMDB itself trusts its pages,
- * and reads them through a memory map, which counts towards the memory of the process.
+ * It checks the pages' headers, the bounds and counts of records, key order, and that keys lie where
+ * the branches say. LMDB itself trusts its pages, and reads them through a memory map, which counts
+ * towards the memory of the process.
  */
 export class TreeScan {
   readonly #options: TreeScanOptions;
@@ -55,6 +54,7 @@ export class TreeScan {
   readonly #hasLargeValues: boolean;
   readonly #range: KeyRange;
   readonly #visitor: RecordVisitor;
+  #entriesLeft: number;
   #leaves: Buffer;
   /** The same memory: a `Buffer` checks its arguments anew in each call. */
   #numbers: DataView;
@@ -66,6 +66,7 @@ export class TreeScan {
     this.#depth = tree.depth;
     this.#root = tree.root;
     this.#hasLargeValues = tree.overflowPages > 0;
+    this.#entriesLeft = tree.entries;
     this.#range = range;
     this.#visitor = visitor;
     this.#leaves = visitor.window;
@@ -77,12 +78,13 @@ export class TreeScan {
    * is full, so that the caller can stop and go on.
    */
   *run(): Generator<void, void> {
-    if (this.#root === undefined) return;
-    if (this.#depth > 1) {
-      yield* this.#branch(this.#root, 1, { low: undefined, high: undefined });
-      return;
-    }
-    yield* this.#leafRun([{ number: this.#root, low: undefined, high: undefined }]);
+    const root = this.#root;
+    const bounds = { low: undefined, high: undefined };
+    if (root !== undefined && this.#depth > 1) yield* this.#branch(root, 1, bounds);
+    else if (root !== undefined) yield* this.#leafRun([{ number: root, ...bounds }]);
+    // A damaged reference may lead to an older copy of its page, which is whole in itself.
+    const isAll = this.#range.start === undefined && this.#range.end === undefined;
+    if (isAll && this.#entriesLeft !== 0) throw this.#damaged(root ?? 0, "the number of records");
   }
 
   *#branch(number: number, level: number, bounds: Bounds): Generator<void, void> {
@@ -113,8 +115,8 @@ export class TreeScan {
     yield;
   }
 
-  /** The children that can hold keys of the range. */
-  #children(page: Buffer, number: number, bounds: Bounds): Child[] {
+  /** The children to visit for the range. */
+  #children(page: Buffer, number: number, bounds: Bounds): readonly Child[] {
     const count = this.#checkHeader(page, 0, { number, kind: BRANCH });
     if (count < 2) throw this.#damaged(number, "a branch");
     const numbers: number[] = [];
@@ -130,18 +132,15 @@ export class TreeScan {
       nodeBytes += padded(keyEnd - node);
     }
     this.#account(number, { bytes: page, at: 0 }, nodeBytes);
-    const { start, end } = this.#range;
     const children: Child[] = [];
     for (let i = 0; i < count; i++) {
       // The first key of a branch says nothing: its child has all that is less than the second.
       const low = i === 0 ? bounds.low : keys[i];
       const high = i + 1 < count ? keys[i + 1] : bounds.high;
       if (low && high && compareBytes(low, high) >= 0) throw this.#damaged(number, ORDER);
-      if (end && low && compareBytes(low, end) >= 0) break;
-      if (start && high && compareBytes(high, start) <= 0) continue;
       children.push({ number: numbers[i]!, low, high });
     }
-    return children;
+    return childrenOf(this.#range, children, this.#options.mayMiss ? 0 : 1);
   }
 
   /**
@@ -184,6 +183,7 @@ export class TreeScan {
       else this.#large(number, bytes.subarray(keyStart, keyEnd), { bytes, keyEnd, dataBytes });
     }
     this.#account(number, { bytes, at }, nodeBytes);
+    this.#entriesLeft -= count;
     if (high !== undefined && previous >= 0) {
       const lastStart = previous + NODE_BYTES;
       const lastEnd = lastStart + numbers.getUint16(previous + 6, true);
@@ -226,6 +226,7 @@ export class TreeScan {
     const isWhole =
       bytes.readBigUInt64LE(0) === BigInt(first) &&
       (bytes.readUInt16LE(18) & KIND) === OVERFLOW &&
+      !isLaterThan({ bytes, at: 0 }, this.#options.transaction) &&
       // LMDB frees as many pages as this says.
       bytes.readUInt32LE(20) === heldPages;
     if (!isWhole) throw this.#damaged(first, "a large record");
@@ -238,7 +239,8 @@ export class TreeScan {
     at: number,
     { number, kind }: { readonly number: number; readonly kind: number },
   ): number {
-    const count = nodeCount({ bytes, at }, { number, kind, pageBytes: this.#options.pageBytes });
+    const { pageBytes, transaction } = this.#options;
+    const count = nodeCount({ bytes, at }, { number, kind, pageBytes, transaction });
     if (count === undefined) throw this.#damaged(number, "a page");
     return count;
   }
@@ -270,16 +272,6 @@ export class TreeScan {
   #damaged(page: number, what: string): Error {
     return damagedPage(this.#options.path, page, what);
   }
-}
-
-interface Bounds {
-  /** The least key that may stand below, inclusive; and the one from which on none may. */
-  readonly low: Buffer | undefined;
-  readonly high: Buffer | undefined;
-}
-
-interface Child extends Bounds {
-  readonly number: number;
 }
 
 const ORDER = "the order of keys";

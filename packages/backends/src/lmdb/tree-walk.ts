@@ -1,4 +1,5 @@
 import { damagedPage } from "../common/damaged-page.js";
+import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.js";
 import { leafRuns } from "./leaf-runs.js";
 import { type PageAt, PageFile } from "./page-file.js";
 import {
@@ -12,9 +13,9 @@ import {
   TREE_BYTES,
   type Tree,
 } from "./page-format.js";
-import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.js";
+import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
 import { PageSet } from "./page-set.js";
-import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
+import type { TreeScanOptions } from "./tree-scan.js";
 
 /** A table that a record of the main tree names. */
 export interface Table {
@@ -24,19 +25,6 @@ export interface Table {
 
 export interface TreeWalkOptions extends TreeScanOptions {
   readonly lastPage: number;
-  /** The one that wrote the trees, or a later one. */
-  readonly transaction: bigint;
-}
-
-interface Bounds {
-  /** The least key that may stand below, inclusive; and the one from which on none may. */
-  readonly low: Buffer | undefined;
-  readonly high: Buffer | undefined;
-}
-
-/** A page below a branch. */
-interface Child extends Bounds {
-  readonly number: number;
 }
 
 /**
@@ -111,7 +99,7 @@ export class TreeWalk {
     // A tree that doesn't end is found here at the latest.
     if (level >= this.#depth) throw this.#damaged(branch.number, "a branch");
     const all = this.#branch(branch);
-    const children = this.#range === undefined ? all : around(this.#range, all);
+    const children = this.#range === undefined ? all : childrenOf(this.#range, all, 1);
     if (level + 1 === this.#depth) {
       for (const run of leafRuns(this.#options, children, "leaves")) this.#leafRun(run);
       yield;
@@ -135,9 +123,8 @@ export class TreeWalk {
     this.#visit(number, 1);
     const page = this.#file.page(number, runEnd);
     const { pageBytes, transaction } = this.#options;
-    const count = nodeCount(page, { number, kind, pageBytes });
-    if (count === undefined || isLaterThan(page, transaction))
-      throw this.#damaged(number, "a page");
+    const count = nodeCount(page, { number, kind, pageBytes, transaction });
+    if (count === undefined) throw this.#damaged(number, "a page");
     return { page, count };
   }
 
@@ -251,13 +238,6 @@ export class TreeWalk {
   #damaged(number: number, what: string): Error {
     return damagedPage(this.#options.path, number, what);
   }
-}
-
-/** The children of a range and one on each side, where a damaged key of the branch would show. */
-function around({ start, end }: KeyRange, children: readonly Child[]): readonly Child[] {
-  const below = children.filter(({ high }) => start && high && high.compare(start) <= 0).length;
-  const above = children.filter(({ low }) => end && low && low.compare(end) >= 0).length;
-  return children.slice(Math.max(0, below - 1), children.length - above + 1);
 }
 
 function isBelow(bytes: Buffer, start: number, end: number, bound: Buffer | undefined): boolean {

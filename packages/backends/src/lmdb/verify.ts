@@ -1,7 +1,8 @@
 import { closeSync, fstatSync, openSync } from "node:fs";
 import type { ReadAhead } from "../common/read-ahead.js";
+import type { KeyRange } from "./branch-children.js";
 import { type Meta, newestMeta, type Tree } from "./page-format.js";
-import type { KeyRange, TreeScanOptions } from "./tree-scan.js";
+import type { TreeScanOptions } from "./tree-scan.js";
 import { type Table, TreeWalk } from "./tree-walk.js";
 
 /** The trees of a data file at one moment. */

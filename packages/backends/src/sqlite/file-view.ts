@@ -4,7 +4,7 @@ import type { BatchMemory } from "../common/batch-memory.js";
 import { CheckedBuilder } from "../common/checked-builder.js";
 import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
-import { CHECKSUM_BYTES, damagedRecord } from "../common/record-checksum.js";
+import { CHECKSUM_BYTES, damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ServedView } from "../common/serve-scans.js";
 import { SCAN_WAITING_BATCHES } from "../limits.js";
 import type { PackedRecords } from "../packed-forms.js";
@@ -15,7 +15,7 @@ import { LargeValues } from "./large-values.js";
 import { PageFile } from "./page-file.js";
 import { type Asker, beginSnapshot } from "./snapshot.js";
 import { LARGE_VALUES, SPLIT_BUCKET, tableOf } from "./tables.js";
-import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
+import { leavesBytes, type RecordVisitor, type StoredCell, TreeScan } from "./tree-scan.js";
 import { WalFrames } from "./wal-frames.js";
 
 export interface FileViewOptions {
@@ -94,6 +94,8 @@ export class FileView implements ServedView {
   #rootOf(table: string): number {
     const root = this.#roots.get(table);
     if (root === undefined) throw damagedPage(this.#file, 1, `no table "${table}"`);
+    // Any other page of its tree would pass for a table with fewer records.
+    if (root > this.#pages.lastRoot) throw damagedPage(this.#file, 1, `the root of "${table}"`);
     return root;
   }
 }
@@ -144,6 +146,15 @@ class Collector implements RecordVisitor {
       throw damagedRecord(this.#file, this.#bucket, bytes.subarray(keyStart, valueStart));
     }
     this.record(record, 0, valueStart - keyStart, record.length);
+  }
+
+  check(cell: StoredCell): void {
+    const { bytes, keyStart, valueStart, storedEnd, valueId } = cell;
+    const key = bytes.subarray(keyStart, valueStart);
+    const record =
+      valueId === 0 ? bytes.subarray(keyStart, storedEnd) : this.#largeValues?.read(valueId, cell);
+    if (record === undefined) throw damagedRecord(this.#file, this.#bucket, key);
+    unseal({ file: this.#file, bucket: this.#bucket, key, stored: record.subarray(key.length) });
   }
 
   /** The batches that are full. */

@@ -2,7 +2,7 @@ import { readSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
 import { SQLITE_NEAR_PAGES } from "../limits.js";
-import { lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
+import { LAST_ROOT_AT, lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
 import type { WalFrames } from "./wal-frames.js";
 
 export interface PageFileOptions {
@@ -43,12 +43,15 @@ export class PageFile {
    */
   get usableBytes(): number {
     if (this.#usableBytes === undefined) {
-      const page = Buffer.allocUnsafeSlow(this.pageBytes);
-      this.read(page, 1, 1);
-      this.#usableBytes = this.pageBytes - page[RESERVED_AT]!;
+      this.#usableBytes = this.pageBytes - this.#header()[RESERVED_AT]!;
       if (this.#usableBytes < USABLE_BYTES_MIN) throw this.damaged(1, "the size of pages");
     }
     return this.#usableBytes;
+  }
+
+  /** No table's root lies beyond this page. @throws BackendError "CORRUPT" */
+  get lastRoot(): number {
+    return this.#header().readUInt32BE(LAST_ROOT_AT) || this.pageCount;
   }
 
   /**
@@ -94,6 +97,12 @@ export class PageFile {
 
   damaged(page: number, what: string): Error {
     return damagedPage(this.#path, page, what);
+  }
+
+  #header(): Buffer {
+    const page = Buffer.allocUnsafeSlow(this.pageBytes);
+    this.read(page, 1, 1);
+    return page;
   }
 }
 

@@ -38,6 +38,8 @@ export const FREE_BLOCK_BYTES_MIN = 4;
 
 /** Where the first page of a file says how many bytes at the end of each page are reserved. */
 export const RESERVED_AT = 20;
+/** In the file's header. With auto_vacuum the roots come before all other pages of trees; else 0. */
+export const LAST_ROOT_AT = 52;
 
 /** Of a page, without what is reserved. Source: the format. */
 export const USABLE_BYTES_MIN = 480;

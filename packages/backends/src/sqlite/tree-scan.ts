@@ -29,13 +29,18 @@ export interface RecordVisitor {
   record(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void;
   /** Takes a key whose value stands apart under `valueId`, or throws. */
   reference(key: KeyPlace, valueId: number): void;
+  /** Throws unless a record beside the range is whole: damage may have put its key there. */
+  check(record: StoredCell): void;
 }
+
+/** A key with its value, or else the id of that. */
+export type StoredCell = KeyPlace & Pick<CellReader, "storedEnd" | "valueId">;
 
 /**
  * Reads one table's records in key order straight from its pages, a whole run of leaves per call.
- * Going through SQLite costs several times more per record. Everything that a damaged page could
- * break is checked: page numbers and kinds, record bounds, and key order. The order check also ends
- * any cycle: a page that is visited again yields no higher key.
+ * Going through SQLite costs several times more per record. It checks page numbers and kinds, record
+ * bounds, key order, and the record on each side of the range. The order check also ends any cycle:
+ * a page that is visited again yields no higher key.
  */
 export class TreeScan {
   readonly #pages: PageFile;
@@ -60,6 +65,8 @@ export class TreeScan {
   #leafCount = 0;
   /** The key before: in a branch or a copy, whenever `#leaves` are read anew. */
   readonly #previous = { bytes: NO_BYTES, keyStart: 0, valueStart: 0 };
+  /** A copy of the last record before the range, until it is checked. */
+  #skipped: StoredCell | undefined;
   #isFirst = true;
   #isAtStart: boolean;
   #ended = false;
@@ -95,6 +102,7 @@ export class TreeScan {
       if (!this.#visitLeaf(this.#leaf, this.#depth!)) break;
       this.#leaf = this.#ended ? undefined : this.#next();
     }
+    if (this.#ended) this.#checkSkipped();
     return !this.#ended;
   }
 
@@ -117,6 +125,7 @@ export class TreeScan {
         this.#readCellOf(branch);
         if (compareKeys(this.#cell, start) >= 0) break;
         this.#keepKey();
+        this.#skipped = copyOf(this.#cell);
         branch.index++;
       }
       number = this.#childOf(branch, branch.index);
@@ -228,14 +237,36 @@ export class TreeScan {
   #visitCell(number: number): void {
     const cell = this.#cell;
     if (!this.#isFirst && compareKeys(this.#previous, cell) >= 0) {
-      throw this.#pages.damaged(number, "the order of keys");
+      throw this.#pages.damaged(number, ORDER);
     }
     this.#keepKey();
-    if (this.#isAtStart && compareKeys(cell, this.#start!) < 0) return;
+    if (this.#isAtStart && compareKeys(cell, this.#start!) < 0) {
+      this.#skipped = copyOf(cell);
+      return;
+    }
+    if (this.#isAtStart) this.#checkSkipped();
     this.#isAtStart = false;
-    if (this.#end !== undefined && compareKeys(cell, this.#end) >= 0) this.#ended = true;
+    if (this.#end !== undefined && compareKeys(cell, this.#end) >= 0)
+      this.#endAt(copyOf(cell), number);
     else if (cell.valueId !== 0) this.#visitor.reference(cell, cell.valueId);
     else this.#visitor.record(cell.bytes, cell.keyStart, cell.valueStart, cell.storedEnd);
+  }
+
+  #checkSkipped(): void {
+    if (this.#skipped !== undefined) this.#visitor.check(this.#skipped);
+    this.#skipped = undefined;
+  }
+
+  /** A damaged reference to a later page would end the range early: the keys above it tell. */
+  #endAt(record: StoredCell, number: number): void {
+    this.#visitor.check(record);
+    for (const branch of this.#branches.slice(0, this.#depth)) {
+      if (branch.number === number) break;
+      if (branch.index === branch.count) continue;
+      this.#readCellOf(branch);
+      if (compareKeys(record, this.#cell) >= 0) throw this.#pages.damaged(number, ORDER);
+    }
+    this.#ended = true;
   }
 
   #keepKey(): void {
@@ -251,6 +282,17 @@ export class TreeScan {
 /** What is read of leaf pages in one go. */
 export function leavesBytes(pageBytes: number): number {
   return RUN_PAGES_MAX * pageBytes;
+}
+
+function copyOf({ bytes, keyStart, valueStart, storedEnd, valueId }: StoredCell): StoredCell {
+  const copy = Buffer.from(bytes.subarray(keyStart, valueId === 0 ? storedEnd : valueStart));
+  return {
+    bytes: copy,
+    keyStart: 0,
+    valueStart: valueStart - keyStart,
+    storedEnd: copy.length,
+    valueId,
+  };
 }
 
 function placeOf(key: Buffer): KeyPlace {
@@ -270,6 +312,7 @@ function cellAt(branch: Buffer, index: number): number {
   return readUint16(branch, BRANCH_HEADER_BYTES + 2 * index);
 }
 
+const ORDER = "the order of keys";
 const NO_BYTES: Buffer = Buffer.alloc(0);
 /** Leaf pages that are read in one go: 256 KiB at 4 KiB a page. */
 const RUN_PAGES_MAX = 64;

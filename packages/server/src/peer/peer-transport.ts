@@ -33,7 +33,7 @@ export interface PeerTransportOptions {
   readonly host: PeerHost;
   /** The others may send their snapshots as records. Default false. */
   readonly takesRecords?: boolean;
-  /** As of `TakenForms`. */
+  /** See `TakenForms`. */
   readonly takesCompressed?: boolean | undefined;
   /** Members with the same file form may send each other their engine's files as snapshots. */
   readonly fileForm?: string | undefined;

@@ -3,7 +3,7 @@ import { type ByteSource, type RecordBlock, readBlocks } from "@kvorum/backends/
 import { Importer } from "./importer.js";
 
 export interface ImportRecordsOptions {
-  /** As of the engine. Compressed values may come all the same, after a restart with other flags. */
+  /** See `FastEngine`. Compressed values may come all the same, after a restart with other flags. */
   readonly takesCompressed: boolean | undefined;
   /** Sees each block before it is committed. */
   readonly onBlock: (block: RecordBlock) => void;

@@ -1,0 +1,30 @@
+export interface KeyRange {
+  /** Inclusive and exclusive; undefined means no bound. */
+  readonly start: Buffer | undefined;
+  readonly end: Buffer | undefined;
+}
+
+export interface Bounds {
+  /** The least key that may stand below, inclusive; and the one from which on none may. */
+  readonly low: Buffer | undefined;
+  readonly high: Buffer | undefined;
+}
+
+/** A page below a branch. */
+export interface Child extends Bounds {
+  readonly number: number;
+}
+
+/**
+ * The children that can hold keys of a range.
+ * @param margin further ones on each side: a damaged key of the branch shows only in a neighbour
+ */
+export function childrenOf(
+  { start, end }: KeyRange,
+  all: readonly Child[],
+  margin: number,
+): readonly Child[] {
+  const below = all.filter(({ high }) => start && high && high.compare(start) <= 0).length;
+  const above = all.filter(({ low }) => end && low && low.compare(end) >= 0).length;
+  return all.slice(Math.max(0, below - margin), all.length - above + margin);
+}
