@@ -57,7 +57,7 @@ export async function endpointUsage(
   return {
     cpuSeconds: value("process_cpu_seconds_total"),
     rssBytes: value("process_resident_memory_bytes"),
-    ...{ rssPeakBytes: undefined, writtenBytes: undefined },
+    ...{ rssPeakBytes: undefined, dirtiedBytes: undefined, outputBytes: undefined },
   };
 }
 

@@ -7,9 +7,9 @@ import { findLeader, type Host, type Leadership } from "./host.js";
 import {
   anonymousBytes,
   directoryBytes,
-  type ProcessUsage,
   processUsage,
   sumUsage,
+  usedBetween,
 } from "./process-usage.js";
 import type { RunRecord } from "./run-record.js";
 import { controlOf } from "./server-control.js";
@@ -56,8 +56,8 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const userBytes = result.putBytes ?? result.writes * (load.keyBytes + load.valueBytes);
   // A restarted server is another process, whose figures begin at zero.
   const isSame = host.members.every(({ pid }, i) => pid === pids[i]);
-  const cost = isSame ? costOf(before, after) : undefined;
-  const leader = leads < 0 ? undefined : costOf([before[leads]!], [after[leads]!]);
+  const cost = isSame ? usedBetween(sumUsage(before), sumUsage(after)) : undefined;
+  const leader = leads < 0 ? undefined : usedBetween(before[leads]!, after[leads]!);
   const total = sumUsage(after);
   const anonymous = host.members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
   return {
@@ -108,19 +108,6 @@ async function withElections(
     ...result,
     errors: { ...result.errors, "the cluster elected a leader during the run": elections },
   };
-}
-
-/** What was used between two looks; undefined where the system does not tell. */
-function costOf(before: readonly ProcessUsage[], after: readonly ProcessUsage[]) {
-  const [from, to] = [sumUsage(before), sumUsage(after)];
-  return {
-    cpuSeconds: difference(to.cpuSeconds, from.cpuSeconds),
-    writtenBytes: difference(to.writtenBytes, from.writtenBytes),
-  };
-}
-
-function difference(after: number | undefined, before: number | undefined): number | undefined {
-  return after === undefined || before === undefined ? undefined : Math.max(0, after - before);
 }
 
 function sum(values: readonly number[]): number {

@@ -1,5 +1,6 @@
 import {
   closeSync,
+  existsSync,
   fdatasyncSync,
   linkSync,
   mkdirSync,
@@ -9,26 +10,38 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
+import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { directoryBytes, processUsage } from "./process-usage.js";
+import { directoryBytes, processUsage, usedBetween } from "./process-usage.js";
 
-test("pages that are written anew count as what they are", () => {
+test("pages that are written anew count as what they are", ({ skip }) => {
+  skip(!existsSync("/proc/self/io"), "this system does not count what a process writes");
   const directory = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
   const file = openSync(join(directory, "file"), "w");
   writeSync(file, Buffer.alloc(8 << 20, 1));
   fdatasyncSync(file);
-  const before = processUsage(process.pid).writtenBytes;
+  // Like replies to clients, these bytes reach no disk.
+  writeFileSync(devNull, Buffer.alloc(64 << 20));
+  const before = processUsage(process.pid);
   for (let i = 0; i < 20; i++) {
     writeSync(file, Buffer.alloc(4_096, 2), 0, 4_096, i * 400_000);
     fdatasyncSync(file);
   }
-  const after = processUsage(process.pid).writtenBytes;
+  const after = processUsage(process.pid);
   closeSync(file);
   rmSync(directory, { recursive: true });
-  // Only Linux tells; 80 KB are written, and others may write in this process meanwhile.
-  expect((after ?? 0) - (before ?? 0)).toBeLessThan(4_000_000);
+  // 80 KB are written, and others may write in this process meanwhile.
+  expect(usedBetween(before, after).writtenBytes).toBeLessThan(4_000_000);
+});
+
+test("what a run wrote does not depend on the runs before it", () => {
+  const usage = (dirtiedBytes: number, outputBytes: number) => ({
+    ...processUsage(process.pid),
+    ...{ dirtiedBytes, outputBytes },
+  });
+  expect(usedBetween(usage(0, 9_000), usage(500, 9_020)).writtenBytes).toBe(20);
+  expect(usedBetween(usage(9_000, 0), usage(9_020, 500)).writtenBytes).toBe(20);
 });
 
 test("a file with two names occupies its disk once", () => {

@@ -7,6 +7,15 @@ export interface ProcessUsage {
   readonly rssBytes: number | undefined;
   /** The most it ever had. */
   readonly rssPeakBytes: number | undefined;
+  /** Memory it changed that goes to a disk. Since Linux 6.16 a page on ext4 may count as 2 MiB. */
+  readonly dirtiedBytes: number | undefined;
+  /** What it asked to write, sockets included. */
+  readonly outputBytes: number | undefined;
+}
+
+/** What a process used during a run; undefined where the system does not tell. */
+interface RunCost {
+  readonly cpuSeconds: number | undefined;
   /** Bytes it caused to be sent to the disk. */
   readonly writtenBytes: number | undefined;
 }
@@ -15,11 +24,27 @@ export interface ProcessUsage {
 const TICKS_PER_SECOND = 100;
 
 export function processUsage(pid: number): ProcessUsage {
+  const io = readProc(pid, "io");
   return {
     cpuSeconds: cpuSeconds(readProc(pid, "stat")),
     rssBytes: kilobytes(readProc(pid, "status"), "VmRSS"),
     rssPeakBytes: kilobytes(readProc(pid, "status"), "VmHWM"),
-    writtenBytes: writtenBytes(readProc(pid, "io")),
+    dirtiedBytes: counter(io, "write_bytes"),
+    outputBytes: counter(io, "wchar"),
+  };
+}
+
+export function usedBetween(before: ProcessUsage, after: ProcessUsage): RunCost {
+  const growth = (name: keyof ProcessUsage): number | undefined => {
+    const [from, to] = [before[name], after[name]];
+    return from === undefined || to === undefined ? undefined : Math.max(0, to - from);
+  };
+  const [dirtied, output] = [growth("dirtiedBytes"), growth("outputBytes")];
+  return {
+    cpuSeconds: growth("cpuSeconds"),
+    // Both overcount, so the one that grew less is nearer to the truth.
+    writtenBytes:
+      dirtied === undefined || output === undefined ? undefined : Math.min(dirtied, output),
   };
 }
 
@@ -39,7 +64,8 @@ export function sumUsage(usages: readonly ProcessUsage[]): ProcessUsage {
     cpuSeconds: sum((usage) => usage.cpuSeconds),
     rssBytes: sum((usage) => usage.rssBytes),
     rssPeakBytes: sum((usage) => usage.rssPeakBytes),
-    writtenBytes: sum((usage) => usage.writtenBytes),
+    dirtiedBytes: sum((usage) => usage.dirtiedBytes),
+    outputBytes: sum((usage) => usage.outputBytes),
   };
 }
 
@@ -90,15 +116,8 @@ function cpuSeconds(stat: string): number | undefined {
   return (user + system) / TICKS_PER_SECOND;
 }
 
-/**
- * Linux's `write_bytes` counts dirtied memory that goes to the disk. Since 6.16, rewriting one page
- * in the middle of a file on ext4 may count as 2 MiB. `wchar` counts what the process asked to
- * write, sockets included. Both overcount, so the smaller is nearer to the truth.
- */
-function writtenBytes(io: string): number | undefined {
-  const changed = number(/^write_bytes: (\d+)$/m.exec(io)?.[1]);
-  const asked = number(/^wchar: (\d+)$/m.exec(io)?.[1]);
-  return changed === undefined || asked === undefined ? undefined : Math.min(changed, asked);
+function counter(io: string, name: string): number | undefined {
+  return number(new RegExp(`^${name}: (\\d+)$`, "m").exec(io)?.[1]);
 }
 
 function kilobytes(status: string, name: string): number | undefined {
