@@ -66,7 +66,9 @@ function ask(endpoint: string, { path, body, method = "POST", headers = {} }: As
 
 /** Line by line: without what differs between clusters, sizes and the spaces of a build. */
 function comparable(text: string): string {
+  // At a deadline, etcd's gateway races with the server behind it, which resets the stream.
   return text
+    .replace("stream terminated by RST_STREAM with error code: CANCEL", "context deadline exceeded")
     .split("\n")
     .map((line) =>
       // Go's protobuf puts a space of one kind or another behind the colon of its errors.
