@@ -1,4 +1,4 @@
-import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client, compare, op } from "@kvorum/client";
@@ -89,6 +89,18 @@ test.each([
   expect(log).toMatch(/"level":"warn".*some file is damaged/);
   await client.kv.put("other", "");
   expect(faults).toEqual([]);
+});
+
+test("records that a scan leaves out fail a snapshot, and are a fault in a watch", async () => {
+  renameSync(mark(), join(dataDir, "member", "lossy"));
+  const lost = `the engine has lost ${KEYS} of the records`;
+  await expect(client.maintenance.snapshot().next()).rejects.toThrow(lost);
+  expect(log).toContain(lost);
+  expect(faults).toEqual([]);
+  const changes = client.watch("k", { prefix: true, startRevision: 2 }).changes();
+  // A watch waits until its client is closed.
+  void changes.next().catch(() => "failed");
+  await expect.poll(() => faults).toEqual([expect.stringContaining(lost)]);
 });
 
 test("a physical compaction that fails says why", async () => {

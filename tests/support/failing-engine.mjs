@@ -7,15 +7,16 @@ const lmdb = await loadEngine("lmdb");
 /**
  * LMDB, whose revisions can't be read as long as the file `damaged` stands beside its directory. With
  * `failed` there it has found that by itself, and does not even tell its size. With `unreadable` no
- * bucket has a single record to give.
+ * bucket has a single record to give. With `lossy` its scans find no revision, and no fault.
  */
 export const engine = {
   name: "failing",
   capabilities: lmdb.capabilities,
   async open(options) {
     const backend = await lmdb.open(options);
+    const isMarked = (mark) => existsSync(join(dirname(options.directory), mark));
     const check = (bucket, mark = "damaged") => {
-      if (bucket !== "key" || !existsSync(join(dirname(options.directory), mark))) return;
+      if (bucket !== "key" || !isMarked(mark)) return;
       throw new BackendError("CORRUPT", "some file is damaged");
     };
     const get = backend.get.bind(backend);
@@ -34,6 +35,7 @@ export const engine = {
       const view = await takeView();
       async function* scan(bucket, range) {
         check(bucket);
+        if (bucket === "key" && isMarked("lossy")) return;
         yield* view.scan(bucket, range);
       }
       return { scan, close: () => view.close() };

@@ -1,4 +1,10 @@
-import type { PackedRecords, PagesLayout, PagesMemory, PagesRequest } from "./packed-forms.js";
+import type {
+  ExpectedRecords,
+  PackedRecords,
+  PagesLayout,
+  PagesMemory,
+  PagesRequest,
+} from "./packed-forms.js";
 import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
 import type { Coding } from "./recordstream/codings.js";
 
@@ -87,7 +93,11 @@ export interface FastView extends View {
    */
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
   /** The same of `writeBlocks` of the record stream. */
-  blocks?(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void, undefined>;
+  blocks?(
+    memory: PagesMemory,
+    coding: Coding,
+    expected?: readonly ExpectedRecords[],
+  ): AsyncGenerator<Buffer, void, undefined>;
   /**
    * Files that hold exactly the view when they are opened as a store, as `writePieces` of the file
    * stream makes them. They are checked on the way, so that damage stays where it is. Of engines with a

@@ -1,5 +1,5 @@
+export { REPLACE_MEMBER } from "@kvorum/base";
 export { claimFile } from "./claim-file.js";
-export { REPLACE_MEMBER } from "./common/replace-member.js";
 export { loadZstd } from "./compression/load-zstd.js";
 export { COMPRESSED_FORMAT_VERSION } from "./compression/value-form.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
@@ -17,7 +17,7 @@ export type {
 export { ENGINE_NAMES, isEngineName, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
-export type { PackedRecords } from "./packed-forms.js";
+export type { ExpectedRecords, PackedRecords } from "./packed-forms.js";
 export {
   type Backend,
   BackendError,

@@ -27,6 +27,13 @@ export interface PagesRequest {
   readonly rootPage: number | undefined;
   /** What the chunks are made in. */
   readonly memory: PagesMemory;
+  readonly expected?: readonly ExpectedRecords[] | undefined;
+}
+
+/** What a scan of bucket "key" must find below `end`, from the end of the part before it on. */
+export interface ExpectedRecords {
+  readonly end: Uint8Array;
+  readonly countMin: number;
 }
 
 /** Memory for chunks, which comes back when they have been used. */

@@ -35,6 +35,7 @@ export { isError, messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
 export { createPrng, type Prng } from "./prng.js";
 export { FREE_STEP_BYTES, type RemoveInStepsOptions, removeInSteps } from "./remove-in-steps.js";
+export { REPLACE_MEMBER } from "./replace-member.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export {

@@ -1,5 +1,6 @@
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
+  | "LOST" // a scan left out records that the engine had committed
   | "UNREADABLE" // a record could not be read; the store has failed, and its owner was told why
   | "CLOSED"; // used after close, or after the store has failed
 
@@ -13,4 +14,8 @@ export class MvccError extends Error {
     super(message, options);
     this.code = code;
   }
+}
+
+export function isLoss(error: unknown): error is MvccError {
+  return error instanceof MvccError && error.code === "LOST";
 }

@@ -1,5 +1,6 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { BatchCursor } from "./batch-cursor.js";
+import { checkedView } from "./checked-view.js";
 import { DeleteEvent, kvBytesOf } from "./delete-event.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
@@ -23,7 +24,7 @@ export async function readHistory(
   // What the engine's view holds for sure: revisions before the oldest that no commit has settled.
   const unsettled = state.records.unsettled().find(({ firstMain }) => firstMain !== undefined);
   const end = unsettled?.firstMain ?? state.currentRevision + 1;
-  const view = await state.records.engineView();
+  const view = await checkedView(state.records.sizes, () => state.records.engineView(), end);
   const collector = new EventCollector(revisionsMax);
   try {
     const range = { start: encodeRevisionKey(from, 0), end: encodeRevisionKey(end, 0) };

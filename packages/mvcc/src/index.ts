@@ -4,11 +4,12 @@ export {
   type CommitPut,
 } from "./buffered-backend.js";
 export type { BufferedStore } from "./buffered-store.js";
+export { checkedView } from "./checked-view.js";
 export { ArrivingIndex } from "./checkpoint/arriving-index.js";
 export { INDEX_ENDING, TOMBSTONES_ENDING } from "./checkpoint/checkpoint-place.js";
 export type { CheckpointOptions } from "./checkpoint/checkpointer.js";
 export type { Compaction } from "./compactor.js";
-export { MvccError, type MvccErrorCode } from "./error.js";
+export { isLoss, MvccError, type MvccErrorCode } from "./error.js";
 export type { GatheredRead } from "./gathered-reads.js";
 export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";

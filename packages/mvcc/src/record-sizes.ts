@@ -1,4 +1,5 @@
 import { SizesByRevision } from "./sizes-by-revision.js";
+import type { Revision } from "./types.js";
 
 /** A number of records, and the bytes of their keys and values. */
 export interface RecordTotal {
@@ -9,12 +10,29 @@ export interface RecordTotal {
 /**
  * Tracks the number and size of the records in bucket "key" without a scan: they are counted when
  * the store is opened, and at each put and deletion. This gives an upper bound for the size of a
- * snapshot before it is made.
+ * snapshot before it is made, and tells whether a scan has left records out.
  */
 export class RecordSizes {
   #put = { count: 0, bytes: 0 };
   #removed = { count: 0, bytes: 0 };
   #byRevision = new SizesByRevision();
+  #lastPutMain = -1;
+  #lastRemovedMain = -1;
+  /**
+   * Records up to this revision may be counted although the engine has deleted them: the count came
+   * from a checkpoint, and a compaction was left unfinished. -1 once it is done.
+   */
+  doubtfulUpTo = -1;
+
+  /** The highest revision of which a record was put; -1 for none. */
+  get lastPutMain(): number {
+    return this.#lastPutMain;
+  }
+
+  /** The highest revision of which a record was removed, or is in doubt; -1 for none. */
+  get lastRemovedMain(): number {
+    return Math.max(this.#lastRemovedMain, this.doubtfulUpTo);
+  }
 
   /** Of all records together. */
   get heldBytes(): number {
@@ -35,6 +53,12 @@ export class RecordSizes {
     return this.#byRevision.of(main, sub);
   }
 
+  /** How many records in `[from, to)` the engine must have, once they are committed. */
+  countStored(from: Revision, to: Revision): number {
+    const start = from.main > this.doubtfulUpTo ? from : { main: this.doubtfulUpTo + 1, sub: 0 };
+    return this.#byRevision.count(start, to);
+  }
+
   /** As `SizesByRevision.visitBlock`. */
   visitBlock(
     at: number,
@@ -49,11 +73,15 @@ export class RecordSizes {
     this.#put = { count: 0, bytes: 0 };
     this.#removed = { count: 0, bytes: 0 };
     this.#byRevision = new SizesByRevision();
+    this.#lastPutMain = -1;
+    this.#lastRemovedMain = -1;
+    this.doubtfulUpTo = -1;
   }
 
   /** Records come in revision order. @param bytes of key and value */
   put(main: number, sub: number, bytes: number): void {
     this.#byRevision.add(main, sub, bytes);
+    this.#lastPutMain = main;
     this.#put.count++;
     this.#put.bytes += bytes;
   }
@@ -62,6 +90,7 @@ export class RecordSizes {
   remove(main: number, sub: number): number {
     const bytes = this.#byRevision.take(main, sub);
     if (bytes === 0) return 0;
+    this.#lastRemovedMain = Math.max(this.#lastRemovedMain, main);
     this.#removed.count++;
     this.#removed.bytes += bytes;
     return bytes;

@@ -158,6 +158,7 @@ async function scanRest(
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
   for (const _ of index.compact({ at: finished, unitsMax, dead }));
+  if (scheduled > finished) sizes.doubtfulUpTo = scheduled;
   // A key that has changed since fits any engine now; so also then, unless that is compacted.
   const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];
   const isOwn = moments.every((at) => at < scheduled || fits(records, index, loaded.someKeys, at));

@@ -1,3 +1,5 @@
+import type { Revision } from "./types.js";
+
 /**
  * The size of each stored record, by revision. It is needed when a compaction deletes the record or
  * a long reply announces its length; reading the record just for that would cost more than all the
@@ -25,6 +27,15 @@ export class SizesByRevision {
   /** 0 when there is none. */
   of(main: number, sub: number): number {
     return this.#blocks[this.#blockOf(main, sub)]?.of(main, sub) ?? 0;
+  }
+
+  /** How many there are in `[from, to)`. */
+  count(from: Revision, to: Revision): number {
+    let count = 0;
+    const last = this.#blockOf(to.main, to.sub);
+    for (let at = Math.max(0, this.#blockOf(from.main, from.sub)); at <= last; at++)
+      count += this.#blocks[at]!.leftIn(from, to);
+    return count;
   }
 
   /** Forgets the size that it returns; 0 when there is none. */
@@ -129,7 +140,23 @@ class Block {
     return bytes;
   }
 
+  leftIn(from: Revision, to: Revision): number {
+    const start = this.#firstFrom(from.main, from.sub);
+    const end = this.#firstFrom(to.main, to.sub);
+    if (end - start === this.count) return this.left;
+    let left = 0;
+    for (let at = start; at < end; at++) if (this.#sizes[at] !== 0) left++;
+    return left;
+  }
+
   #placeOf(main: number, sub: number): number {
+    const at = this.#firstFrom(main, sub);
+    const isThere = at < this.count && this.#offsets[at] === main - this.firstMain;
+    return isThere && this.#subAt(at) === sub ? at : -1;
+  }
+
+  /** The place of the first revision at or above this one; `count` if there is none. */
+  #firstFrom(main: number, sub: number): number {
     const offset = main - this.firstMain;
     let low = 0;
     let high = this.count;
@@ -139,8 +166,7 @@ class Block {
       if (there < offset || (there === offset && this.#subAt(middle) < sub)) low = middle + 1;
       else high = middle;
     }
-    const isThere = low < this.count && this.#offsets[low] === offset && this.#subAt(low) === sub;
-    return isThere ? low : -1;
+    return low;
   }
 
   /** Tells `visitor` what was not taken. */

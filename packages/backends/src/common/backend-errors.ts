@@ -1,6 +1,5 @@
-import { messageOf, systemCode } from "@kvorum/base";
+import { messageOf, REPLACE_MEMBER, systemCode } from "@kvorum/base";
 import { BackendError, type BackendErrorCode } from "../port.js";
-import { REPLACE_MEMBER } from "./replace-member.js";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and

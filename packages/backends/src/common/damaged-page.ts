@@ -1,5 +1,5 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
-import { REPLACE_MEMBER } from "./replace-member.js";
 
 export function damagedPage(path: string, page: number, what: string): BackendError {
   return new BackendError(

@@ -1,5 +1,5 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
-import { REPLACE_MEMBER } from "./replace-member.js";
 
 /**
  * The error for a store that lacks a file, as a copy that was cut short does. It comes before the

@@ -1,10 +1,9 @@
-import { asBuffer } from "@kvorum/base";
+import { asBuffer, REPLACE_MEMBER } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
 import { compressedValue, plainLengthOf } from "../compression/compressed-value.js";
 import { loadZstd } from "../compression/load-zstd.js";
 import { BackendError, type Bucket } from "../port.js";
 import { BUCKET_IDS } from "./bucket-id.js";
-import { REPLACE_MEMBER } from "./replace-member.js";
 
 /**
  * Every persistent engine stores a value with four more bytes:

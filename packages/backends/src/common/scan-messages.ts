@@ -1,9 +1,11 @@
-import type { PagesLayout } from "../packed-forms.js";
+import type { ExpectedRecords, PagesLayout } from "../packed-forms.js";
 import type { BackendErrorCode, Bucket } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 
+type Expected = readonly ExpectedRecords[] | undefined;
+
 export type StreamForm =
-  | { readonly kind: "blocks"; readonly coding: Coding }
+  | { readonly kind: "blocks"; readonly coding: Coding; readonly expected: Expected }
   | { readonly kind: "files" };
 
 /** What a store asks of its scanning thread. */
@@ -28,6 +30,7 @@ export type ScanRequest =
       readonly view: number;
       readonly pageSize: number;
       readonly rootPage: number | undefined;
+      readonly expected: Expected;
     }
   /** Begins to make blocks of a record stream, or pieces of a file stream, likewise. */
   | (StreamForm & { readonly scan: number; readonly view: number })

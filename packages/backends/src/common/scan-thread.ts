@@ -98,12 +98,12 @@ export class ScanThread {
   /** Makes pages in the thread, ahead of their reader as batches are. */
   async *pages(
     view: number,
-    { pageSize, rootPage, memory }: PagesRequest,
+    { pageSize, rootPage, memory, expected }: PagesRequest,
   ): AsyncGenerator<Buffer, PagesLayout> {
     if (this.#gone !== undefined) throw this.#gone;
     const scan = this.#nextId++;
     const running = new RunningScan<Buffer>(view, memory);
-    this.#send({ kind: "pages", scan, view, pageSize, rootPage });
+    this.#send({ kind: "pages", scan, view, pageSize, rootPage, expected });
     yield* this.#run(scan, running);
     return running.layout!;
   }

@@ -4,11 +4,12 @@ import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { type SentFile, writePieces } from "../filestream/write-pieces.js";
 import type { PackedRecords, PagesLayout } from "../packed-forms.js";
-import type { Bucket, ScanBatch, ScanRange } from "../port.js";
+import type { Bucket, ScanRange } from "../port.js";
 import { allowsSealed } from "../recordstream/codings.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
 import { toBackendError } from "./backend-errors.js";
 import { BatchMemory } from "./batch-memory.js";
+import { countedScan } from "./counted-scan.js";
 import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
 
@@ -178,26 +179,29 @@ function partsOf(
   request: ChunksRequest,
   memory: ChunkMemory,
 ): ServedScan["parts"] {
+  if (request.kind === "files") {
+    assert(from.files !== undefined, "files are asked of engines that have a form for them");
+    return writePieces(from.files(), memory);
+  }
   const wantsSealed = request.kind === "blocks" && allowsSealed(request.coding);
   const source = {
     scan(bucket: Bucket) {
-      const sealed = wantsSealed && bucket === "key" ? new BatchMemory() : undefined;
-      return batchesOf(from, bucket, new BatchMemory(sealed));
+      if (bucket !== "key") return batchesOf(from, bucket, new BatchMemory());
+      const sealed = wantsSealed ? new BatchMemory() : undefined;
+      return countedScan(batchesOf(from, bucket, new BatchMemory(sealed)), request.expected ?? []);
     },
   };
   if (request.kind === "pages") {
     return buildPages(source, { pageSize: request.pageSize, memory }, request.rootPage);
   }
-  if (request.kind === "blocks") return writeBlocks(source, memory, request.coding);
-  assert(from.files !== undefined, "files are asked of engines that have a form for them");
-  return writePieces(from.files(), memory);
+  return writeBlocks(source, memory, request.coding);
 }
 
 async function* batchesOf(
   from: ServedView,
   bucket: Bucket,
   memory: BatchMemory,
-): AsyncGenerator<ScanBatch> {
+): AsyncGenerator<PackedBatch> {
   const batches = from.scan(bucket, {}, memory);
   try {
     for (let step = await batches.next(); !step.done; step = await batches.next()) {

@@ -1,5 +1,5 @@
 import type { FastBatch, FastView } from "../fast-paths.js";
-import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
+import type { ExpectedRecords, PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 import type { Health } from "./health.js";
@@ -59,9 +59,13 @@ export class ThreadView implements FastView {
     return layout;
   }
 
-  async *blocks(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void> {
+  async *blocks(
+    memory: PagesMemory,
+    coding: Coding,
+    expected?: readonly ExpectedRecords[],
+  ): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* this.#thread.stream(this.#number, { kind: "blocks", coding }, memory);
+    yield* this.#thread.stream(this.#number, { kind: "blocks", coding, expected }, memory);
     await this.#allVerified();
   }
 

@@ -1,4 +1,4 @@
-export { REPLACE_MEMBER } from "../common/replace-member.js";
+export { REPLACE_MEMBER } from "@kvorum/base";
 export {
   type Backend,
   BackendError,

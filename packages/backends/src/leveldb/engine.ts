@@ -1,7 +1,7 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { toBackendError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { type KnownForm, openByForm } from "../common/open-by-form.js";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { formatOf, type ValueForm } from "../compression/value-form.js";
 import type { FastEngine } from "../fast-paths.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";

@@ -1,4 +1,4 @@
-import { REPLACE_MEMBER } from "../common/replace-member.js";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 import {
   BLOCK_BYTES,

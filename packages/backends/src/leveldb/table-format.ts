@@ -1,6 +1,6 @@
 import { fstatSync, readSync } from "node:fs";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import { unmask } from "./masked-checksum.js";
 import { inflateSnappy } from "./snappy.js";

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { filesOf } from "../common/directory.js";
 import { missingFile } from "../common/missing-file.js";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 import { isZero, logRecords } from "./log-format.js";
 import { checkLogTail, damagedLog } from "./log-tail.js";

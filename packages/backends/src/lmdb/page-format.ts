@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { otherFormat } from "../common/other-format.js";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
 import { BackendError } from "../port.js";
 
 /** What a tree says of itself. */

@@ -4,7 +4,7 @@ import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { Verification } from "../common/verification.js";
 import type { FastView } from "../fast-paths.js";
-import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
+import type { ExpectedRecords, PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
 import { type Environment, pinNow } from "./environment.js";
@@ -78,9 +78,13 @@ export class LmdbView implements Required<Omit<FastView, "files">> {
     return yield* (await this.#view!).pages(request);
   }
 
-  async *blocks(memory: PagesMemory, coding: Coding): AsyncGenerator<Buffer, void> {
+  async *blocks(
+    memory: PagesMemory,
+    coding: Coding,
+    expected?: readonly ExpectedRecords[],
+  ): AsyncGenerator<Buffer, void> {
     this.#check();
-    yield* (await this.#view!).blocks(memory, coding);
+    yield* (await this.#view!).blocks(memory, coding, expected);
   }
 
   async close(): Promise<void> {

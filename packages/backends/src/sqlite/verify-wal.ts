@@ -1,5 +1,5 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 import { JournalPages } from "./journal-pages.js";
 import {

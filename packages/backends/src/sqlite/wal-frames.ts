@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { REPLACE_MEMBER } from "../common/replace-member.js";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 import { FrameIndex } from "./frame-index.js";
 import {

@@ -11,6 +11,8 @@ import {
 } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { BufferedBackend } from "../buffered-backend.js";
+import { checkedView } from "../checked-view.js";
+import { isLoss } from "../error.js";
 import { limits as storeLimits } from "../limits.js";
 import { Store } from "../store.js";
 import { FakeLeases } from "../testing/open-store.js";
@@ -63,6 +65,7 @@ class Run {
   readonly #random: RandomRequests;
   readonly #clock = new SimulatedClock();
   readonly #disk = new MemoryDisk();
+  readonly #losses: unknown[] = [];
   #fs: MemoryFileSystem;
 
   constructor(seed: number) {
@@ -87,12 +90,16 @@ class Run {
       if (this.#prng.below(4) === 0) await this.#settled(this.#indexAsReceived());
       // A release that knows nothing of checkpoints may have run in between.
       const opened = await this.#settled(this.#open(this.#disk, this.#prng.below(6) > 0));
+      await this.#settled(scanChecked(opened));
       const whole = await this.#settled(this.#open(copy, false));
       used += Number(opened.usedCheckpoint);
-      expect(await this.#contentOf(opened)).toEqual(await this.#contentOf(whole));
+      // The comparison waits for a resumed compaction, which some lives interrupt again.
+      if (this.#prng.below(5) > 0)
+        expect(await this.#contentOf(opened)).toEqual(await this.#contentOf(whole));
       whole.end();
       await this.#live(opened);
     }
+    expect(this.#losses).toEqual([]);
     return used;
   }
 
@@ -117,6 +124,7 @@ class Run {
       this.#write(store);
       if (this.#prng.below(25) === 0) this.#compact(store);
       if (this.#prng.below(3) === 0) await this.#clock.run(this.#prng.below(12));
+      if (this.#prng.below(40) === 0) await this.#settled(scanChecked({ buffered }));
       if (this.#prng.below(60) === 0) {
         const operation = this.#random.pick(["write", "sync", "rename", "syncDirectory"] as const);
         this.#fs.inject({ operation, code: "EIO" });
@@ -168,7 +176,11 @@ class Run {
     });
     const leases = new FakeLeases();
     for (const lease of LEASES) leases.grant(lease);
-    const place = { fs: this.#fs, path: PATH };
+    const place = {
+      fs: this.#fs,
+      path: PATH,
+      onDamage: (error: unknown) => void (isLoss(error) && this.#losses.push(error)),
+    };
     // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
     const often = {
       ...{ sinceBytesMin: this.#random.pick([1, 1, 1_500]), lookIntervalMs: 3 },
@@ -220,6 +232,13 @@ class Run {
     }
     return promise;
   }
+}
+
+/** Rejects if a record is counted that the engine lacks. */
+async function scanChecked({ buffered }: Pick<Life, "buffered">): Promise<void> {
+  const view = await checkedView(buffered.sizes, () => buffered.view());
+  for await (const _ of view.scan("key"));
+  await view.close();
 }
 
 function mortal(world: Clock, process: { readonly isOver: boolean }): Clock {

@@ -1,15 +1,8 @@
 import { setImmediate as turn } from "node:timers/promises";
-import {
-  BackendError,
-  createMemoryEngine,
-  MemoryDisk,
-  type ScanBatch,
-  type View,
-} from "@kvorum/backends";
+import { MemoryDisk } from "@kvorum/backends";
 import { type Clock, MemoryFileSystem, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { revisionKeyMain } from "../revision-key.js";
 import { type OpenedStore, openStore } from "../testing/open-store.js";
 import { deleteOf, putOf, rangeOf } from "../testing/requests.js";
 import type { CheckpointOptions } from "./checkpointer.js";
@@ -349,40 +342,4 @@ describe("the whole store is read", () => {
     lines = [];
     await expectWholeScan(opened.disk, "compactions up to -1, the store up to 23", 19);
   });
-});
-
-test("damage in what a start has not read is found in the background, past other errors", async () => {
-  const disk = await withCheckpoint();
-  const damage = new BackendError("CORRUPT", "a record of data.mdb is damaged");
-  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
-  const view = backend.view.bind(backend);
-  backend.view = async () => {
-    const whole = await view();
-    const scan: View["scan"] = (bucket, range) => {
-      const isOld = bucket === "key" && revisionKeyMain(range!.start!) < 5;
-      return isOld ? damagedScan() : whole.scan(bucket, range);
-    };
-    return { scan, close: () => whole.close() };
-  };
-  let scans = 0;
-  async function* damagedScan(): AsyncGenerator<ScanBatch> {
-    yield* [];
-    throw scans++ === 0 ? new BackendError("IO", "too many open files") : damage;
-  }
-  let tell = (_: unknown): void => {};
-  const told = new Promise<unknown>((resolve) => {
-    tell = resolve;
-  });
-  const checkpoints = {
-    fs,
-    path: PATH,
-    onDamage: tell,
-    isDamage: (error: unknown) => error === damage,
-  };
-  const opened = await openStore({ disk, buffer: { backend }, store: { checkpoints } });
-  expect(opened.store.stat().keys).toBe(20);
-  expect(await told).toBe(damage);
-  // So the next start reads everything, and ends with it.
-  expect(await fs.list("/")).toEqual([]);
-  await opened.close();
 });

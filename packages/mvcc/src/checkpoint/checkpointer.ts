@@ -5,13 +5,8 @@ import type { StoreState } from "../store-state.js";
 import { pause, turn } from "../turn.js";
 import { Appendix, type AppendixEnd } from "./appendix.js";
 import type { AppendixFrame } from "./appendix-frame.js";
-import {
-  type CheckpointHeader,
-  type CheckpointPlace,
-  FORMAT_VERSION,
-  INDEX_ENDING,
-  removeIfPresent,
-} from "./checkpoint-place.js";
+import { checkRecords, type DamageOptions } from "./check-records.js";
+import { type CheckpointHeader, type CheckpointPlace, FORMAT_VERSION } from "./checkpoint-place.js";
 import {
   appendixPauseFactor,
   type DueOptions,
@@ -21,21 +16,13 @@ import {
   type Standing,
 } from "./due-work.js";
 import { limits, pauseAfter } from "./limits.js";
-import { pacedScan } from "./paced-scan.js";
 import { SettledHeads } from "./settled-heads.js";
 import { TombstoneNotes } from "./tombstone-notes.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
-export interface CheckpointOptions extends CheckpointPlace, DueOptions {
+export interface CheckpointOptions extends CheckpointPlace, DueOptions, DamageOptions {
   /** `limits.lookIntervalMs` when absent. */
   readonly lookIntervalMs?: number;
-  /** A stored record turned out to be damaged, which a start without a checkpoint would have seen. */
-  readonly onDamage?: (error: unknown) => void;
-  /**
-   * Tells damage from a transient error, such as a lack of descriptors. By default every error
-   * counts as damage.
-   */
-  readonly isDamage?: (error: unknown) => boolean;
 }
 
 /** The checkpoint that the next start would use. */
@@ -108,10 +95,11 @@ export class Checkpointer {
   constructor(state: StoreState, options: CheckpointerOptions) {
     this.#state = state;
     this.#options = options;
-    const { place, loaded } = options;
+    const { place, loaded, log } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
-      this.#check = this.#checkRecords(loaded.appendixEnd.revision);
+      const upTo = loaded.appendixEnd.revision;
+      this.#check = checkRecords(state, { place, upTo, log, isStopped: () => this.#isStopped });
     }
     state.records.onCommitted((generation) => {
       if (this.#appendix === undefined && this.#underWay === undefined) this.#settled.forget();
@@ -211,35 +199,6 @@ export class Checkpointer {
     this.#current = { ...checkpoint, notes: new TombstoneNotes(place, header, tombstonesEnd) };
     this.#appendix = new Appendix(place, sizeBytes, appendixEnd);
     this.#failedAtNotesBytes = 0;
-  }
-
-  /** Reads the records that the start skipped, so that damage is found even if no client asks. */
-  async #checkRecords(upTo: number): Promise<void> {
-    const { records, clock } = this.#state;
-    const { fs, path, onDamage, isDamage = () => true } = this.#options.place;
-    const pace = { pauseFactor: () => limits.pauseFactor, isStopped: () => this.#isStopped };
-    let failures = 0;
-    for (let from = 0; !this.#isStopped; await pause(clock, limits.pauseMsMax)) {
-      try {
-        for await (const batch of pacedScan({ records, clock, from, upTo, ...pace })) {
-          batch.moveTo(0);
-          from = batch.main;
-        }
-        return;
-      } catch (error) {
-        rethrowInvariant(error);
-        if (this.#isStopped) return;
-        if (!isDamage(error)) {
-          const text = "failed to check stored records; trying again";
-          if (failures++ === 0) this.#options.log?.(text, { error: String(error) });
-          continue;
-        }
-        // The next start reads everything, and ends at once with what is wrong.
-        await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
-        onDamage?.(error);
-        return;
-      }
-    }
   }
 
   #look(): void {

@@ -1,5 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import { BatchCursor } from "../batch-cursor.js";
+import { checkedView } from "../checked-view.js";
 import type { RecordStore } from "../record-store.js";
 import { encodeRevisionKey } from "../revision-key.js";
 import { pause } from "../turn.js";
@@ -8,7 +9,7 @@ import { limits } from "./limits.js";
 export interface PacedScanOptions {
   readonly records: RecordStore;
   readonly clock: Clock;
-  /** The first and the last main revision to read. */
+  /** The first and the last main revision to read; the engine has committed them. */
   readonly from: number;
   readonly upTo: number;
   /** Pauses are so many times as long as the reading before them; asked for each. */
@@ -23,7 +24,7 @@ export interface PacedScanOptions {
  *
  * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
  * view pins, and its own checks wait for scans. So a compaction may delete records in between.
- * @throws (while iterating) BackendError "CORRUPT" naming the file
+ * @throws (while iterating) BackendError "CORRUPT" naming the file; MvccError "LOST"
  */
 export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
   const { clock, pauseFactor, isStopped } = options;
@@ -45,7 +46,7 @@ async function* scanSome(
   start: Buffer,
 ): AsyncGenerator<BatchCursor, Buffer | undefined> {
   let batches = 0;
-  const view = await records.engineView();
+  const view = await checkedView(records.sizes, () => records.engineView(), upTo + 1);
   try {
     for await (const batch of view.scan("key", { start, end: encodeRevisionKey(upTo + 1, 0) })) {
       const cursor = new BatchCursor(batch);

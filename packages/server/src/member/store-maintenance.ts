@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { apiError } from "@kvorum/api";
 import type { DefragmentProgress } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
+import { checkedView } from "@kvorum/mvcc";
 import type { MemberOptions } from "../member-options.js";
 import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
@@ -114,7 +115,7 @@ export class StoreMaintenance {
     const path = join(snapDirectory, `tmp${this.#snapshotsOpened}`);
     const { buffered } = opened;
     const bound = this.#bound.around(buffered.sizes);
-    const view = await buffered.view();
+    const view = await checkedView(buffered.sizes, () => buffered.view());
     const bucket = bound();
     const bounded = bucket && { bucket, clock: member.clock };
     return this.#paced(startMs, await saveSnapshot(view, { fs: member.fs, path }, bounded));

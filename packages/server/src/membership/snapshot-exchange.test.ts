@@ -3,7 +3,7 @@ import { BackendError, createMemoryEngine, type Op } from "@kvorum/backends";
 import { BEST_CODING } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BufferedBackend } from "@kvorum/mvcc";
+import { BufferedBackend, encodeRevisionKey } from "@kvorum/mvcc";
 import { type Message, MessageType, type Progress } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import type { Consensus } from "../consensus/consensus.js";
@@ -79,7 +79,19 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
     onDamage: (error) => void damages.push(error),
   });
-  return { node, clock, fs, progress, exchange, sent, discarded, backend, damages, reports };
+  return {
+    node,
+    clock,
+    fs,
+    progress,
+    exchange,
+    sent,
+    discarded,
+    backend,
+    buffered,
+    damages,
+    reports,
+  };
 }
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
@@ -93,6 +105,16 @@ test("a store is sent as records to who takes them, and else as a db file", asyn
   expect(sent.map(({ content }) => content.form)).toEqual(["records", "database"]);
   expect(sent.map(({ message }) => message.snapshot?.metadata.index)).toEqual([INDEX, INDEX]);
   for (const { content } of sent) content.close();
+});
+
+test.each([2n, 3n])("a store that has lost a record does not reach member %s", async (to) => {
+  const { exchange, sent, backend, buffered, damages } = await leader({ mebibytes: 3 });
+  await buffered.flush();
+  await backend.commit([{ bucket: "key", key: encodeRevisionKey(2, 0), value: undefined }]);
+  exchange.send(snapshotTo(to));
+  await expect.poll(() => sent.length + damages.length).toBe(1);
+  for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toThrow("has lost");
+  expect(damages.map(String)).toEqual([expect.stringContaining("has lost 1 of")]);
 });
 
 test("records go in the coding that their receiver reads", async () => {

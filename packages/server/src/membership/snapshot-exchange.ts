@@ -6,6 +6,7 @@ import {
   rethrowInvariant,
   type Term,
 } from "@kvorum/base";
+import { checkedView } from "@kvorum/mvcc";
 import type { Message } from "@kvorum/raft";
 import { completeSnapshot } from "../consensus/complete-snapshot.js";
 import type { Consensus } from "../consensus/consensus.js";
@@ -261,7 +262,11 @@ export class SnapshotExchange {
       // The view may include entries that arrive meanwhile, so the member's own are held back
       // (`HeldProposals`): a joining etcd waits for the entry with its name, and never serves if
       // that entry is in a snapshot above index 5,000 and no other entry follows.
-      takeView: () => buffered.flush().then(() => backend.view({ files: wantsFiles })),
+      takeView: () =>
+        checkedView(buffered.sizes, async () => {
+          await buffered.flush();
+          return backend.view({ files: wantsFiles });
+        }),
     });
     // There are no files if the store is read only through its library, or if copying them failed.
     if (wantsFiles) return { held, form: held.view.files === undefined ? "records" : "files" };

@@ -2,6 +2,7 @@ import { ApiError, apiError, decodeMessage, etcdserverpb, ProposalField } from "
 import { BackendError } from "@kvorum/backends";
 import { assert, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
+import { isLoss } from "@kvorum/mvcc";
 import type { Proposer } from "../consensus/proposer.js";
 import type { Downgrades } from "../membership/downgrades.js";
 import type { Logger } from "../observe/logger.js";
@@ -175,7 +176,7 @@ export class MaintenanceService {
       fail(call, new ApiError(Status.UNAVAILABLE, text, { cause: error }));
       return;
     }
-    if (error instanceof BackendError) {
+    if (error instanceof BackendError || isLoss(error)) {
       this.#options.logger.warn("the engine failed in a call of maintenance", {
         error: error.message,
       });

@@ -1,0 +1,75 @@
+import {
+  BackendError,
+  createMemoryEngine,
+  type MemoryDisk,
+  type ScanBatch,
+  type View,
+} from "@kvorum/backends";
+import { MemoryFileSystem } from "@kvorum/base";
+import { beforeEach, expect, test } from "vitest";
+import { encodeRevisionKey, revisionKeyMain } from "../revision-key.js";
+import { openStore } from "../testing/open-store.js";
+import { putOf } from "../testing/requests.js";
+
+const PATH = "/checkpoint-db";
+let fs: MemoryFileSystem;
+let disk: MemoryDisk;
+
+/** Twenty keys, each put twice, with a checkpoint. */
+beforeEach(async () => {
+  fs = new MemoryFileSystem();
+  const checkpoints = { fs, path: PATH, sinceBytesMin: 1, lookIntervalMs: 1 };
+  const opened = await openStore({ store: { checkpoints } });
+  for (let i = 0; i < 40; i++) opened.store.put(putOf(`k${i % 20}`, "1"));
+  await expect.poll(() => fs.list("/")).toContain("checkpoint-db.index");
+  await opened.close();
+  disk = opened.disk;
+});
+
+test("a lost record is found in the background, and again after each start", async () => {
+  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  await backend.commit([{ bucket: "key", key: encodeRevisionKey(7, 0), value: undefined }]);
+  await backend.close();
+  for (let start = 0; start < 2; start++) {
+    const told: string[] = [];
+    const checkpoints = { fs, path: PATH, onDamage: (error: unknown) => told.push(String(error)) };
+    const opened = await openStore({ disk, store: { checkpoints } });
+    await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
+    await opened.close();
+  }
+});
+
+test("damage in what a start has not read is found in the background, past other errors", async () => {
+  const damage = new BackendError("CORRUPT", "a record of data.mdb is damaged");
+  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  const view = backend.view.bind(backend);
+  backend.view = async () => {
+    const whole = await view();
+    const scan: View["scan"] = (bucket, range) => {
+      const isOld = bucket === "key" && revisionKeyMain(range!.start!) < 5;
+      return isOld ? damagedScan() : whole.scan(bucket, range);
+    };
+    return { scan, close: () => whole.close() };
+  };
+  let scans = 0;
+  async function* damagedScan(): AsyncGenerator<ScanBatch> {
+    yield* [];
+    throw scans++ === 0 ? new BackendError("IO", "too many open files") : damage;
+  }
+  let tell = (_: unknown): void => {};
+  const told = new Promise<unknown>((resolve) => {
+    tell = resolve;
+  });
+  const checkpoints = {
+    fs,
+    path: PATH,
+    onDamage: tell,
+    isDamage: (error: unknown) => error === damage,
+  };
+  const opened = await openStore({ disk, buffer: { backend }, store: { checkpoints } });
+  expect(opened.store.stat().keys).toBe(20);
+  expect(await told).toBe(damage);
+  // So the next start reads everything, and ends with it.
+  expect(await fs.list("/")).toEqual([]);
+  await opened.close();
+});

@@ -1,0 +1,57 @@
+import { rethrowInvariant } from "@kvorum/base";
+import { isLoss } from "../error.js";
+import type { StoreState } from "../store-state.js";
+import { pause } from "../turn.js";
+import { type CheckpointPlace, INDEX_ENDING, removeIfPresent } from "./checkpoint-place.js";
+import { limits } from "./limits.js";
+import { pacedScan } from "./paced-scan.js";
+
+export interface DamageOptions {
+  /** A record that the start did not read turned out to be damaged or lost. */
+  readonly onDamage?: (error: unknown) => void;
+  /**
+   * Tells damage from a transient error, such as a lack of descriptors. By default every error
+   * counts as damage.
+   */
+  readonly isDamage?: (error: unknown) => boolean;
+}
+
+interface CheckOptions {
+  readonly place: CheckpointPlace & DamageOptions;
+  /** The last revision that the start took from the checkpoint. */
+  readonly upTo: number;
+  readonly isStopped: () => boolean;
+  readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+}
+
+/** Reads the records that the start skipped, so that damage is found even if no client asks. */
+export async function checkRecords(
+  { records, clock }: StoreState,
+  { place, upTo, isStopped, log }: CheckOptions,
+): Promise<void> {
+  const { fs, path, onDamage, isDamage = () => true } = place;
+  const pace = { pauseFactor: () => limits.pauseFactor, isStopped };
+  let failures = 0;
+  for (let from = 0; !isStopped(); await pause(clock, limits.pauseMsMax)) {
+    try {
+      for await (const batch of pacedScan({ records, clock, from, upTo, ...pace })) {
+        batch.moveTo(0);
+        from = batch.main;
+      }
+      return;
+    } catch (error) {
+      rethrowInvariant(error);
+      if (isStopped()) return;
+      if (!isDamage(error)) {
+        const text = "failed to check stored records; trying again";
+        if (failures++ === 0) log?.(text, { error: String(error) });
+        continue;
+      }
+      // The next start reads everything, and ends at once with what is wrong. But without the
+      // checkpoint it would not miss lost records.
+      if (!isLoss(error)) await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
+      onDamage?.(error);
+      return;
+    }
+  }
+}
