@@ -1,6 +1,6 @@
 export type MvccErrorCode =
   | "CORRUPT" // a stored record can't be decoded, or one that the index names is missing
-  | "LOST" // a scan left out records that the engine had committed
+  | "LOST" // the engine lacks records that it had committed
   | "UNREADABLE" // a record could not be read; the store has failed, and its owner was told why
   | "CLOSED"; // used after close, or after the store has failed
 

@@ -4,6 +4,7 @@ import { type CheckpointPlace, removeCheckpoint } from "./checkpoint/checkpoint-
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
 import { fits } from "./checkpoint/fits.js";
 import { type LoadedCheckpoint, loadCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { isLoss } from "./error.js";
 import { KeysByLease } from "./lease/keys-by-lease.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
@@ -124,7 +125,8 @@ async function resume(
   } catch (error) {
     rethrowInvariant(error);
     signal?.throwIfAborted();
-    // The whole scan meets what is wrong with the engine again, and says so.
+    if (isLoss(error)) throw error;
+    // The whole scan meets what else is wrong with the engine again, and says so.
     problem = error;
   }
   log?.("can't use the checkpoint of the index, so the whole store is read", {
@@ -161,6 +163,7 @@ async function scanRest(
   if (scheduled > finished) sizes.doubtfulUpTo = scheduled;
   // A key that has changed since fits any engine now; so also then, unless that is compacted.
   const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];
-  const isOwn = moments.every((at) => at < scheduled || fits(records, index, loaded.someKeys, at));
+  const uncompacted = moments.filter((at) => at >= scheduled);
+  const isOwn = fits(records, index, loaded.someKeys, uncompacted);
   return isOwn ? { index, restorer, checkpoint } : undefined;
 }

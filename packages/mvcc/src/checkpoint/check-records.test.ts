@@ -2,11 +2,13 @@ import {
   BackendError,
   createMemoryEngine,
   type MemoryDisk,
+  type Op,
   type ScanBatch,
   type View,
 } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
+import { FINISHED_COMPACT_KEY } from "../restore.js";
 import { encodeRevisionKey, revisionKeyMain } from "../revision-key.js";
 import { openStore } from "../testing/open-store.js";
 import { putOf } from "../testing/requests.js";
@@ -26,17 +28,45 @@ beforeEach(async () => {
   disk = opened.disk;
 });
 
-test("a lost record is found in the background, and again after each start", async () => {
+/** Changes the engine behind the store's back. */
+async function commit(...ops: Op[]): Promise<void> {
   const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
-  await backend.commit([{ bucket: "key", key: encodeRevisionKey(7, 0), value: undefined }]);
+  await backend.commit(ops);
   await backend.close();
-  for (let start = 0; start < 2; start++) {
-    const told: string[] = [];
-    const checkpoints = { fs, path: PATH, onDamage: (error: unknown) => told.push(String(error)) };
-    const opened = await openStore({ disk, store: { checkpoints } });
-    await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
-    await opened.close();
-  }
+}
+
+const lose = (main: number): Op => ({
+  bucket: "key",
+  key: encodeRevisionKey(main, 0),
+  value: undefined,
+});
+
+async function expectLossAfterStart(): Promise<void> {
+  const told: string[] = [];
+  const checkpoints = { fs, path: PATH, onDamage: (error: unknown) => told.push(String(error)) };
+  const opened = await openStore({ disk, store: { checkpoints } });
+  await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
+  await opened.close();
+}
+
+test("a lost record is found in the background, and again after each start", async () => {
+  await commit(lose(7));
+  for (let start = 0; start < 2; start++) await expectLossAfterStart();
+});
+
+test("also below a compaction that the start resumes", async () => {
+  const opened = await openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await opened.store.compact(23).done;
+  await opened.close();
+  await commit(lose(7), { bucket: "meta", key: FINISHED_COMPACT_KEY, value: undefined });
+  await expectLossAfterStart();
+});
+
+test("a loss among the keys that a start samples fails it, and the checkpoint stays", async () => {
+  await commit(lose(30), lose(31));
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow("has lost a record of revision 30");
+  expect(await fs.list("/")).toContain("checkpoint-db.index");
 });
 
 test("damage in what a start has not read is found in the background, past other errors", async () => {

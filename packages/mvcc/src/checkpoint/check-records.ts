@@ -21,16 +21,22 @@ interface CheckOptions {
   /** The last revision that the start took from the checkpoint. */
   readonly upTo: number;
   readonly isStopped: () => boolean;
+  readonly isCompacting: () => boolean;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
 /** Reads the records that the start skipped, so that damage is found even if no client asks. */
 export async function checkRecords(
   { records, clock }: StoreState,
-  { place, upTo, isStopped, log }: CheckOptions,
+  { place, upTo, isStopped, isCompacting, log }: CheckOptions,
 ): Promise<void> {
   const { fs, path, onDamage, isDamage = () => true } = place;
   const pace = { pauseFactor: () => limits.pauseFactor, isStopped };
+  // Old records can be counted only after the compaction that the start is about to resume.
+  while (records.sizes.doubtfulUpTo !== -1 && !isStopped()) {
+    await pause(clock, limits.pauseMsMax);
+    if (!isCompacting()) break;
+  }
   let failures = 0;
   for (let from = 0; !isStopped(); await pause(clock, limits.pauseMsMax)) {
     try {

@@ -1,4 +1,5 @@
 import { rethrowInvariant, type Timer } from "@kvorum/base";
+import { isLoss } from "../error.js";
 import type { Tombstone } from "../key-index.js";
 import type { RecordTotal } from "../record-sizes.js";
 import type { StoreState } from "../store-state.js";
@@ -95,11 +96,11 @@ export class Checkpointer {
   constructor(state: StoreState, options: CheckpointerOptions) {
     this.#state = state;
     this.#options = options;
-    const { place, loaded, log } = options;
+    const { place, loaded } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
       const upTo = loaded.appendixEnd.revision;
-      this.#check = checkRecords(state, { place, upTo, log, isStopped: () => this.#isStopped });
+      this.#check = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
     }
     state.records.onCommitted((generation) => {
       if (this.#appendix === undefined && this.#underWay === undefined) this.#settled.forget();
@@ -239,7 +240,9 @@ export class Checkpointer {
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#appendix = undefined;
-        if (!this.#isStopped) this.#failed("failed to extend the checkpoint of the index", error);
+        if (this.#isStopped) return;
+        if (isLoss(error)) this.#options.place.onDamage?.(error);
+        else this.#failed("failed to extend the checkpoint of the index", error);
       })
       .finally(() => {
         this.#extending = undefined;

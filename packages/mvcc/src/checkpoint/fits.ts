@@ -1,23 +1,37 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
+import { MvccError } from "../error.js";
 import type { FoundRevision } from "../found-revision.js";
 import { KeyValueReader } from "../key-value.js";
 import type { RecordStore } from "../record-store.js";
 import type { TreeIndex } from "../tree-index.js";
 
 /**
- * Whether the engine holds these keys where the index says, as of a revision. It fails when somebody
- * has put the engine's files of another time or member beside the checkpoint.
+ * Whether the engine holds these keys where the index says, as of each revision. False when somebody
+ * has put the engine's files of another history beside the checkpoint.
+ * @throws MvccError "LOST" if most are there and the others are missing. To drop the checkpoint then
+ *   would hide the loss.
  */
 export function fits(
   records: RecordStore,
   index: TreeIndex,
   keys: readonly string[],
-  revision: number,
+  revisions: readonly number[],
 ): boolean {
   const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
   const reader = new KeyValueReader();
-  return keys.every((key) => {
-    if (!index.find(key, revision, found)) return true;
-    const record = records.engineRecord(found.main, found.sub);
-    return record !== undefined && reader.read(record).keyText() === key;
-  });
+  const missing: number[] = [];
+  let present = 0;
+  for (const revision of revisions) {
+    for (const key of keys) {
+      if (!index.find(key, revision, found)) continue;
+      const record = records.engineRecord(found.main, found.sub);
+      if (record === undefined) missing.push(found.main);
+      else if (reader.read(record).keyText() === key) present++;
+      else return false;
+    }
+  }
+  if (missing.length === 0) return true;
+  if (present <= missing.length) return false;
+  const what = `the engine has lost a record of revision ${missing[0]}`;
+  throw new MvccError("LOST", `${what}; ${REPLACE_MEMBER}`);
 }
