@@ -36,6 +36,7 @@ export function writeOps(
         const stored = storedKey(key);
         observer?.note(bucket, stored);
         const value = isLongKey(key) ? sealLong(bucket, key, sealed) : sealed;
+        if (bucket === "key" && append(tables.key, stored, value)) return;
         void tables[bucket].put(stored, value);
       },
       delete(bucketId, key) {
@@ -47,6 +48,18 @@ export function writeOps(
     });
   });
 }
+
+/**
+ * Revisions come in order. Appending spares the search, and leaves a full page as it is, where an
+ * ordinary put moves its last record to the next page.
+ * @returns false, with nothing changed, unless the key is above all others
+ */
+function append(table: Environment["tables"][Bucket], key: Buffer, value: Buffer): boolean {
+  // The library's types leave this result out.
+  return (table.putSync(key, value, APPEND) as unknown) === true;
+}
+
+const APPEND = { append: true };
 
 /** The key goes before the value here, and under the checksum, which is therefore made anew. */
 function sealLong(bucket: Bucket, key: Buffer, sealed: Buffer): Buffer {
