@@ -119,6 +119,8 @@ export const limits = {
   sortRunBytes: 32 * 1024 ** 2,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
+  /** Until a chunk is sent, each key is an object of some 100 bytes, however short it is. */
+  rangeStreamKeysMax: 5_120,
   /**
    * How long a compaction, or a leader's snapshot, waits for a RangeStream or a long reply that is in
    * its way. Source: a client that keeps reading gets a gigabyte in this time.

@@ -37,6 +37,12 @@ test("chunks double while they are small and halve when they are large", () => {
   expect(sizes(100).slice(0, 4)).toEqual([10, 5, 2, 2]);
 });
 
+test("chunks of short keys stop growing", () => {
+  for (let i = 0; i < 4 * limits.rangeStreamKeysMax; i++) opened.store.put(putOf(`k${i}`, ""));
+  const sizes = [...opened.store.rangeChunks(rangeOf(all), 1e6)].map(({ kvs }) => kvs.length);
+  expect(Math.max(...sizes)).toBe(limits.rangeStreamKeysMax);
+});
+
 test("a chunk that was sized by small values ends early among large ones", () => {
   for (let i = 0; i < 30; i++) opened.store.put(putOf(`k${200 + i}`, "x".repeat(1024 ** 2)));
   const chunks = [...opened.store.rangeChunks(rangeOf(all), 1e6)];

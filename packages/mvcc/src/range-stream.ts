@@ -116,7 +116,7 @@ function* chunksOf(
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
-    chunkLimit = Math.min(chunkLimit, limit - sent);
+    chunkLimit = Math.min(chunkLimit, limit - sent, limits.rangeStreamKeysMax);
   }
 }
 

@@ -7,6 +7,7 @@ import type { StreamCall } from "@kvorum/grpc";
 export class Pace {
   #isOver: boolean;
   #wake: (() => void) | undefined;
+  #giveUp: (() => void) | undefined;
 
   constructor(call: Pick<StreamCall, "cancelled" | "onCancel" | "onDrain">) {
     this.#isOver = call.cancelled;
@@ -20,12 +21,22 @@ export class Pace {
     call.onCancel = () => {
       this.#isOver = true;
       wake();
+      this.#giveUp?.();
     };
   }
 
   /** Nobody takes the answer any more. */
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** Settles as `work` does, or resolves when the answer is over: queued work is dropped then. */
+  until(work: void | Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#giveUp = resolve;
+      Promise.resolve(work).then(resolve, reject);
+      if (this.#isOver) resolve();
+    });
   }
 
   /** Resolves when the client has taken what was sent, or the answer is over. */

@@ -1,12 +1,13 @@
 import { decodeRangeRequest } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
-import type { RangeChunk } from "@kvorum/mvcc";
 import { refuse } from "../auth/auth-applier.js";
 import { type AuthInfo, NOBODY } from "../auth/auth-info.js";
 import type { RequestRefusals } from "../auth/request-refusals.js";
 import type { ReadIndexQueue } from "../consensus/read-index.js";
 import type { OpenedStore } from "../state/open-store.js";
+import type { WorkTurns } from "../work-turns.js";
+import { ChunkSender } from "./chunk-sender.js";
 import { failWith } from "./guard.js";
 import type { Identities } from "./identities.js";
 import { onRequest } from "./on-request.js";
@@ -20,6 +21,7 @@ export interface RangeStreamOptions {
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly reads: ReadIndexQueue;
+  readonly readTurns: WorkTurns;
   readonly replier: Replier;
   /** --max-request-bytes, which chunks are sized by. */
   readonly requestBytesMax: number;
@@ -37,10 +39,14 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
     const { identities, refusals, opened, requestBytesMax } = options;
     const sendFor = (who: AuthInfo) => {
       refuse(refusals.range(who, request));
-      const chunks = opened.store.rangeChunks(request, requestBytesMax);
-      send(call, { ...options, who, pace }, chunks).catch((error: unknown) =>
-        failWith(call, error),
-      );
+      const open = () => opened.store.rangeChunks(request, requestBytesMax);
+      const end = (isComplete: boolean): void => {
+        if (!isComplete) return;
+        refuse(opened.auth.staleRefusal(who));
+        call.end();
+      };
+      const sending = new ChunkSender(call, { ...options, pace, open }).run();
+      sending.then(end).catch((error: unknown) => failWith(call, error));
     };
     const begin = () => {
       try {
@@ -53,33 +59,3 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
     else options.reads.wait({ ready: begin, failed: (error) => fail(call, error) });
   });
 }
-
-async function send(
-  call: StreamCall,
-  {
-    replier,
-    clock,
-    opened,
-    who,
-    pace,
-  }: RangeStreamOptions & {
-    readonly who: AuthInfo;
-    readonly pace: Pace;
-  },
-  chunks: Iterable<RangeChunk>,
-): Promise<void> {
-  // Leaving the loop closes the iterator, which releases the chunks' revision.
-  for (const { kvs, last } of chunks) {
-    if (pace.isOver) return;
-    const { revision, more, count } = last ?? NOT_LAST;
-    const response = { kind: "range", revision, kvs, more, count } as const;
-    const isMessage = kvs.length > 0 || last !== undefined;
-    if (isMessage && !replier.sendChunk(call, response, last !== undefined)) await pace.drained();
-    // A short chunk may have waited long for the disk.
-    else if (last === undefined) await new Promise<void>((resolve) => clock.soon(resolve));
-  }
-  refuse(opened.auth.staleRefusal(who));
-  call.end();
-}
-
-const NOT_LAST = { revision: 0, more: false, count: 0 } as const;

@@ -1,0 +1,88 @@
+import type { Clock } from "@kvorum/base";
+import type { StreamCall } from "@kvorum/grpc";
+import type { RangeChunk } from "@kvorum/mvcc";
+import type { WorkTurns } from "../work-turns.js";
+import type { Pace } from "./pace.js";
+import type { Replier } from "./reply.js";
+
+type Chunks = Generator<RangeChunk, void, void>;
+
+export interface ChunkSenderOptions {
+  readonly clock: Clock;
+  readonly readTurns: WorkTurns;
+  readonly replier: Pick<Replier, "sendChunk">;
+  readonly pace: Pace;
+  /** Begins the read. It is begun anew if it turns out to be long and has to wait for a place. */
+  readonly open: () => Chunks;
+}
+
+/**
+ * Sends the chunks of one RangeStream. Each is read in its turn among all reads, so that many
+ * streams don't hold up the event loop. A stream takes one of the places for long reads only until
+ * its first message, as while it sorts; it never holds one while it waits for its client.
+ */
+export class ChunkSender {
+  readonly #call: StreamCall;
+  readonly #options: ChunkSenderOptions;
+  #chunks: Chunks | undefined;
+  #isComplete = false;
+  #drained: Promise<void> | undefined;
+
+  constructor(call: StreamCall, options: ChunkSenderOptions) {
+    this.#call = call;
+    this.#options = options;
+  }
+
+  /** @returns false if the call was over before the last chunk */
+  async run(): Promise<boolean> {
+    const call = this.#call;
+    const { readTurns, pace } = this.#options;
+    try {
+      await pace.until(
+        readTurns.runShortFirst(call, (isTrial) => this.#begin(isTrial), call.peer.room),
+      );
+      while (!this.#isComplete && !pace.isOver) {
+        await (this.#drained ?? this.#turn());
+        // Without the connection's room: its client may read this stream before those that fill it.
+        await pace.until(readTurns.runShortFirst(call, () => void this.#step()));
+      }
+      return this.#isComplete;
+    } finally {
+      // That releases the chunks' revision.
+      this.#chunks?.return();
+    }
+  }
+
+  #begin(isTrial: boolean): void | Promise<void> {
+    this.#chunks = this.#options.open();
+    if (this.#step()) return;
+    if (!isTrial) return this.#gather();
+    this.#chunks.return();
+    return Promise.resolve();
+  }
+
+  async #gather(): Promise<void> {
+    do await this.#turn();
+    while (!this.#step());
+  }
+
+  /** Reads a chunk and sends it. @returns false if the read needs more turns for a message */
+  #step(): boolean {
+    const { replier, pace } = this.#options;
+    this.#drained = undefined;
+    if (pace.isOver) return true;
+    const { kvs, last } = this.#chunks!.next().value!;
+    if (kvs.length === 0 && last === undefined) return false;
+    this.#isComplete = last !== undefined;
+    const response = { kind: "range", kvs, ...(last ?? NOT_LAST) } as const;
+    // Asked for at once: the queue may drain before `run` goes on.
+    if (!replier.sendChunk(this.#call, response, this.#isComplete)) this.#drained = pace.drained();
+    return true;
+  }
+
+  #turn(): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.soon(resolve));
+  }
+}
+
+const NOT_LAST = { revision: 0, more: false, count: 0 } as const;
