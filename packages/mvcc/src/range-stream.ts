@@ -47,6 +47,8 @@ export function* rangeChunks(
     if (isWhole) {
       const when = { at, headerRevision: revision };
       const { kvs, unread, more, count } = yield* readWhole(state, { request, when, refuseIfLost });
+      // Only now, since a long read may be given up and made again.
+      state.counters.ranges++;
       if (unread !== undefined) {
         yield { kvs, last: undefined };
         for (const later of unread.batches()) yield { kvs: later, last: undefined };
@@ -54,6 +56,7 @@ export function* rangeChunks(
       yield { kvs: unread === undefined ? kvs : [], last: { revision, more, count } };
       return;
     }
+    state.counters.ranges++;
     for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax })) {
       yield chunk;
       if (chunk.last === undefined) refuseIfLost();

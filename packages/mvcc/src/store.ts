@@ -215,7 +215,6 @@ export class Store implements WatchSource {
     request: etcdserverpb.RangeRequest,
     requestBytesMax: number,
   ): Generator<RangeChunk, void, void> {
-    this.#state.counters.ranges++;
     return rangeChunks(this.#state, request, requestBytesMax);
   }
 

@@ -1,12 +1,12 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { nodeClock } from "@kvorum/base/node";
 import type { StreamCall } from "@kvorum/grpc";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { WorkTurns } from "../work-turns.js";
 import { ChunkSender } from "./chunk-sender.js";
 import { Pace } from "./pace.js";
 
-/** Streams of three messages, each step of which takes 5 ms of a clock that only they move. */
+/** Streams of three messages on full connections. A step takes 5 ms of a clock that only they move. */
 function member() {
   const seen = { nowMs: 0, open: 0 };
   const clock = { ...nodeClock, nowMs: () => seen.nowMs };
@@ -24,7 +24,7 @@ function member() {
         seen.open--;
       }
     }
-    const call = { peer: {}, cancelled: false } as StreamCall;
+    const call = { peer: { room: { isShort: true } }, cancelled: false } as StreamCall;
     const sent: unknown[] = [];
     const sendChunk = (_: unknown, { kvs }: { kvs: readonly Uint8Array[] }) => {
       sent.push(kvs[0]![0]);
@@ -33,7 +33,8 @@ function member() {
     const options = { clock, readTurns, open, pace: new Pace(call), replier: { sendChunk } };
     const done = new ChunkSender(call, options).run().then((isComplete) => isComplete && sent);
     const cancel = () => Object.assign(call, { cancelled: true }).onCancel!();
-    return { done, cancel, sent };
+    onTestFinished(cancel);
+    return { done, cancel, sent, call };
   };
   const streams = (count: number, options = {}) =>
     Array.from({ length: count }, () => stream(options));
@@ -73,4 +74,10 @@ test("streams that nobody reads hold no place, and their revision only until the
   for (const { cancel } of stalled) cancel();
   await Promise.all(stalled.map(({ done }) => done));
   expect(seen.open).toBe(0);
+});
+
+test("a queue that drains right after a chunk wakes its stream", async () => {
+  const { call, sent } = member().stream({ isRead: false });
+  call.onDrain!();
+  await expect.poll(() => sent).toEqual([0, 1]);
 });

@@ -20,6 +20,7 @@ export interface ChunkSenderOptions {
  * Sends the chunks of one RangeStream. Each is read in its turn among all reads, so that many
  * streams don't hold up the event loop. A stream takes one of the places for long reads only until
  * its first message, as while it sorts; it never holds one while it waits for its client.
+ * Nor does it wait for room on its connection: the client may read it before those that fill that.
  */
 export class ChunkSender {
   readonly #call: StreamCall;
@@ -38,12 +39,9 @@ export class ChunkSender {
     const call = this.#call;
     const { readTurns, pace } = this.#options;
     try {
-      await pace.until(
-        readTurns.runShortFirst(call, (isTrial) => this.#begin(isTrial), call.peer.room),
-      );
+      await pace.until(readTurns.runShortFirst(call, (isTrial) => this.#begin(isTrial)));
       while (!this.#isComplete && !pace.isOver) {
         await (this.#drained ?? this.#turn());
-        // Without the connection's room: its client may read this stream before those that fill it.
         await pace.until(readTurns.runShortFirst(call, () => void this.#step()));
       }
       return this.#isComplete;

@@ -1,3 +1,4 @@
+import { rethrowInvariant } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 
 /**
@@ -34,7 +35,11 @@ export class Pace {
   until(work: void | Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#giveUp = resolve;
-      Promise.resolve(work).then(resolve, reject);
+      Promise.resolve(work).then(resolve, (error: unknown) => {
+        // After the end nobody hears of a rejection.
+        if (this.#isOver) rethrowInvariant(error);
+        reject(error);
+      });
       if (this.#isOver) resolve();
     });
   }

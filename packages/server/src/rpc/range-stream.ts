@@ -38,8 +38,11 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
     validateRange(request);
     const { identities, refusals, opened, requestBytesMax } = options;
     const sendFor = (who: AuthInfo) => {
-      refuse(refusals.range(who, request));
-      const open = () => opened.store.rangeChunks(request, requestBytesMax);
+      // Rights are checked in the turn that chooses the revision: they may change during the wait.
+      const open = () => {
+        refuse(refusals.range(who, request));
+        return opened.store.rangeChunks(request, requestBytesMax);
+      };
       const end = (isComplete: boolean): void => {
         if (!isComplete) return;
         refuse(opened.auth.staleRefusal(who));

@@ -61,20 +61,21 @@ describe("a range", () => {
     serializable: true,
   });
   /** Asks for it. @returns gives it its turn */
-  function queue(token: string, whileReading = () => {}): () => void {
+  function queue(token: string, whileReading = () => {}, name = "Range"): () => void {
     let begin = () => {};
     const readTurns = {
       runShortFirst(_call: unknown, work: () => void) {
         begin = work;
+        return new Promise(() => {});
       },
     };
-    const store = { range: whileReading };
+    const store = { range: whileReading, rangeChunks: whileReading };
     const service = new KvService({
       ...{ opened: { auth: opened.auth, store }, identities, readTurns },
       refusals: new RequestRefusals(opened.auth, () => opened.lessor),
       replier: { respond: () => heard.push("answered") },
     } as unknown as KvServiceOptions);
-    const method = new Map(service.methods()).get("/etcdserverpb.KV/Range")!;
+    const method = new Map(service.methods()).get(`/etcdserverpb.KV/${name}`)!;
     ask(method, RangeRequest.encode(RANGE).finish(), token);
     return begin;
   }
@@ -88,6 +89,13 @@ describe("a range", () => {
     opened.auth.changed();
     begin();
     expect(heard).toEqual(["answered"]);
+  });
+
+  test("as a stream reads nothing by the rights from before its turn", () => {
+    const begin = queue("ann.1", () => heard.push("read"), "RangeStream");
+    opened.auth.changed();
+    expect(begin).toThrow("auth store is old");
+    expect(heard).toEqual([]);
   });
 
   test("that was queued before authentication was turned on needs a user, too", () => {
