@@ -154,7 +154,9 @@ async function scanRest(
   const appendixEnd = { position, revision, put: sizes.totalPut };
   const checkpoint = { header, sizeBytes, tombstonesEnd, put, appendixEnd };
   const index = await restorer.scan(view, signal);
-  if (revision > scheduled && !restorer.hasNewestKnown) return undefined;
+  const isOlder =
+    revision > scheduled && !restorer.hasNewestKnown && restorer.lastMain === revision;
+  if (isOlder) return undefined;
   if (Math.max(restorer.lastMain, scheduled) < loaded.engineRevision) return undefined;
   // What has gone since is still in the checkpoint.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };

@@ -69,6 +69,15 @@ test("a loss among the keys that a start samples fails it, and the checkpoint st
   expect(await fs.list("/")).toContain("checkpoint-db.index");
 });
 
+test("an engine that lacks the checkpoint's last revision but has later ones is no old copy", async () => {
+  const opened = await openStore({ disk });
+  opened.store.put(putOf("later", "1"));
+  await opened.close();
+  await commit(lose(41));
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow("has lost a record of revision 41");
+});
+
 test("damage in what a start has not read is found in the background, past other errors", async () => {
   const damage = new BackendError("CORRUPT", "a record of data.mdb is damaged");
   const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
