@@ -27,6 +27,7 @@ export interface PagesRequest {
   readonly rootPage: number | undefined;
   /** What the chunks are made in. */
   readonly memory: PagesMemory;
+  /** In key order. With fewer records the pages fail with "CORRUPT" before they are complete. */
   readonly expected?: readonly ExpectedRecords[] | undefined;
 }
 

@@ -16,6 +16,7 @@ export class MvccError extends Error {
   }
 }
 
+/** Whether the error says that the engine lacks records which it had committed. */
 export function isLoss(error: unknown): error is MvccError {
   return error instanceof MvccError && error.code === "LOST";
 }

@@ -54,7 +54,7 @@ export async function checkRecords(
         continue;
       }
       // The next start reads everything, and ends at once with what is wrong. But without the
-      // checkpoint it would not miss lost records.
+      // checkpoint it could not notice lost records.
       if (!isLoss(error)) await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
       onDamage?.(error);
       return;

@@ -20,7 +20,7 @@ export interface ChunkSenderOptions {
  * Sends the chunks of one RangeStream. Each is read in its turn among all reads, so that many
  * streams don't hold up the event loop. A stream takes one of the places for long reads only until
  * its first message, as while it sorts; it never holds one while it waits for its client.
- * Nor does it wait for room on its connection: the client may read it before those that fill that.
+ * It ignores a full connection, since the client may be waiting for this very stream.
  */
 export class ChunkSender {
   readonly #call: StreamCall;
@@ -34,7 +34,10 @@ export class ChunkSender {
     this.#options = options;
   }
 
-  /** @returns false if the call was over before the last chunk */
+  /**
+   * @returns false if the call was over before the last chunk; the caller ends the call
+   * @throws errors of `open` and of its chunks
+   */
   async run(): Promise<boolean> {
     const call = this.#call;
     const { readTurns, pace } = this.#options;
