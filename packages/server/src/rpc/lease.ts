@@ -31,6 +31,11 @@ const {
 export interface LeaseServiceOptions {
   readonly opened: OpenedStore;
   readonly readTurns: WorkTurns;
+  /**
+   * For checking a user's rights on a lease's keys, which takes milliseconds if they lie in hundreds
+   * of granted ranges. Apart from `readTurns`, so that no renewal waits for reads.
+   */
+  readonly checkTurns: WorkTurns;
   readonly identities: Identities;
   readonly refusals: RequestRefusals;
   readonly authority: LeaseAuthority;
@@ -113,30 +118,53 @@ export class LeaseService {
     else next(undefined);
   }
 
+  /**
+   * Like `#identified`, with `next` in one of the `checkTurns`. The caller is identified only then, or a
+   * change of users during the wait would make its auth revision too old.
+   * @param onLateError takes the errors that are not thrown here, after a wait
+   */
+  #identifiedInTurn(
+    call: UnaryCall | StreamCall,
+    next: (who: AuthInfo | undefined) => void,
+    onLateError: (error: unknown) => void,
+  ): void {
+    const { identities, checkTurns } = this.#options;
+    if (!identities.areNeeded) {
+      next(undefined);
+      return;
+    }
+    const waiting = checkTurns.run(call, () => {
+      const who = identities.of(call);
+      if (!(who instanceof Promise)) next(who);
+      else who.then((late) => checkTurns.run(call, () => next(late))).catch(onLateError);
+    });
+    if (waiting instanceof Promise) waiting.catch(onLateError);
+  }
+
   #keepAlive(call: StreamCall): void {
-    const { replier, identities, authority } = this.#options;
+    const { replier, authority } = this.#options;
     const renew = (id: LeaseId, done: (renewed: Renewed) => void) => {
       const renewFor = (who: AuthInfo | undefined) => {
         this.#refuseUnpermitted(who, "write", id);
         authority.renew(id, (ttl) => done(typeof ttl === "number" ? ttl : { error: ttl }));
       };
-      const who = identities.of(call);
-      if (who instanceof Promise) who.then(renewFor).catch((error: unknown) => done({ error }));
-      else renewFor(who);
+      this.#identifiedInTurn(call, renewFor, (error) => done({ error }));
     };
     new KeepAlive(call, { replier, renew }).serve();
   }
 
   #timeToLive(call: UnaryCall, message: Buffer): void {
     const request = decodeMessage(LeaseTimeToLiveRequest, message);
-    this.#identified(call, (who) => {
+    const failCall = (error: unknown) => failWith(call, error);
+    const answerFor = (who: AuthInfo | undefined) => {
       if (request.keys) this.#refuseUnpermitted(who, "read", request.ID);
       else refuse(this.#options.opened.auth.anonymousRefusal(who));
       const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
       const respond = () => this.#respondTimeToLive(call, asked, who);
       if (request.keys) this.#listTurns.run(call, respond);
-      else respond().catch((error: unknown) => failWith(call, error));
-    });
+      else respond().catch(failCall);
+    };
+    this.#identifiedInTurn(call, answerFor, failCall);
   }
 
   async #respondTimeToLive(

@@ -9,6 +9,7 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { enableUsers } from "../testing/enable-users.js";
 import { openContent } from "../testing/open-content.js";
+import { WorkTurns } from "../work-turns.js";
 import { applyCallRules } from "./call-rules.js";
 import { Identities } from "./identities.js";
 import { KvService, type KvServiceOptions } from "./kv.js";
@@ -203,7 +204,8 @@ describe("a lease", () => {
       timeToLive: async () => atLeader ?? new Promise(() => heard.push("listed")),
     };
     const replier = { currentRevision: () => 1 };
-    const options = { opened, identities, refusals, authority, replier };
+    const checkTurns = new WorkTurns(new SimulatedClock());
+    const options = { opened, identities, refusals, authority, replier, checkTurns };
     const service = new LeaseService(options as unknown as LeaseServiceOptions);
     return new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;
   }

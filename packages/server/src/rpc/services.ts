@@ -145,6 +145,7 @@ function keyServices(
   });
   const lease = new LeaseService({
     readTurns,
+    checkTurns: new WorkTurns(member.clock),
     opened,
     identities,
     refusals,
