@@ -19,6 +19,7 @@ import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 import { SnapshotExchange } from "./snapshot-exchange.js";
 
 const INDEX = 50;
+const MIB = 2 ** 20;
 const MINUTE_MS = 60_000;
 
 interface Sent {
@@ -38,7 +39,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const clock = new SimulatedClock();
   const onFault = (error: unknown) => expect.unreachable(String(error));
   const buffered = new BufferedBackend({ backend, clock: nodeClock, onFault });
-  for (let i = 1; i <= mebibytes; i++) buffered.putRecord(i, 0, Buffer.alloc(2 ** 20), false);
+  for (let i = 1; i <= mebibytes; i++) buffered.putRecord(i, 0, Buffer.alloc(MIB), false);
   const takeView = backend.view.bind(backend);
   if (hasFiles) backend.view = async () => Object.assign(await takeView(), { async *files() {} });
   const fs = new MemoryFileSystem();
@@ -64,9 +65,14 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       },
     } as unknown as MemberOptions,
     opened: { backend, buffered } as unknown as OpenedStore,
-    place: { fs, dataDir: { snapDirectory: "/snap" } } as unknown as InstallPlace,
+    place: {
+      fs,
+      dataDir: { snapDirectory: "/snap", memberDirectory: "/" },
+    } as unknown as InstallPlace,
     received: {
-      receive: (_index: number, { source }: ArrivingStore) => source.read(1),
+      async receive(_index: number, { source }: ArrivingStore) {
+        while ((await source.read(MIB)).length === MIB);
+      },
       discard: async (index: number) => void discarded.push(index),
       discardDatabase: async (index: number) => void discarded.push(`db file ${index}`),
     } as unknown as ReceivedStores,
@@ -332,3 +338,24 @@ test("a follower stops storing a snapshot of an earlier term", async () => {
   await exchange.receiveStore({ ...snapshotTo(1n), term: 4 }, store);
   await expect(exchange.receiveStore(snapshotTo(1n), store)).rejects.toThrow("term 3 has ended");
 });
+
+test.each(["database", "records"] as const)(
+  "an arrival as %s leaves a tenth of the free space, or 128 MiB",
+  async (form) => {
+    const receive = async (freeMib: number, sentMib: number) => {
+      const { exchange, fs } = await leader();
+      let taken = 0;
+      // Each piece takes ten times its size, as a compressed one may.
+      fs.freeBytes = async () => (freeMib - 10 * taken) * MIB;
+      const read = async () => Buffer.alloc(++taken < sentMib ? MIB : 1);
+      async function* db() {
+        while (taken < sentMib) yield await read();
+      }
+      if (form === "database") await exchange.receiveDatabase(snapshotTo(1n), db());
+      else await exchange.receiveStore(snapshotTo(1n), { form, source: { read, async end() {} } });
+    };
+    await receive(200, 18);
+    await expect(receive(200, 30)).rejects.toThrow(`only ${10 * MIB} remain`);
+    await expect(receive(1_500, 160)).rejects.toThrow(`only ${120 * MIB} remain; free some space`);
+  },
+);

@@ -17,6 +17,7 @@ import { type InstallPlace, saveReceivedDatabase } from "../state/install-snapsh
 import { isDamage } from "../state/is-damage.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
+import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
 import { endWith } from "../storage/snapshot/end-with.js";
 import { type HeldStore, holdStore } from "../storage/snapshot/hold-store.js";
 import { MEMBER_PATIENCE_MS } from "../storage/snapshot/limits.js";
@@ -144,14 +145,18 @@ export class SnapshotExchange {
     this.#retries.stop();
   }
 
-  /** A leader's db file; resolves when it is durable. @throws Error once its term has ended */
+  /**
+   * A leader's db file; resolves when it is durable.
+   * @throws Error once its term has ended; StorageError "NO_SPACE"
+   */
   async receiveDatabase(message: Message, db: AsyncIterable<Buffer>): Promise<void> {
     const { place, member } = this.#options;
     const { snapshotDbSave, snapshotDbSync } = member.metrics.histograms;
     const startMs = member.clock.nowMs();
     this.#received = (this.#received + 1) % SNAPSHOTS_SPOOLED_MAX;
     const received = { index: indexOf(message), arrival: this.#received };
-    await saveReceivedDatabase(place, received, this.#withinTerm(message, db), async (file) => {
+    const chunks = this.#withinRoom(this.#withinTerm(message, db));
+    await saveReceivedDatabase(place, received, chunks, async (file) => {
       const syncStartMs = member.clock.nowMs();
       await file.sync();
       snapshotDbSync.observe(this.#secondsSince(syncStartMs));
@@ -161,13 +166,15 @@ export class SnapshotExchange {
 
   /**
    * A leader's records or files; resolves when they are durable in a store of their own.
-   * @throws Error once their term has ended
+   * @throws Error once their term has ended; StorageError "NO_SPACE"
    */
   async receiveStore(message: Message, { form, source }: ArrivingStore): Promise<void> {
-    const { received, member } = this.#options;
+    const { received, member, place } = this.#options;
     const startMs = member.clock.nowMs();
+    const reserve = new DiskReserve(place.fs, place.dataDir.memberDirectory);
     const read = async (count: number): Promise<Buffer> => {
       this.#refuseOutdated(message);
+      await reserve.admit(count);
       return await source.read(count);
     };
     await received.receive(indexOf(message), { form, source: { read, end: () => source.end() } });
@@ -235,6 +242,15 @@ export class SnapshotExchange {
   async *#withinTerm(message: Message, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
       this.#refuseOutdated(message);
+      yield chunk;
+    }
+  }
+
+  async *#withinRoom(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    const { fs, dataDir } = this.#options.place;
+    const reserve = new DiskReserve(fs, dataDir.snapDirectory);
+    for await (const chunk of chunks) {
+      await reserve.admit(chunk.length);
       yield chunk;
     }
   }

@@ -44,3 +44,10 @@ export const SNAPSHOT_REST_MS = 4;
 export const SNAPSHOT_REST_BYTES = 1024 * 1024;
 /** How long after a request it still rests. */
 export const SNAPSHOT_BUSY_MS = 100;
+/**
+ * What an arriving snapshot leaves of the free space: this share, up to `bytesMax`. Source: a segment
+ * of the log, and as much for what an engine has yet to write.
+ */
+export const ARRIVAL_RESERVE = { share: 0.1, bytesMax: 128 * 1024 * 1024 } as const;
+/** Bytes that arrive between two looks at the free space. Few, since they may be compressed. */
+export const ARRIVAL_STEP_BYTES = 256 * 1024;
