@@ -1,11 +1,5 @@
-import {
-  type ChangeSink,
-  compactEnded,
-  type DeadRevisionSink,
-  type EndedGeneration,
-  findEnded,
-  visitEnded,
-} from "./ended-generation.js";
+import type { ChangeSink, DeadRevisionSink, EndedGeneration } from "./ended-generation.js";
+import { EndedLives } from "./ended-lives.js";
 import type { FoundRevision } from "./found-revision.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
 
@@ -19,7 +13,7 @@ export class KeyHistory {
   /** Allocated only if some sub revision isn't 0. */
   subs: number[] | undefined = undefined;
   count = 0;
-  ended: EndedGeneration[] | undefined = undefined;
+  ended: EndedLives | undefined = undefined;
 
   static of(past: KeyPast | undefined): KeyHistory {
     if (past instanceof KeyHistory) return past;
@@ -56,13 +50,13 @@ export class KeyHistory {
       into.version = newest.version - (this.count - i);
       return true;
     }
-    return this.ended !== undefined && findEnded(this.ended, at, into);
+    return this.ended?.find(at, into) ?? false;
   }
 
   /** Tells `sink` its revisions, oldest first. */
   visit(key: string, sink: ChangeSink): void {
     const { ended, mains, count } = this;
-    if (ended !== undefined) visitEnded(key, ended, sink);
+    ended?.visit(key, sink);
     if (mains === undefined) return;
     const first = lastAtOrBelow(mains, count, sink.from - 1) + 1;
     for (let i = first; i < count && mains[i]! < sink.to; i++) {
@@ -70,10 +64,10 @@ export class KeyHistory {
     }
   }
 
-  /** The live generation ends with these as its last revisions; both lists are the caller's. */
+  /** The live generation ends with these as its last revisions. */
   end(generation: EndedGeneration): void {
-    if (this.ended === undefined) this.ended = [generation];
-    else this.ended.push(generation);
+    if (this.ended === undefined) this.ended = new EndedLives(generation);
+    else this.ended.add(generation);
     this.mains = undefined;
     this.subs = undefined;
     this.count = 0;
@@ -81,10 +75,8 @@ export class KeyHistory {
 
   /** @returns whether a life that is over is left */
   compactEnded(at: number, dead: DeadRevisionSink): boolean {
-    if (this.ended === undefined) return false;
-    const left = compactEnded(this.ended, at, dead);
-    this.ended = left.length === 0 ? undefined : left;
-    return left.length > 0;
+    if (this.ended?.compact(at, dead) === false) this.ended = undefined;
+    return this.ended !== undefined;
   }
 
   /** @param newest main revision of the live generation @returns whether older puts are left */

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import type { FoundRevision } from "./found-revision.js";
 import { KeyIndex } from "./key-index.js";
@@ -229,4 +230,18 @@ describe("a key that is deleted after its only put", () => {
     const next = { created: 9, version: 1, mains: [9], subs: [0], isEnded: false };
     expect(index.generationsAt(9)).toEqual([life, next]);
   });
+});
+
+test("each life of a key that comes and goes takes under 100 bytes, also after a restore", () => {
+  const script = `
+    import { KeyIndex } from "${new URL("../dist/key-index.js", import.meta.url)}";
+    const heap = () => (gc(), process.memoryUsage().heapUsed);
+    const [lives, before] = [100_000, heap()];
+    const index = KeyIndex.ofCreation("a", 1);
+    for (let i = 1; i <= lives; i++) index.tombstone(2 * i, 0), index.put(2 * i + 1, 0, 0n);
+    const restore = () => KeyIndex.ofGenerations("a", index.generationsAt(Infinity), 0n);
+    globalThis.both = [index, restore()];
+    process.stdout.write(String((heap() - before) / lives / 2));`;
+  const args = ["--expose-gc", "--input-type=module", "--eval", script];
+  expect(Number.parseFloat(execFileSync(process.execPath, args).toString())).toBeLessThan(100);
 });

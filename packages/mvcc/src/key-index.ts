@@ -1,9 +1,5 @@
-import {
-  type ChangeSink,
-  type DeadRevisionSink,
-  type EndedGeneration,
-  firstEndedFrom,
-} from "./ended-generation.js";
+import type { ChangeSink, DeadRevisionSink, EndedGeneration } from "./ended-generation.js";
+import type { EndedLives } from "./ended-lives.js";
 import type { FoundRevision } from "./found-revision.js";
 import { KeyHistory, type KeyPast } from "./key-history.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
@@ -29,7 +25,7 @@ export interface Generation extends EndedGeneration {
  * creation to its tombstone. The index keeps a KeyIndex only for a key that was put more than once;
  * see `EntryTable`. The revisions before the newest are kept in a separate object.
  *
- *   ended[0]            ended[1]            live
+ *   ended               ended               live
  *   put put tombstone | put tombstone     | put put (main, sub)
  *   past ------------------------------------->  newest
  */
@@ -67,7 +63,7 @@ export class KeyIndex {
     return new KeyIndex(key, { main, sub: 0, created: main, version: 1 }, 0n);
   }
 
-  /** A key whose only life is over; takes over `life`. */
+  /** A key whose only life is over. */
   static ofEnded(key: string, life: EndedGeneration): KeyIndex {
     const [main, sub] = [life.mains.at(-1)!, life.subs.at(-1)!];
     const index = new KeyIndex(key, { main, sub, created: NOT_LIVE, version: 0 }, 0n);
@@ -83,9 +79,7 @@ export class KeyIndex {
     const index = new KeyIndex(key, newest, lease);
     if (generations.length === 1 && mains.length === 1 && !isEnded) return index;
     const history = new KeyHistory();
-    for (const { isEnded: isOver, ...generation } of generations) {
-      if (isOver) history.end(generation);
-    }
+    for (const generation of generations) if (generation.isEnded) history.end(generation);
     if (isEnded) {
       index.created = NOT_LIVE;
       index.version = 0;
@@ -133,7 +127,6 @@ export class KeyIndex {
   /** Ends the live generation, which must exist. */
   tombstone(main: number, sub: number): void {
     const history = KeyHistory.of(this.#past);
-    // Literals, because they are of exact size, and one request may delete all keys.
     let mains = [this.main, main];
     let subs = [this.sub, sub];
     const { count } = history;
@@ -208,11 +201,11 @@ export class KeyIndex {
     { above, at }: { readonly above: number; readonly at: number },
     visitor: (tombstone: Tombstone) => void,
   ): void {
-    if (typeof this.#past !== "object") return;
-    for (const { mains, subs } of this.#past.ended ?? []) {
-      const main = mains.at(-1)!;
+    const ended = endedOf(this.#past);
+    for (let life = 0; ended !== undefined && life < ended.count; life++) {
+      const { main, sub } = ended.tombstone(life);
       if (main >= at) return;
-      if (main > above) visitor({ key: this.key, main, sub: subs.at(-1)! });
+      if (main > above) visitor({ key: this.key, main, sub });
     }
   }
 
@@ -221,22 +214,19 @@ export class KeyIndex {
    * `compact` would keep, but never a tombstone.
    */
   keep(at: number, into: FoundRevision): boolean {
-    const ended = typeof this.#past === "object" ? this.#past.ended : undefined;
-    const last = ended?.[firstEndedFrom(ended, at)];
-    // Without one only the live generation can be found: every ended one is over before `at`.
-    if (last === undefined) return this.created !== NOT_LIVE && this.find(at, into);
-    const i = lastAtOrBelow(last.mains, last.mains.length, at);
-    if (i === -1 || i === last.mains.length - 1) return false;
-    into.main = last.mains[i]!;
-    into.sub = last.subs[i]!;
-    return true;
+    const ended = endedOf(this.#past);
+    if (ended !== undefined && ended.endedAt >= at) return ended.keep(at, into);
+    return this.isLive && this.find(at, into);
   }
 
   /** Its lives as they were at revision `at`, oldest first. */
   generationsAt(at: number): Generation[] {
     const history = KeyHistory.of(this.#past);
     const generations: Generation[] = [];
-    for (const generation of history.ended ?? []) addUpTo(generations, at, generation, true);
+    const { ended } = history;
+    for (let life = 0; ended !== undefined && life < ended.count; life++) {
+      addUpTo(generations, at, ended.generation(life), true);
+    }
     if (this.created === NOT_LIVE) return generations;
     const mains = [...(history.mains?.slice(0, history.count) ?? []), this.main];
     const subs = mains.map((_, i) => (i === history.count ? this.sub : history.subAt(i)));
@@ -247,9 +237,8 @@ export class KeyIndex {
 
   /** Its only life, if that is over and has one put at most. */
   get shortLife(): EndedGeneration | undefined {
-    if (this.isLive || typeof this.#past !== "object") return undefined;
-    const { ended = [] } = this.#past;
-    return ended.length === 1 && ended[0]!.mains.length <= 2 ? ended[0] : undefined;
+    const ended = this.isLive ? undefined : endedOf(this.#past);
+    return ended?.count === 1 && ended.revisionCount <= 2 ? ended.generation(0) : undefined;
   }
 
   /** The main revision, if this is all that the key's state says; see `IndexEntry`. */
@@ -260,6 +249,10 @@ export class KeyIndex {
 }
 
 const NOT_LIVE = -1;
+
+function endedOf(past: KeyPast | undefined): EndedLives | undefined {
+  return typeof past === "object" ? past.ended : undefined;
+}
 
 /** A function, because a private method takes room in each object. */
 function endAt(index: KeyIndex, main: number, sub: number): void {
