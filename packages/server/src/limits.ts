@@ -91,6 +91,11 @@ export const serverLimits = {
    */
   lagStoreShare: 0.1,
   /**
+   * The entries that the flags keep for followers take so many segments, or the store's size if that
+   * is more. Source: the 15,000 entries of the defaults, at 34 kB each.
+   */
+  catchUpSegmentsMin: 8,
+  /**
    * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
    * read some 200 MB of the log a second.
    */

@@ -20,6 +20,7 @@ let laggingAt: number;
 let matchedByAll: number;
 let segmentEntries: number;
 let commitIndex: number;
+let storeSegments: number;
 const unload = vi.fn();
 let unloaded: RawNode["unloaded"];
 
@@ -32,6 +33,7 @@ beforeEach(() => {
   isLogNeeded = false;
   laggingAt = Number.POSITIVE_INFINITY;
   matchedByAll = 0;
+  storeSegments = 1;
   segmentEntries = Number.POSITIVE_INFINITY;
   commitIndex = Number.POSITIVE_INFINITY;
 });
@@ -79,6 +81,7 @@ function open(isPersistent = true, { isEphemeral = false, count = COUNT } = {}):
         releaseTo: (index) => void events.push(`release ${index}`),
         purge: (max) => step(`purge ${max} wal`).then(() => []),
         segmentsBetween: (after, upTo) => Math.floor((upTo - after) / segmentEntries),
+        indexBeforeSegments: (segments, upTo) => Math.max(0, upTo - segments * segmentEntries),
       } as Partial<Wal> as Wal,
       snaps: {
         save: ({ index, members }) =>
@@ -88,6 +91,7 @@ function open(isPersistent = true, { isEphemeral = false, count = COUNT } = {}):
       isPersistent,
       isLogNeeded: () => isLogNeeded,
       spareFollowers: (wanted) => Math.min(wanted, laggingAt),
+      storeSegments: () => storeSegments,
       flush: () => step("flush"),
       applied: () => applied,
       confState: () => ({
@@ -132,9 +136,45 @@ test("long entries make snapshots in between, which leave the log to the followe
   await reach(compactor, 59);
   expect(events).toEqual([]);
   await reach(compactor, 60);
-  expect(events.splice(0)).toEqual(["flush", "file 60 of 0 members", "record 60", "release 60"]);
+  expect(events.splice(0)).toEqual([
+    "flush",
+    "file 60 of 0 members",
+    "record 60",
+    "release 60",
+    "purge 5 wal",
+    "purge 4 snap",
+  ]);
   await reach(compactor, COUNT + 1);
   expect(events).toEqual(SNAPSHOT_AT_101);
+});
+
+describe("entries that take more room than the store", () => {
+  const { catchUpSegmentsMin } = serverLimits;
+  const compactions = () => events.filter((event) => event.startsWith("compact"));
+  beforeEach(() => {
+    segmentEntries = 1;
+  });
+
+  test.each([
+    [1, 25, 25 - catchUpSegmentsMin],
+    [20, 25, 5],
+    [20, COUNT + 1, COUNT + 1 - 20],
+    [50, COUNT + 1, COUNT + 1 - CATCH_UP],
+  ])("of %i segments go at index %i up to %i", async (segments, index, compacted) => {
+    storeSegments = segments;
+    await reach(open(), index);
+    expect(compactions()).toEqual([`compact ${compacted}`]);
+  });
+
+  test("stay for a member that gets a snapshot, or catches up", async () => {
+    [isLogNeeded, laggingAt] = [true, 3];
+    const compactor = open();
+    await reach(compactor, 25);
+    expect(compactions()).toEqual([]);
+    isLogNeeded = false;
+    await reach(compactor, 26);
+    expect(compactions()).toEqual(["compact 3"]);
+  });
 });
 
 test("the entries that a follower is catching up with stay, and so do their segments", async () => {

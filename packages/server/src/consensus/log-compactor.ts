@@ -17,6 +17,8 @@ export interface LogCompactorOptions {
   readonly isLogNeeded: () => boolean;
   /** How far to compact, at most to `wanted`, without stranding a follower that is catching up. */
   readonly spareFollowers: (wanted: LogIndex) => LogIndex;
+  /** How many segments of the log would hold as many bytes as the store's records. */
+  readonly storeSegments: () => number;
   /** Makes all that is applied durable in the engine. */
   readonly flush: () => Promise<void>;
   readonly applied: () => { readonly index: LogIndex; readonly term: Term };
@@ -30,8 +32,9 @@ export interface LogCompactorOptions {
  * dropped.
  *
  * A start reads the log from the last snapshot on, so large or very many entries trigger extra
- * snapshots in between. Until a restart these drop no entries that followers could use, except when
- * the WAL itself is in memory: then they drop the entries that no member is known to lack.
+ * snapshots in between. Until a restart these keep the entries that followers could use, as far as
+ * sending them is cheaper than sending the store. If the WAL itself is in memory, they drop the
+ * entries that no member is known to lack.
  *
  * Crash rule: the record is written, and the log released, only up to an index that the engine has
  * durably committed.
@@ -118,7 +121,7 @@ export class LogCompactor {
   }
 
   async #snapshot(isCountReached: boolean): Promise<void> {
-    const { member, node, wal, snaps, flush, applied } = this.#options;
+    const { member, node, wal, snaps, flush, applied, storeSegments } = this.#options;
     const { index, term } = applied();
     const confState = this.#options.confState();
     // Taken together with the position, before anything else is applied.
@@ -136,19 +139,23 @@ export class LogCompactor {
     await wal.saveSnapshot({ index, term, confState });
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
-    if (isCountReached) this.#compactAt(index);
+    if (isCountReached) this.#countedIndex = index;
+    const usefulSegments = Math.max(serverLimits.catchUpSegmentsMin, storeSegments());
+    const byBytes = wal.indexBeforeSegments(usefulSegments, index);
+    if (isCountReached) this.#compactTo(Math.max(byBytes, index - member.snapshotCatchUpEntries));
     // If the WAL is in memory too, large entries are not kept for a member that might join later.
     else if (member.isEphemeral)
       node.compact(node.isLeader ? Math.min(index, node.matchedByAll) : index);
+    else if (byBytes > 0) this.#compactTo(Math.max(byBytes, this.#dueTo));
     // A start needs no entries before `index`, but followers may, and some are only on disk.
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
-    if (member.isEphemeral) this.#purge();
+    // Large entries would add gigabytes before the timer's next purge.
+    if (member.isEphemeral || !isCountReached) this.#purge();
   }
 
-  #compactAt(index: LogIndex): void {
+  #compactTo(index: LogIndex): void {
     const { member, isLogNeeded } = this.#options;
-    this.#countedIndex = index;
-    this.#dueTo = index - member.snapshotCatchUpEntries;
+    this.#dueTo = index;
     if (isLogNeeded()) member.logger.info("skip compaction since there is an inflight snapshot");
     else this.#compact();
   }

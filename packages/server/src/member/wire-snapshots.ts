@@ -47,6 +47,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
       isPersistent: backend.capabilities.persistent,
       isLogNeeded: () => peers.needsLog(),
       spareFollowers: (wanted) => lagging.spare(wanted),
+      storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / SEGMENT_BYTES),
       flush: () => opened.buffered.flush(),
       applied: () => position.current,
       confState: () => consensus.node.status().confState,

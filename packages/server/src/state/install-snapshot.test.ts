@@ -172,6 +172,7 @@ async function install(
         wal: log.wal,
         isPersistent: true,
         isLogNeeded: () => false,
+        storeSegments: () => 1,
         spareFollowers: (wanted: number) => wanted,
       },
       node: {} as RawNode,

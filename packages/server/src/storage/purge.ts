@@ -13,6 +13,8 @@ export interface PurgeOptions {
   readonly clock?: Clock | undefined;
   /** True when the caller can't wait any longer: no more files, and no more rests. */
   readonly isHurried?: () => boolean;
+  /** True when files come faster than they go: each is then freed at once. */
+  readonly isBehind?: () => boolean;
 }
 
 /**
@@ -21,13 +23,17 @@ export interface PurgeOptions {
  * @returns the names removed
  */
 export async function purgeOldest(options: PurgeOptions): Promise<string[]> {
-  const { fs, directory, suffix, keep, isFree, isHurried } = options;
+  const { fs, directory, suffix, keep, isFree, isHurried, isBehind } = options;
   if (keep === 0) return [];
   const names = (await fs.list(directory)).filter((name) => name.endsWith(suffix));
   const removed: string[] = [];
   for (const name of names.slice(0, Math.max(0, names.length - keep))) {
     if (isHurried?.() || (isFree !== undefined && !isFree(name))) break;
-    await removeInSteps({ ...options, name });
+    await removeInSteps({
+      ...options,
+      name,
+      isHurried: () => Boolean(isHurried?.() || isBehind?.()),
+    });
     removed.push(name);
   }
   return removed;

@@ -129,6 +129,11 @@ describe("SnapStore", () => {
     ]);
   });
 
+  test("two purges at once remove each file once", async () => {
+    for (const index of [10, 20, 30]) await snaps.save({ ...STATE, index });
+    expect((await Promise.all([snaps.purge(1), snaps.purge(1)])).flat()).toHaveLength(2);
+  });
+
   test("a full disk leaves no file behind", async () => {
     fs.setCapacity(fs.occupiedBytes);
     await expect(snaps.save(STATE)).rejects.toMatchObject({ code: "NO_SPACE" });

@@ -56,6 +56,8 @@ export class SnapStore {
   readonly #fs: FileSystem;
   readonly #directory: string;
   readonly #timing: SnapStoreOptions["timing"];
+  /** The last purge; two at once would remove the same files. */
+  #purged: Promise<unknown> = Promise.resolve();
 
   constructor({ fs, directory, timing }: SnapStoreOptions) {
     this.#fs = fs;
@@ -117,8 +119,10 @@ export class SnapStore {
    */
   async purge(maxSnapshots: number): Promise<string[]> {
     const options = { fs: this.#fs, directory: this.#directory, keep: maxSnapshots };
+    const purged = this.#purged.then(() => purgeOldest({ ...options, suffix: ".snap" }));
+    this.#purged = Promise.allSettled([purged]);
     try {
-      return await purgeOldest({ ...options, suffix: ".snap" });
+      return await purged;
     } catch (cause) {
       throw fromSystemError(cause, "purge snapshots in", this.#directory);
     }

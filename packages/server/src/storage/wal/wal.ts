@@ -93,6 +93,7 @@ export class Wal {
   #writing: Promise<void> | undefined;
   #failure: StorageError | undefined;
   /** Settles when no segment is being removed. */
+  #purgesAsked = 0;
   #purging: Promise<unknown> = DONE;
   #closing: Promise<void> | undefined;
 
@@ -194,6 +195,12 @@ export class Wal {
     return count;
   }
 
+  /** The last entry before the newest `count` segments that begin by `upTo`; 0 if none is held. */
+  indexBeforeSegments(count: number, upTo: LogIndex): LogIndex {
+    const first = this.#held.findLastIndex(({ index }) => index <= upTo) + 1 - count;
+    return first > 0 ? this.#held[first]!.index - 1 : 0;
+  }
+
   /**
    * Gives up the segments that a start from a snapshot at `index` doesn't need: all before the last
    * one whose first index is below `index`. `purge` may then remove them.
@@ -206,11 +213,14 @@ export class Wal {
 
   /**
    * Removes the oldest released segments as long as more than `maxWals` are there; 0 keeps all.
-   * Closing the log stops the purge after the current segment.
+   * Closing the log stops the purge after the current segment. A purge stops resting once the next
+   * is asked for, so it keeps up with any rate of writes.
    * @returns the names removed
    */
   purge(maxWals: number): Promise<string[]> {
-    const purged = this.#purging.then(() => this.#purge(maxWals));
+    const number = ++this.#purgesAsked;
+    const isBehind = () => this.#purgesAsked > number;
+    const purged = this.#purging.then(() => this.#purge(maxWals, isBehind));
     this.#purging = purged.catch(ignore);
     return purged;
   }
@@ -243,7 +253,7 @@ export class Wal {
     }
   }
 
-  async #purge(maxWals: number): Promise<string[]> {
+  async #purge(maxWals: number, isBehind: () => boolean): Promise<string[]> {
     const { fs, directory, clock } = this.#options;
     const isFree = (name: string) => {
       const segment = parseSegmentName(name);
@@ -252,7 +262,7 @@ export class Wal {
     const isHurried = () => this.#closing !== undefined;
     const files = { fs, directory, suffix: ".wal", keep: maxWals };
     try {
-      return await purgeOldest({ ...files, isFree, clock, isHurried });
+      return await purgeOldest({ ...files, isFree, clock, isHurried, isBehind });
     } catch (cause) {
       throw fromSystemError(cause, "purge segments in", directory);
     }
