@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { FREE_STEP_BYTES, HeldFiles } from "./held-files.js";
+import { BEHIND, FREE_STEP_BYTES, HeldFiles } from "./held-files.js";
 import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "./test-files.js";
 
 vi.mock("node:fs/promises", { spy: true });
@@ -47,6 +47,16 @@ describe.skipIf(!isLinux)("held files", () => {
     expect(sizes()).toEqual([3, 2, 1, 0]);
     fs.rmSync(await holdNew("2.blob"));
     await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0, 3, 2, 1, 0]), PATIENCE);
+  });
+
+  test("they are freed in large steps once much more was removed meanwhile", async () => {
+    const [second, later] = [await holdNew("2.blob"), await holdNew("3.blob")];
+    fs.truncateSync(second, 2 * BEHIND.stepBytes);
+    fs.truncateSync(later, BEHIND.bytes);
+    cuts().mockImplementationOnce(async () => fs.rmSync(later));
+    for (const file of [path, second]) fs.rmSync(file);
+    const expected = [3, 2, 1, 0, BEHIND.stepBytes / FREE_STEP_BYTES, 0];
+    await vi.waitFor(() => expect(sizes().slice(0, 6)).toEqual(expected), PATIENCE);
   });
 
   test("one that a copy of the store has stays whole until that is gone", async () => {

@@ -9,6 +9,12 @@ export const FREE_STEP_BYTES = 2 * 1024 * 1024;
 /** The rest after each step, as a multiple of the time that it took. */
 const REST_RATIO = 2;
 
+/**
+ * Freeing is behind when so much more was removed since it began. It then takes larger steps and no
+ * rests. Source: one of RocksDB's largest files; under load the usual steps freed some 35 MB a second.
+ */
+export const BEHIND = { bytes: 256 * 1024 * 1024, stepBytes: 32 * 1024 * 1024 } as const;
+
 const OPEN_FILES = "/proc/self/fd";
 
 interface Removed {
@@ -50,14 +56,10 @@ export class HeldFiles {
   async #lookWhileAny(): Promise<void> {
     const { signal } = this.#closed;
     while (this.#handles.size > 0 && !signal.aborted) {
-      const removed: Removed[] = [];
+      let removed: readonly Removed[] = [];
       try {
         await delay(LOOK_MS, undefined, { signal, ref: false });
-        for (const [path, handle] of this.#handles) {
-          const stats = await handle.stat({ bigint: true });
-          if (stats.nlink === 0n) removed.push({ path, handle, stats });
-          else if (await isRemovedOnNfs(handle)) await this.#letGo([path]);
-        }
+        removed = await this.#findRemoved();
         if (removed.length > 0) await this.#free(removed);
       } catch {
         // It is being closed, or the system refuses a call. The space is freed all the same, at once.
@@ -67,11 +69,30 @@ export class HeldFiles {
     this.#looking = undefined;
   }
 
+  async #findRemoved(): Promise<Removed[]> {
+    const removed: Removed[] = [];
+    for (const [path, handle] of this.#handles) {
+      const stats = await handle.stat({ bigint: true });
+      if (stats.nlink === 0n) removed.push({ path, handle, stats });
+      else if (await isRemovedOnNfs(handle)) await this.#letGo([path]);
+    }
+    return removed;
+  }
+
   async #free(removed: readonly Removed[]): Promise<void> {
     const uses = await countOpenFiles();
-    for (const { handle, stats } of removed) {
-      if (uses.get(identityOf(stats)) === 1) await this.#cut(handle, Number(stats.size));
+    let isBehind = false;
+    for (const file of removed) {
+      if (uses.get(identityOf(file.stats)) !== 1) continue;
+      isBehind ||= (await this.#bytesRemovedSince(removed)) >= BEHIND.bytes;
+      await this.#cut(file, { isBehind });
     }
+  }
+
+  async #bytesRemovedSince(known: readonly Removed[]): Promise<number> {
+    const paths = new Set(known.map(({ path }) => path));
+    const later = (await this.#findRemoved()).filter(({ path }) => !paths.has(path));
+    return later.reduce((sum, { stats }) => sum + Number(stats.size), 0);
   }
 
   /** Nothing was written through these handles, so an error of their closing tells of no loss. */
@@ -82,13 +103,17 @@ export class HeldFiles {
   }
 
   /** As Kvorum's `removeInSteps`, which is no part of the port, and needs a file with a name. */
-  async #cut(handle: FileHandle, sizeBytes: number): Promise<void> {
+  async #cut(
+    { handle, stats }: Removed,
+    { isBehind }: { readonly isBehind: boolean },
+  ): Promise<void> {
     const { signal } = this.#closed;
-    for (let left = sizeBytes; left > 0; ) {
+    for (let left = Number(stats.size); left > 0; ) {
       const startMs = performance.now();
-      left = Math.max(0, left - FREE_STEP_BYTES);
+      left = Math.max(0, left - (isBehind ? BEHIND.stepBytes : FREE_STEP_BYTES));
       await handle.truncate(left);
-      await delay((performance.now() - startMs) * REST_RATIO, undefined, { signal, ref: false });
+      const restMs = isBehind ? 0 : (performance.now() - startMs) * REST_RATIO;
+      await delay(restMs, undefined, { signal, ref: false });
     }
   }
 }
