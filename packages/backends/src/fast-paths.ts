@@ -65,6 +65,16 @@ export interface FastBackend extends Backend {
    * @throws BackendError as `get`
    */
   readAhead?(keys: readonly Buffer[]): void;
+  /** After each commit, for a store that deletes without reading and so can't tell what that frees. */
+  noteDeleted?(records: DeletedRecords): void;
+}
+
+/** Sizes of keys and values in the bucket "key", before any compression. */
+export interface DeletedRecords {
+  /** Of those that one commit has deleted. */
+  readonly bytes: number;
+  /** Of all that remain. */
+  readonly leftBytes: number;
 }
 
 /** One commit, of which the store knows nothing before `commit`. */

@@ -164,6 +164,12 @@ export const LEVELDB_DEFRAGMENT_REST_RATIO = 2;
 export const LEVELDB_RECLAIM_PART_BYTES = 8 << 20;
 
 /**
+ * That work hurries once this share of the store is unused, and so many bytes. A step then takes up to
+ * `partsMax` parts. Source: without it, 100 MB that were rewritten at full speed took 2 GB in a minute.
+ */
+export const LEVELDB_HURRIED = { share: 0.5, bytes: 128 << 20, partsMax: 32 } as const;
+
+/**
  * The time of a byte that LevelDB has to write anew, by which commits are slowed down. Source: it
  * compacted a MiB in 16 ms, and a committed byte takes a third in a table. A slower machine
  * comes nearer to the stop, where the pauses grow.
@@ -194,7 +200,7 @@ export const LEVELDB_VIEWS_WAIT_MS = 1_000;
 export const LEVELDB_RECLAIM_BYTES_MIN = 16 << 20;
 export const LEVELDB_RECLAIM_PARTS = 16;
 
-/** What a deletion counts for in that, since nobody knows what it frees. Source: a small object. */
+/** What a deletion counts for in that, since LevelDB does not know what it frees. Source: a small object. */
 export const LEVELDB_DELETED_BYTES = 1 << 10;
 
 /**

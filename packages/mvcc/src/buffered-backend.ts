@@ -381,6 +381,8 @@ export class BufferedBackend implements RecordStore {
 
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
+    const leftBytes = this.sizes.heldBytes;
+    this.#backend.noteDeleted?.({ bytes: generation.deletedBytes, leftBytes });
     this.#onCommitted?.(generation);
     generation.settle();
     this.#onSettled?.(generation);

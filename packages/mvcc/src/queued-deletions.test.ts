@@ -1,4 +1,6 @@
+import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test, vi } from "vitest";
+import { BufferedBackend } from "./buffered-backend.js";
 import { CompactionPace } from "./compaction-pace.js";
 import { limits } from "./limits.js";
 import { ManualBackend, turns } from "./testing/manual-backend.js";
@@ -62,4 +64,23 @@ test("deletions have a part in each commit, however many writes keep waiting", a
   const closed = close();
   for (; manual.underWay > 0; await turns()) await manual.settle();
   await closed;
+});
+
+test("the engine learns the size of deleted records once it has committed them", async () => {
+  const manual = await ManualBackend.open();
+  const notes: unknown[] = [];
+  const backend = { ...manual.backend, noteDeleted: (note: unknown) => void notes.push(note) };
+  const store = new BufferedBackend({
+    backend,
+    clock: nodeClock,
+    onFault: () => expect.unreachable(),
+  });
+  for (const main of [1, 2, 3]) store.putRecord(main, 0, Buffer.alloc(83), false);
+  await Promise.all([store.flush(), turns().then(() => manual.settle())]);
+  store.deleteRecord(1, 0, false);
+  const flushed = store.flush();
+  await turns();
+  expect(notes).toEqual([{ bytes: 0, leftBytes: 300 }]);
+  await Promise.all([flushed, manual.settle()]);
+  expect(notes[1]).toEqual({ bytes: 100, leftBytes: 200 });
 });

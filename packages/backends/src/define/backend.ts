@@ -6,7 +6,7 @@ import { Defragmentation } from "../common/defragmentation.js";
 import { EstimatedSize, treeBytes } from "../common/estimated-size.js";
 import { Health } from "../common/health.js";
 import { yieldToEvents } from "../common/scan-batch.js";
-import type { FastBackend } from "../fast-paths.js";
+import type { DeletedRecords, FastBackend } from "../fast-paths.js";
 import type {
   BackendStat,
   Bucket,
@@ -59,6 +59,8 @@ export class DefinedBackend implements FastBackend {
   readonly #warn: OpenOptions["warn"];
   #copies = 0;
   #compactingByItself: Promise<void> | undefined;
+  /** A defragmentation waits for the end of that, and comes next. */
+  #isDefragmentAsked = false;
   #lastTurn: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
@@ -99,6 +101,11 @@ export class DefinedBackend implements FastBackend {
     });
   }
 
+  noteDeleted(records: DeletedRecords): void {
+    this.#unused.noteDeleted(records);
+    this.#compactWhenDue(0);
+  }
+
   view(wishes?: { readonly files: boolean }): Promise<View> {
     return this.#inTurn(async () => {
       const view = await (this.#viewThread
@@ -120,8 +127,10 @@ export class DefinedBackend implements FastBackend {
 
   async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
     this.#health.check();
+    this.#isDefragmentAsked = true;
     // That began before the deletions whose space is asked for now.
     await this.#compactingByItself;
+    this.#isDefragmentAsked = false;
     await this.#defragmentation.run(() => this.#defragment({ onProgress }));
   }
 
@@ -180,6 +189,7 @@ export class DefinedBackend implements FastBackend {
 
   /** @param asker absent when it begins by itself */
   async #defragment(asker?: { onProgress(progress: DefragmentProgress): void }): Promise<void> {
+    this.#unused.compactionBegins();
     const totalBytes = this.stat().sizeBytes;
     asker?.onProgress({ doneBytes: 0, totalBytes });
     // Without a `stat` nobody knows what a copy would take.
@@ -197,10 +207,12 @@ export class DefinedBackend implements FastBackend {
   #compactWhenDue(writtenBytes: number): void {
     if (!this.#compactsDuringWrites || this.#stat === undefined) return;
     if (!this.#unused.isTooMuch(this.#stat, writtenBytes)) return;
-    if (this.#defragmentation.isUnderWay) return;
+    if (this.#defragmentation.isUnderWay || this.#isDefragmentAsked) return;
     // Without it everything goes on, on more space; what the medium has to say the next write tells.
     this.#compactingByItself = this.#defragmentation
       .run(() => this.#defragment())
+      // No commit may follow the deletions that came meanwhile.
+      .then(() => this.#compactWhenDue(0))
       .catch((error: unknown) => {
         if (this.#closing === undefined) this.#warn?.(`unused space stays: ${messageOf(error)}`);
       });

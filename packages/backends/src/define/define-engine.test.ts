@@ -7,6 +7,7 @@ import { afterAll, describe, expect, test, vi } from "vitest";
 import { yieldToEvents } from "../common/scan-batch.js";
 import { createSortedRecords } from "../common/sorted-records.js";
 import { testEngine } from "../conformance/index.js";
+import type { FastBackend } from "../fast-paths.js";
 import { UNUSED_BYTES_MIN } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
 import { defineEngine } from "./define-engine.js";
@@ -176,6 +177,37 @@ test("a defragmentation does not settle for a compaction that began by itself be
   ends[0]!();
   await vi.waitFor(() => expect(ends).toHaveLength(2));
   ends[1]!();
+  await defragmentation;
+  await store.close();
+});
+
+test("a store that reports no unused space is compacted whenever half of it was deleted", async () => {
+  const ends: (() => void)[] = [];
+  const asked: boolean[] = [];
+  const bytes = UNUSED_BYTES_MIN;
+  const engine = defineEngine({
+    name: "unaware",
+    compactsDuringWrites: true,
+    open: () => ({
+      ...storeInMemory(),
+      stat: () => ({ sizeBytes: bytes, sizeInUseBytes: bytes }),
+      compact(request) {
+        asked.push(request!.isAsked);
+        return new Promise<void>((resolve) => ends.push(resolve));
+      },
+    }),
+  });
+  const store: FastBackend = await engine.open({ directory: join(parent, "unaware") });
+  store.noteDeleted!({ bytes, leftBytes: bytes });
+  await vi.waitFor(() => expect(asked).toEqual([false]));
+  store.noteDeleted!({ bytes, leftBytes: 0 });
+  ends[0]!();
+  await vi.waitFor(() => expect(asked).toEqual([false, false]));
+  store.noteDeleted!({ bytes, leftBytes: 0 });
+  const defragmentation = store.defragment(() => {});
+  ends[1]!();
+  await vi.waitFor(() => expect(asked).toEqual([false, false, true]));
+  ends[2]!();
   await defragmentation;
   await store.close();
 });

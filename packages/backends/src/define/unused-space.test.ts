@@ -15,3 +15,16 @@ test("a store is compacted when a quarter is unused, and again when as much was 
   const small = { sizeBytes: UNUSED_BYTES_MIN, sizeInUseBytes: 1 };
   expect(new UnusedSpace().isTooMuch(small, sizeBytes)).toBe(false);
 });
+
+test("deletions count once they outweigh what is left, until a compaction begins", () => {
+  const unused = new UnusedSpace();
+  const bytes = UNUSED_BYTES_MIN;
+  const isDue = () => unused.isTooMuch({ sizeBytes: 4 * bytes, sizeInUseBytes: 4 * bytes }, 0);
+  unused.noteDeleted({ bytes, leftBytes: 3 * bytes });
+  expect(isDue()).toBe(false);
+  unused.noteDeleted({ bytes, leftBytes: 2 * bytes });
+  expect(isDue()).toBe(true);
+  unused.compactionBegins();
+  unused.noteDeleted({ bytes: bytes - 1, leftBytes: 0 });
+  expect(isDue()).toBe(false);
+});

@@ -12,7 +12,7 @@ import { unseal } from "../common/record-checksum.js";
 import type { VerifyMessage } from "../common/serve-verification.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { ValueForm } from "../compression/value-form.js";
-import type { CommitInParts, FastBackend } from "../fast-paths.js";
+import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_DELETED_BYTES,
@@ -84,6 +84,8 @@ export class LeveldbBackend implements FastBackend {
   readonly #defragmentation: Defragmentation;
   /** What commits have changed since the space of deleted records was last reclaimed. */
   #changedBytes = 0;
+  /** The records deleted since then, as far as `noteDeleted` was told. */
+  #deletedBytes = 0;
   #reclaiming: Promise<void> | undefined;
   /** A defragmentation waits for the end of that, and does all of its work. */
   #isDefragmentAsked = false;
@@ -157,6 +159,11 @@ export class LeveldbBackend implements FastBackend {
 
   commitInParts(bytes: number): CommitInParts {
     return commitInParts(bytes, (ops) => this.#beginCommit(ops));
+  }
+
+  noteDeleted({ bytes }: DeletedRecords): void {
+    this.#deletedBytes += bytes;
+    this.#reclaimWhenDue(0);
   }
 
   async view(): Promise<View> {
@@ -245,8 +252,10 @@ export class LeveldbBackend implements FastBackend {
   #reclaimWhenDue(changedBytes: number): void {
     this.#changedBytes += changedBytes;
     const enough = Math.max(LEVELDB_RECLAIM_BYTES_MIN, this.#size.bytes / LEVELDB_RECLAIM_PARTS);
-    if (this.#changedBytes < enough || this.#reclaiming !== undefined) return;
+    const isDue = Math.max(this.#changedBytes, this.#deletedBytes) >= enough;
+    if (!isDue || this.#reclaiming !== undefined) return;
     this.#changedBytes = 0;
+    this.#deletedBytes = 0;
     const isWanted = (): boolean => !this.#isDefragmentAsked;
     if (!isWanted()) return;
     // Without it everything goes on, on more space; what the medium has to say the next commit tells.

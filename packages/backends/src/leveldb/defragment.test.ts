@@ -5,6 +5,7 @@ import { ClassicLevel } from "classic-level";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { Defragmentation } from "../common/defragmentation.js";
 import { noise, revisionKey } from "../conformance/model.js";
+import type { FastBackend } from "../fast-paths.js";
 import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import type { Backlog } from "./backlog.js";
@@ -163,6 +164,41 @@ test("a store gives the space of deleted records back by itself", async () => {
   await commit(0, 20_000, () => undefined);
   await expect.poll(() => backend.stat().sizeBytes, { timeout: 20_000 }).toBeLessThan(5_000_000);
   await backend.close();
+});
+
+test("so it does after few deletions, if it is told that their records were large", async () => {
+  const place = { directory: join(parent, "large") };
+  const bytes = 1_000_000;
+  const puts = Array.from({ length: 20 }, (_, i): Op => {
+    return { bucket: "key", key: revisionKey(i, 0), value: noise(bytes, i) };
+  });
+  const filled = await engine.open(place);
+  await filled.commit(puts);
+  await filled.close();
+  const backend: FastBackend = await engine.open(place);
+  await backend.commit(puts.map((put) => ({ ...put, value: undefined })));
+  backend.noteDeleted!({ bytes: 20 * bytes, leftBytes: 0 });
+  await expect.poll(() => backend.stat().sizeBytes, { timeout: 20_000 }).toBeLessThan(5 * bytes);
+  await backend.close();
+});
+
+test.each([
+  ["most", 40, ["00", "20", "28"], false],
+  ["little", 3, ["00", "01", "02", "03"], true],
+])("with %s of a large store unused, %i parts end at %j", async (_, unused, ends, doesRest) => {
+  const steps = new Defragmentation(directory);
+  let restedMs = 0;
+  steps.rest = async (ms) => {
+    restedMs += ms;
+  };
+  await reclaim({
+    ...host(steps),
+    totalBytes: 500_000_000,
+    backlog: async () => "short",
+    cutTables: async () => Array.from({ length: 61 }, (_, i) => Buffer.of(i)),
+    unusedShare: async ({ gte }) => Number(gte[0]! < unused),
+  });
+  expect([compacted.map(({ end }) => end), restedMs > 0]).toEqual([ends, doesRest]);
 });
 
 test("a part is left out when the compaction of another has given its space back", async () => {

@@ -5,6 +5,7 @@ import {
   LEVELDB_BACKLOG_WAIT_MS,
   LEVELDB_DEFRAGMENT_PART_BYTES,
   LEVELDB_DEFRAGMENT_REST_RATIO,
+  LEVELDB_HURRIED,
   LEVELDB_RECLAIM_PART_BYTES,
   STEP_ROOM_FACTOR,
   UNUSED_SHARE_MAX,
@@ -34,6 +35,11 @@ export interface DefragmentHost {
 
 type Part = StoredRange;
 
+interface Sampled extends Part {
+  /** The share of its bytes that deleted records take. */
+  readonly unused: number;
+}
+
 /**
  * Compacts the store part by part on LevelDB's own threads, with pauses, which drops deleted and
  * overwritten records. Reads and commits continue.
@@ -51,6 +57,7 @@ export async function defragment(
   const { totalBytes } = host;
   await spanned(host, {
     partBytes: LEVELDB_DEFRAGMENT_PART_BYTES,
+    restRatio: LEVELDB_DEFRAGMENT_REST_RATIO,
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
     async isDue(_part, share) {
       await backlogDone(host, { shortMs: 0, isWanted: () => true });
@@ -67,26 +74,48 @@ export async function defragment(
  * LevelDB compacts a level that has grown, and deletions hardly let one grow, so by itself it keeps a
  * store that is updated at twice the size of its data. Commits wait for LevelDB when it is behind, and
  * it does what it is asked for first; so the parts are small, and its own work goes before each.
+ *
+ * Heavy writes can outrun that. So a store that is mostly unused is compacted without rests, and in
+ * larger parts, since deleted records are only read.
  * @param isWanted false leaves out the parts that have not begun
  */
 export async function reclaim(host: DefragmentHost, isWanted = (): boolean => true): Promise<void> {
   const isWorthwhile = async (part: Part): Promise<boolean> =>
     (await host.unusedShare(part)) >= UNUSED_SHARE_MAX;
-  const worthwhile: Part[] = [];
+  const sampled: Sampled[] = [];
   for (const part of partsOf(await host.cutTables(LEVELDB_RECLAIM_PART_BYTES))) {
     host.steps.check();
-    if (await isWorthwhile(part)) worthwhile.push(part);
+    sampled.push({ ...part, unused: await host.unusedShare(part) });
   }
+  const worthwhile = sampled.filter(({ unused }) => unused >= UNUSED_SHARE_MAX);
   if (worthwhile.length === 0) return;
+  const share = sampled.reduce((sum, { unused }) => sum + unused, 0) / sampled.length;
+  const isHurried =
+    share >= LEVELDB_HURRIED.share && share * host.totalBytes >= LEVELDB_HURRIED.bytes;
   await spanned(host, {
     partBytes: LEVELDB_RECLAIM_PART_BYTES,
-    parts: async () => worthwhile,
+    restRatio: isHurried ? 0 : LEVELDB_DEFRAGMENT_REST_RATIO,
+    parts: async () => (isHurried ? joined(worthwhile) : worthwhile),
     async isDue(part) {
-      await backlogDone(host, { shortMs: LEVELDB_BACKLOG_WAIT_MS, isWanted });
+      await backlogDone(host, { shortMs: isHurried ? 0 : LEVELDB_BACKLOG_WAIT_MS, isWanted });
       // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
       return isWanted() && isWorthwhile(part);
     },
   });
+}
+
+/** Joins neighbours, as long as they have little more to write anew than a single part. */
+function joined(parts: readonly Sampled[]): Part[] {
+  const runs: { readonly gte: Buffer; lt: Buffer; work: number }[] = [];
+  for (const { gte, lt, unused } of parts) {
+    const work = Math.max(1 - unused, 1 / LEVELDB_HURRIED.partsMax);
+    const last = runs.at(-1);
+    if (last?.lt.equals(gte) && last.work < 1) {
+      last.lt = lt;
+      last.work += work;
+    } else runs.push({ gte, lt, work });
+  }
+  return runs;
 }
 
 /**
@@ -108,6 +137,8 @@ async function backlogDone(
 
 interface PartsWork {
   readonly partBytes: number;
+  /** The rest after a part, as a multiple of the time that it took. */
+  readonly restRatio: number;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
   /** Asked right before each part. @param share of the parts that are done */
@@ -135,7 +166,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
-      if (i + 1 < parts.length) await steps.rest(tookMs * LEVELDB_DEFRAGMENT_REST_RATIO);
+      if (i + 1 < parts.length) await steps.rest(tookMs * work.restRatio);
     }
     await work.finish?.();
   } finally {
