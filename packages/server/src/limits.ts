@@ -95,6 +95,8 @@ export const serverLimits = {
    * is more. Source: the 15,000 entries of the defaults, at 34 kB each.
    */
   catchUpSegmentsMin: 8,
+  /** A raised --snapshot-catchup-entries gets more room in proportion. Source: its default, by eight. */
+  catchUpEntriesOfSegment: 625,
   /**
    * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
    * read some 200 MB of the log a second.

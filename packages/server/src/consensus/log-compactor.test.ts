@@ -38,7 +38,10 @@ beforeEach(() => {
   commitIndex = Number.POSITIVE_INFINITY;
 });
 
-function open(isPersistent = true, { isEphemeral = false, count = COUNT } = {}): LogCompactor {
+function open(
+  isPersistent = true,
+  { isEphemeral = false, count = COUNT, catchUp = CATCH_UP } = {},
+): LogCompactor {
   const step = async (name: string) => {
     await Promise.resolve();
     if (name.startsWith(failing) && failing !== "") throw new Error(`${failing} failed`);
@@ -46,7 +49,7 @@ function open(isPersistent = true, { isEphemeral = false, count = COUNT } = {}):
   };
   const quiet = () => {};
   const member: Partial<MemberOptions> = {
-    ...{ clock, snapshotCountEntries: count, snapshotCatchUpEntries: CATCH_UP },
+    ...{ clock, snapshotCountEntries: count, snapshotCatchUpEntries: catchUp },
     ...{ walsMax: 5, snapshotsMax: 4, isEphemeral },
     logger: {
       debug: quiet,
@@ -164,6 +167,11 @@ describe("entries that take more room than the store", () => {
     storeSegments = segments;
     await reach(open(), index);
     expect(compactions()).toEqual([`compact ${compacted}`]);
+  });
+
+  test("get twice the room with twice the default --snapshot-catchup-entries", async () => {
+    await reach(open(true, { catchUp: 10_000 }), 25);
+    expect(compactions()).toEqual([`compact ${25 - 2 * catchUpSegmentsMin}`]);
   });
 
   test("stay for a member that gets a snapshot, or catches up", async () => {

@@ -121,7 +121,7 @@ export class LogCompactor {
   }
 
   async #snapshot(isCountReached: boolean): Promise<void> {
-    const { member, node, wal, snaps, flush, applied, storeSegments } = this.#options;
+    const { member, node, wal, snaps, flush, applied } = this.#options;
     const { index, term } = applied();
     const confState = this.#options.confState();
     // Taken together with the position, before anything else is applied.
@@ -140,8 +140,7 @@ export class LogCompactor {
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
     if (isCountReached) this.#countedIndex = index;
-    const usefulSegments = Math.max(serverLimits.catchUpSegmentsMin, storeSegments());
-    const byBytes = wal.indexBeforeSegments(usefulSegments, index);
+    const byBytes = wal.indexBeforeSegments(this.#catchUpSegments(), index);
     if (isCountReached) this.#compactTo(Math.max(byBytes, index - member.snapshotCatchUpEntries));
     // If the WAL is in memory too, large entries are not kept for a member that might join later.
     else if (member.isEphemeral)
@@ -151,6 +150,14 @@ export class LogCompactor {
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
     // Large entries would add gigabytes before the timer's next purge.
     if (member.isEphemeral || !isCountReached) this.#purge();
+  }
+
+  /** How much room the entries for followers may take. */
+  #catchUpSegments(): number {
+    const { member, storeSegments } = this.#options;
+    const { catchUpSegmentsMin, catchUpEntriesOfSegment } = serverLimits;
+    const asked = Math.ceil(member.snapshotCatchUpEntries / catchUpEntriesOfSegment);
+    return Math.max(catchUpSegmentsMin, asked, storeSegments());
   }
 
   #compactTo(index: LogIndex): void {

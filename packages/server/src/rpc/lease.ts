@@ -119,8 +119,8 @@ export class LeaseService {
   }
 
   /**
-   * Like `#identified`, with `next` in one of the `checkTurns`. The caller is identified only then, or a
-   * change of users during the wait would make its auth revision too old.
+   * Like `#identified`, with `next` in one of the `checkTurns`. A known token is looked up only then,
+   * or a change of users during the wait would make its auth revision too old.
    * @param onLateError takes the errors that are not thrown here, after a wait
    */
   #identifiedInTurn(

@@ -1,6 +1,7 @@
 import { FREE_STEP_BYTES, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import {
+  createWal,
   hardState,
   METADATA,
   makeEntries,
@@ -50,5 +51,17 @@ test("the entries before the newest segments are found among those that are held
   expect(before(2)).toEqual([1, 0, 0, 0]);
   wal.releaseTo(3);
   expect(before(4)).toEqual([3, 2, 0, 0]);
+  await wal.close();
+});
+
+test("a segment that began in an overwritten tail does not count for its own index", async () => {
+  const wal = await createWal(await newFileSystem(), 4_096);
+  const append = (index: number, count: number, term: number) => {
+    const entries = makeEntries(index, count, { term, bytes: 4_096 });
+    return wal.append({ ...hardState(0), term }, entries, SYNC);
+  };
+  await append(1, 50, 1);
+  for (const index of [2, 3, 4]) await append(index, 1, 2);
+  expect([1, 2, 3].map((count) => wal.indexBeforeSegments(count, 4))).toEqual([3, 2, 2]);
   await wal.close();
 });

@@ -93,8 +93,8 @@ export class Wal {
   #writing: Promise<void> | undefined;
   #failure: StorageError | undefined;
   /** Settles when no segment is being removed. */
-  #purgesAsked = 0;
   #purging: Promise<unknown> = DONE;
+  #purgesAsked = 0;
   #closing: Promise<void> | undefined;
 
   private constructor(options: WalOptions, end: LogEnd) {
@@ -198,7 +198,9 @@ export class Wal {
   /** The last entry before the newest `count` segments that begin by `upTo`; 0 if none is held. */
   indexBeforeSegments(count: number, upTo: LogIndex): LogIndex {
     const first = this.#held.findLastIndex(({ index }) => index <= upTo) + 1 - count;
-    return first > 0 ? this.#held[first]!.index - 1 : 0;
+    if (first <= 0) return 0;
+    // A segment that began in a tail which was overwritten has a higher index than the next ones.
+    return this.#held.slice(first).reduce((least, { index }) => Math.min(least, index), upTo) - 1;
   }
 
   /**
