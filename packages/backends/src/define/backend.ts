@@ -132,6 +132,7 @@ export class DefinedBackend implements FastBackend {
     await this.#compactingByItself;
     this.#isDefragmentAsked = false;
     await this.#defragmentation.run(() => this.#defragment({ onProgress }));
+    this.#compactWhenDue(0);
   }
 
   close(): Promise<void> {

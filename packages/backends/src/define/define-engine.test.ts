@@ -207,8 +207,11 @@ test("a store that reports no unused space is compacted whenever half of it was 
   const defragmentation = store.defragment(() => {});
   ends[1]!();
   await vi.waitFor(() => expect(asked).toEqual([false, false, true]));
+  store.noteDeleted!({ bytes, leftBytes: 0 });
   ends[2]!();
   await defragmentation;
+  await vi.waitFor(() => expect(asked).toEqual([false, false, true, false]));
+  ends[3]!();
   await store.close();
 });
 
