@@ -16,10 +16,20 @@ interface Load {
   readonly revisions?: number;
   /** Revisions between the compaction before and this one. */
   readonly covered?: number;
+  /** Records that come once it has begun, and those that the store has before. */
+  readonly put?: number;
+  readonly held?: number;
 }
 
 /** Work of 500 ms beside a load, on a clock that only the two of them move. */
-async function workBeside({ turnMs, requestsOfMs, revisions = 0, covered = 0 }: Load) {
+async function workBeside({
+  turnMs,
+  requestsOfMs,
+  revisions = 0,
+  covered = 0,
+  put = 0,
+  held = 0,
+}: Load) {
   let nowMs = 0;
   const counters = { puts: 0, deletes: 0, ranges: 0, txns: 0 };
   const after = (delayMs: number, callback: () => void) => {
@@ -33,6 +43,7 @@ async function workBeside({ turnMs, requestsOfMs, revisions = 0, covered = 0 }: 
     clock: clock as Clock,
     counters,
     currentRevision: covered + revisions,
+    records: { sizes: { totalPut: { count: held }, heldCount: held } },
     index: { liveKeys: 1 },
   };
   const slices: number[] = [];
@@ -42,7 +53,9 @@ async function workBeside({ turnMs, requestsOfMs, revisions = 0, covered = 0 }: 
     return ++steps === STEPS;
   };
   const job = { revision: covered, previousRevision: 0, askedAt: covered };
-  await new CompactionPace(state as StoreState, job).repeat(step, (ms) => slices.push(ms));
+  const pace = new CompactionPace(state as StoreState, job);
+  state.records.sizes.totalPut.count += put;
+  await pace.repeat(step, (ms) => slices.push(ms));
   return { longestMs: Math.max(...slices), share: (STEPS * STEP_MS) / nowMs };
 }
 
@@ -71,4 +84,10 @@ test("the compaction of a long history has more time", async () => {
   const load = { turnMs: 1, requestsOfMs: 10, revisions: 2 * limits.compactionPatienceMin };
   expect((await workBeside(load)).share).toBeGreaterThan(0.5);
   expect((await workBeside({ ...load, covered: 3_600_000 })).share).toBeLessThan(0.2);
+});
+
+test("many records in few revisions hurry it, too, unless its history is long", async () => {
+  const load = { turnMs: 1, requestsOfMs: 10, put: 2 * limits.compactionPatienceMin };
+  expect((await workBeside(load)).share).toBeGreaterThan(0.5);
+  expect((await workBeside({ ...load, held: 3_600_000 })).share).toBeLessThan(0.2);
 });

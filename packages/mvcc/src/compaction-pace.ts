@@ -24,6 +24,9 @@ interface Asked {
 export class CompactionPace {
   readonly #state: StoreState;
   readonly #job: Asked;
+  /** Records that were ever put, and those that no key's newest value needs, when it began. */
+  readonly #putBefore: number;
+  readonly #olderRecords: number;
   #isBusy = false;
   #operationsSeen: number;
   #seenMs: number;
@@ -33,6 +36,8 @@ export class CompactionPace {
   constructor(state: StoreState, job: Asked) {
     this.#state = state;
     this.#job = job;
+    this.#putBefore = state.records.sizes.totalPut.count;
+    this.#olderRecords = state.records.sizes.heldCount - state.index.liveKeys;
     this.#operationsSeen = this.#operations();
     this.#seenMs = state.clock.nowMs();
   }
@@ -109,12 +114,20 @@ export class CompactionPace {
 
   /** 1 while the compaction has time; 0 or less when it has none. */
   #calm(): number {
-    const { currentRevision, index } = this.#state;
+    const { currentRevision, records } = this.#state;
     const { revision, previousRevision, askedAt } = this.#job;
-    const ofSize = (revision - previousRevision) * limits.compactionPatienceShare;
-    const patience = Math.max(limits.compactionPatienceMin, index.liveKeys, ofSize);
+    const patience = this.#patienceFor(revision - previousRevision);
     // The revision may be an hour old when requested; that does not make the compaction late.
     const from = Math.max(revision, askedAt - patience);
-    return Math.min(1, 2 - (currentRevision - from) / patience);
+    const byRevisions = (currentRevision - from) / patience;
+    // A transaction puts many records in one revision.
+    const put = records.sizes.totalPut.count - this.#putBefore;
+    return Math.min(1, 2 - Math.max(byRevisions, put / this.#patienceFor(this.#olderRecords)));
+  }
+
+  /** How many revisions or records may come while a history of so many is compacted calmly. */
+  #patienceFor(history: number): number {
+    const ofSize = history * limits.compactionPatienceShare;
+    return Math.max(limits.compactionPatienceMin, this.#state.index.liveKeys, ofSize);
   }
 }

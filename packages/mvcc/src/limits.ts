@@ -195,7 +195,7 @@ export const limits = {
   /**
    * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up once
    * the store is that far past its revision, but not before it is requested. After as many revisions
-   * again it stops pausing, so the history of a busy store levels off.
+   * again it stops pausing, so the history of a busy store levels off. Records count likewise.
    */
   compactionPatienceMin: 100_000,
   /** Patience is at least this share of the revisions covered: an hour's history takes minutes. */
