@@ -170,6 +170,12 @@ export const LEVELDB_RECLAIM_PART_BYTES = 8 << 20;
 export const LEVELDB_HURRIED = { share: 0.5, bytes: 128 << 20, partsMax: 32 } as const;
 
 /**
+ * One part is sampled between two commits, or `parts` once the store has grown by this share during the
+ * look. Source: beside commits of large values 83 parts took 14 s, in which the store nearly doubled.
+ */
+export const LEVELDB_QUICK_LOOK = { grownShare: 1 / 8, parts: 8 } as const;
+
+/**
  * The time of a byte that LevelDB has to write anew, by which commits are slowed down. Source: it
  * compacted a MiB in 16 ms, and a committed byte takes a third in a table. A slower machine
  * comes nearer to the stop, where the pauses grow.

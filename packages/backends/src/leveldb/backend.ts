@@ -269,11 +269,13 @@ export class LeveldbBackend implements FastBackend {
   }
 
   async #defragment(work: (host: DefragmentHost) => Promise<void>): Promise<void> {
+    const totalBytes = this.#size.bytes;
     try {
       await work({
         store: this.#store,
         directory: this.#directory,
-        totalBytes: this.#size.bytes,
+        totalBytes,
+        grownBytes: () => this.#size.bytes - totalBytes,
         steps: this.#defragmentation,
         spanCommits: (isOn) => this.#thread().spanCommits(isOn),
         commitNothing: () => this.#thread().commit([]),

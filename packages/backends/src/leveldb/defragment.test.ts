@@ -201,6 +201,33 @@ test.each([
   expect([compacted.map(({ end }) => end), restedMs > 0]).toEqual([ends, doesRest]);
 });
 
+test("a calm pass ends once the store has grown a lot", async () => {
+  await reclaim({
+    ...host(new Defragmentation(directory)),
+    grownBytes: () => (compacted.length < 2 ? 0 : 500_000_000),
+    cutTables: async () => [FIRST_KEY, Buffer.of(1), Buffer.of(2), LAST_KEY],
+    unusedShare: async () => 0.3,
+  });
+  expect(compacted.map(({ end }) => end)).toEqual(["00", "01"]);
+});
+
+test("several parts are sampled together once the store has grown", async () => {
+  const askedByThen: number[] = [];
+  let asked = 0;
+  await reclaim({
+    ...host(new Defragmentation(directory)),
+    cutTables: async () => Array.from({ length: 21 }, (_, i) => Buffer.of(i)),
+    grownBytes: () => (asked < 2 ? 0 : totalBytes),
+    async unusedShare() {
+      asked++;
+      await Promise.resolve();
+      askedByThen.push(asked);
+      return 0;
+    },
+  });
+  expect([...new Set(askedByThen)]).toEqual([1, 2, 10, 18, 20]);
+});
+
 test("a part is left out when the compaction of another has given its space back", async () => {
   const unusedShare = async () => (compacted.some(({ start, end }) => start !== end) ? 0 : 1);
   const cutTables = async () => [FIRST_KEY, Buffer.of(1), Buffer.of(2), LAST_KEY];
@@ -250,6 +277,7 @@ function host(steps: Defragmentation): DefragmentHost {
     totalBytes,
     steps,
     spanCommits,
+    grownBytes: () => 0,
     commitNothing: async () => {},
     cutTables,
     backlog,

@@ -6,6 +6,7 @@ import {
   LEVELDB_DEFRAGMENT_PART_BYTES,
   LEVELDB_DEFRAGMENT_REST_RATIO,
   LEVELDB_HURRIED,
+  LEVELDB_QUICK_LOOK,
   LEVELDB_RECLAIM_PART_BYTES,
   STEP_ROOM_FACTOR,
   UNUSED_SHARE_MAX,
@@ -20,7 +21,10 @@ import type { LiveFiles } from "./version-edit.js";
 export interface DefragmentHost {
   readonly store: LeveldbStore;
   readonly directory: string;
+  /** The store's size when the work began. */
   readonly totalBytes: number;
+  /** By how much it has grown since. */
+  grownBytes(): number;
   readonly steps: Defragmentation;
   /** Has each later commit change `LAST_KEY`, too, or no more. */
   spanCommits(isOn: boolean): Promise<void>;
@@ -76,32 +80,51 @@ export async function defragment(
  * it does what it is asked for first; so the parts are small, and its own work goes before each.
  *
  * Heavy writes can outrun that. So a store that is mostly unused is compacted without rests, and in
- * larger parts, since deleted records are only read.
+ * larger parts, since deleted records are only read. A calm pass ends when the store has grown a lot, so
+ * that the next one can judge anew.
  * @param isWanted false leaves out the parts that have not begun
  */
 export async function reclaim(host: DefragmentHost, isWanted = (): boolean => true): Promise<void> {
   const isWorthwhile = async (part: Part): Promise<boolean> =>
     (await host.unusedShare(part)) >= UNUSED_SHARE_MAX;
-  const sampled: Sampled[] = [];
-  for (const part of partsOf(await host.cutTables(LEVELDB_RECLAIM_PART_BYTES))) {
-    host.steps.check();
-    sampled.push({ ...part, unused: await host.unusedShare(part) });
-  }
+  const sampled = await sampleParts(host);
   const worthwhile = sampled.filter(({ unused }) => unused >= UNUSED_SHARE_MAX);
   if (worthwhile.length === 0) return;
   const share = sampled.reduce((sum, { unused }) => sum + unused, 0) / sampled.length;
   const isHurried =
     share >= LEVELDB_HURRIED.share && share * host.totalBytes >= LEVELDB_HURRIED.bytes;
+  const grownBytesMax = Math.max(LEVELDB_HURRIED.bytes, LEVELDB_HURRIED.share * host.totalBytes);
+  const goesOn = (): boolean => isWanted() && (isHurried || host.grownBytes() < grownBytesMax);
   await spanned(host, {
     partBytes: LEVELDB_RECLAIM_PART_BYTES,
     restRatio: isHurried ? 0 : LEVELDB_DEFRAGMENT_REST_RATIO,
     parts: async () => (isHurried ? joined(worthwhile) : worthwhile),
     async isDue(part) {
-      await backlogDone(host, { shortMs: isHurried ? 0 : LEVELDB_BACKLOG_WAIT_MS, isWanted });
+      await backlogDone(host, {
+        shortMs: isHurried ? 0 : LEVELDB_BACKLOG_WAIT_MS,
+        isWanted: goesOn,
+      });
       // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
-      return isWanted() && isWorthwhile(part);
+      return goesOn() && isWorthwhile(part);
     },
   });
+}
+
+async function sampleParts(host: DefragmentHost): Promise<Sampled[]> {
+  const parts = partsOf(await host.cutTables(LEVELDB_RECLAIM_PART_BYTES));
+  const sample = async (part: Part): Promise<Sampled> => ({
+    ...part,
+    unused: await host.unusedShare(part),
+  });
+  const sampled: Sampled[] = [];
+  while (sampled.length < parts.length) {
+    host.steps.check();
+    const isLate = host.grownBytes() >= LEVELDB_QUICK_LOOK.grownShare * host.totalBytes;
+    const count = isLate ? LEVELDB_QUICK_LOOK.parts : 1;
+    const some = parts.slice(sampled.length, sampled.length + count);
+    sampled.push(...(await Promise.all(some.map(sample))));
+  }
+  return sampled;
 }
 
 /** Joins neighbours, as long as they have little more to write anew than a single part. */
