@@ -11,7 +11,7 @@ const REST_RATIO = 2;
 
 /**
  * Freeing is behind when so much more was removed since it began. It then takes larger steps and no
- * rests. Source: one of RocksDB's largest files; under load the usual steps freed some 35 MB a second.
+ * rests. Source: one of RocksDB's largest files; with small steps alone 3.7 GB piled up in 70 s.
  */
 export const BEHIND = { bytes: 256 * 1024 * 1024, stepBytes: 32 * 1024 * 1024 } as const;
 
