@@ -1,7 +1,8 @@
 import { type Clock, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, describe, expect, test } from "vitest";
-import { BufferedBackend, type BufferedBackendOptions } from "./buffered-backend.js";
+import { BufferedBackend } from "./buffered-backend.js";
+import type { BufferedBackendOptions } from "./buffered-backend-options.js";
 import { limits } from "./limits.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { ManualBackend, turns } from "./testing/manual-backend.js";

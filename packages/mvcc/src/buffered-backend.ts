@@ -1,5 +1,6 @@
-import type { Backend, BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
+import type { BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
+import type { BufferedBackendOptions } from "./buffered-backend-options.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { emptyView } from "./empty-view.js";
 import { entriesOf } from "./entries-of.js";
@@ -18,33 +19,6 @@ import {
 } from "./revision-key.js";
 import type { Revision } from "./types.js";
 import { WriteGeneration } from "./write-generation.js";
-
-/** Adds a record to the commit that is being sealed; takes ownership of both byte arrays. */
-export type CommitPut = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => void;
-
-export interface BufferedBackendOptions {
-  /** Owned: `close` closes it. */
-  readonly backend: Backend;
-  /** Nothing was ever committed to the engine; it is asked for no view until the first commit. */
-  readonly isNew?: boolean;
-  readonly clock: Clock;
-  /** Longest time that a write waits before its commit begins, while none is under way. */
-  readonly commitIntervalMs?: number;
-  /** While small writes keep coming, their commit may wait further intervals, up to this long. */
-  readonly commitDelayMsMax?: number;
-  /** Operations after which a commit begins without waiting for the interval. */
-  readonly commitOpsMax?: number;
-  /** Waiting bytes above which `pressure` is on. */
-  readonly bufferedBytesPressure?: number;
-  /**
-   * Called synchronously when a commit is sealed, in a turn of its own, never amid a write: what it
-   * puts (consistentIndex, term, confState) goes into that commit.
-   */
-  readonly beforeCommit?: (put: CommitPut) => void;
-  readonly afterCommit?: (info: { readonly durationMs: number; readonly ops: number }) => void;
-  /** A commit failed, or `fail` was called; called once. Nothing can be written any more. */
-  readonly onFault: (error: unknown) => void;
-}
 
 interface FlushWaiter {
   readonly resolve: () => void;
@@ -121,6 +95,11 @@ export class BufferedBackend implements RecordStore {
   get pressure(): boolean {
     const bytesMax = this.#options.bufferedBytesPressure ?? limits.bufferedBytesPressure;
     return this.bufferedBytes > bytesMax;
+  }
+
+  /** The next commit is sealed in a coming turn, and is large enough: more writes should wait. */
+  get isCommitFull(): boolean {
+    return this.#isSealScheduled && this.#active.bytes >= limits.commitBytesMax;
   }
 
   /** Operations that wait for a commit to begin. */

@@ -1,8 +1,5 @@
-export {
-  BufferedBackend,
-  type BufferedBackendOptions,
-  type CommitPut,
-} from "./buffered-backend.js";
+export { BufferedBackend } from "./buffered-backend.js";
+export type { BufferedBackendOptions, CommitPut } from "./buffered-backend-options.js";
 export type { BufferedStore } from "./buffered-store.js";
 export { checkedView } from "./checked-view.js";
 export { ArrivingIndex } from "./checkpoint/arriving-index.js";

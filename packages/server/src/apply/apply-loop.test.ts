@@ -45,6 +45,7 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     onEntry: () => {},
     onFault: (error) => void events.push(`fault: ${String(error)}`),
     underPressure: () => pressure,
+    isCommitFull: () => false,
     onApplied: (index) => void events.push(`applied ${index}`),
     onOutcome: (proposal, response, tookMs) => {
       const what = response === undefined ? "refusing" : "applying";

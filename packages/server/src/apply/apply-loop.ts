@@ -30,6 +30,8 @@ export interface ApplyLoopOptions {
   readonly onEntry: (entry: Entry) => void;
   /** The store can't keep up: entries wait until it has caught up. */
   readonly underPressure: (queuedBytes: number) => boolean;
+  /** Entries wait for the next turn then, because all that one turn writes goes into one commit. */
+  readonly isCommitFull: () => boolean;
   /** Entries up to here are applied; called once a batch. */
   readonly onApplied: (index: LogIndex) => void;
   /** How long it took, in milliseconds. @param response undefined: the request was refused */
@@ -117,7 +119,7 @@ export class ApplyLoop {
         this.#install(next);
         return;
       }
-      const isSpent = budget <= 0 || this.#nowMs > this.#turnEndMs;
+      const isSpent = budget <= 0 || this.#isTurnOver;
       if (isSpent || underPressure(this.#queuedBytes)) {
         this.#continueLater(isSpent);
         break;
@@ -132,6 +134,10 @@ export class ApplyLoop {
     onApplied(this.#appliedIndex);
   };
 
+  get #isTurnOver(): boolean {
+    return this.#nowMs > this.#turnEndMs || this.#options.isCommitFull();
+  }
+
   /** Also rejects queued installs, whose waiters would keep the member from stopping. */
   #fail(error: unknown): void {
     this.#stopped = true;
@@ -144,7 +150,7 @@ export class ApplyLoop {
   #applySome(batch: readonly Entry[], most: number): number {
     const end = Math.min(batch.length, this.#head + most);
     const first = this.#head;
-    for (; this.#head < end && this.#nowMs <= this.#turnEndMs; this.#head++) {
+    for (; this.#head < end && !this.#isTurnOver; this.#head++) {
       const entry = batch[this.#head];
       assert(entry !== undefined, "an entry stands at each place of a batch");
       this.#queuedBytes -= entry.data.length;

@@ -3,7 +3,7 @@ import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
 import { ApplyFigures } from "../apply/apply-figures.js";
 import { ApplyLoop } from "../apply/apply-loop.js";
-import { outrunsCompactions } from "../apply/outruns-compactions.js";
+import { applyPauses } from "../apply/apply-pauses.js";
 import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
 import { Passwords } from "../auth/passwords.js";
@@ -358,10 +358,7 @@ export class Member {
       onEntry: (entry) => {
         position.current = entry;
       },
-      underPressure: (queuedBytes) =>
-        opened.buffered.pressure ||
-        (!this.consensus.node.isLeader &&
-          outrunsCompactions(opened, this.quota.quotaBytes, queuedBytes)),
+      ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
       onApplied: (index) => {
         this.consensus.applied(index);
         this.#membership.changes.retry();

@@ -1,0 +1,38 @@
+import { encodeProposal, ProposalField } from "@kvorum/api";
+import { loadEngine } from "@kvorum/backends";
+import { nodeClock } from "@kvorum/base/node";
+import { BufferedBackend, mvccLimits } from "@kvorum/mvcc";
+import { EntryType } from "@kvorum/raft";
+import { expect, test, vi } from "vitest";
+import type { OpenedStore } from "../state/open-store.js";
+import { ApplyLoop } from "./apply-loop.js";
+import { applyPauses } from "./apply-pauses.js";
+
+test("a backlog of large entries reaches the engine in commits of the usual size", async () => {
+  const backend = await (await loadEngine("memory")).open({ directory: "" });
+  const commits: number[] = [];
+  const common = { clock: nodeClock, onFault: vi.fn() };
+  const afterCommit = ({ ops }: { ops: number }) => void commits.push(ops);
+  const buffered = new BufferedBackend({ ...common, backend, afterCommit });
+  const value = Buffer.alloc(mvccLimits.commitBytesMax / 4);
+  const loop = new ApplyLoop({
+    ...{ ...common, consistentIndex: 0, consistentTerm: 1 },
+    ...{ takeOwner: vi.fn(), refuse: vi.fn(), applyConfChange: vi.fn(), onEmptyEntry: vi.fn() },
+    ...{ onEntry: vi.fn(), onApplied: vi.fn(), onOutcome: vi.fn() },
+    ...applyPauses({ buffered } as OpenedStore, Number.POSITIVE_INFINITY, () => true),
+    apply(_proposal, index) {
+      buffered.putRecord(index, 0, value, false);
+      return { kind: "none" };
+    },
+  });
+  const [memory, id] = [{ take: Buffer.allocUnsafe }, { high: 1, low: 1 }];
+  const data = encodeProposal(memory, id, ProposalField.compaction, new Uint8Array());
+  for (let first = 1; first <= 18; first += 6) {
+    const entry = { type: EntryType.Normal, term: 1, data };
+    loop.push(Array.from({ length: 6 }, (_, i) => ({ ...entry, index: first + i })));
+  }
+  await vi.waitUntil(() => loop.appliedIndex === 18, { timeout: 10_000 });
+  await buffered.close();
+  expect(Math.max(...commits)).toBeLessThanOrEqual(4);
+  expect(commits.reduce((sum, ops) => sum + ops)).toBe(18);
+});

@@ -1,0 +1,17 @@
+import type { OpenedStore } from "../state/open-store.js";
+import type { ApplyLoopOptions } from "./apply-loop.js";
+import { outrunsCompactions } from "./outruns-compactions.js";
+
+/** When committed entries have to wait for the store. */
+export function applyPauses(
+  opened: OpenedStore,
+  quotaBytes: number,
+  isLeader: () => boolean,
+): Pick<ApplyLoopOptions, "underPressure" | "isCommitFull"> {
+  return {
+    underPressure: (queuedBytes) =>
+      opened.buffered.pressure ||
+      (!isLeader() && outrunsCompactions(opened, quotaBytes, queuedBytes)),
+    isCommitFull: () => opened.buffered.isCommitFull,
+  };
+}
