@@ -43,6 +43,8 @@ export const limits = {
    * ones, which settle and fill by turns.
    */
   spareSlabsMax: 128,
+  /** The same for records above 8 KiB. A block holds two of the largest that etcd accepts by default. */
+  recordBlocks: { bytes: 4 * 1024 ** 2, spareMax: 2 },
   /**
    * Default byte bound of everything that is kept of the engine's records. Its parts hold 100,000
    * records of 300 bytes each, but for the recent ones, which every store that is written to fills.

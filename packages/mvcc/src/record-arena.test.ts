@@ -1,5 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
+import { limits } from "./limits.js";
 import { RecordArena, SlabPool } from "./record-arena.js";
 
 /** @returns the address */
@@ -77,4 +78,37 @@ test("lasting copies stand together, whatever else is allocated between them", (
     return copy.buffer;
   });
   expect(new Set(memories).size).toBe(1);
+});
+
+test("large records reuse the memory of released arenas, and never that of others", () => {
+  const random = createPrng(7);
+  const pool = new SlabPool();
+  const memories = new Set<ArrayBufferLike>();
+  const live: { arena: RecordArena; records: Map<number, Buffer> }[] = [];
+  for (let round = 0; round < 100; round++) {
+    const arena = new RecordArena(pool);
+    const records = new Map<number, Buffer>();
+    // The first takes exactly as much as a slab of small records.
+    for (const length of [65_532, 100, 9_000 + random.below(1_000_000), 9_001]) {
+      const record = Buffer.alloc(length, `${round} ${length}`);
+      const address = write(arena, record);
+      records.set(address, record);
+      memories.add(arena.view(address).buffer);
+    }
+    arena.settle();
+    if (round === 50) pool.clear();
+    if (live.push({ arena, records }) < 4) continue;
+    const [old] = live.splice(random.below(2), 1);
+    for (const [address, record] of old!.records) {
+      expect(old!.arena.view(address).equals(record)).toBe(true);
+    }
+    old!.arena.release();
+  }
+  expect(memories.size).toBeLessThan(10);
+});
+
+test("a record may be larger than the memory that is reused", () => {
+  const arena = new RecordArena(new SlabPool());
+  const record = Buffer.alloc(limits.recordBlocks.bytes, "huge");
+  expect(arena.view(write(arena, record)).equals(record)).toBe(true);
 });

@@ -1,4 +1,5 @@
 import { limits } from "./limits.js";
+import { RecordBlocks } from "./record-blocks.js";
 import { Slab as CopySlab, MAPPED_BYTES } from "./slab.js";
 
 /** Where a record stands: `bytes[start, end)`, of which `words` are the same memory. */
@@ -19,6 +20,8 @@ interface Slab {
  * The memory of many records of about the same age, outside the heap:
  *
  *   slabs  | length (4) | record, padded to a multiple of 4 | length | ... |     64 KiB each
+ *
+ * A large record has a slab of its own length, from `RecordBlocks`.
  *
  * A record is identified by a numeric address: an object for each would cost as much as the record,
  * and the collector would copy it twice before it dies. `release` returns the slabs to the pool to
@@ -41,7 +44,7 @@ export class RecordArena {
     const bytes = (HEAD_BYTES + length + 3) & -4;
     let index = this.#current;
     let at = 0;
-    if (bytes > LARGE_BYTES) index = this.#slabs.push(createSlab(bytes)) - 1;
+    if (bytes > LARGE_BYTES) index = this.#slabs.push(this.#pool.takeLarge(bytes)) - 1;
     else {
       if (this.#used + bytes > SLAB_BYTES) {
         index = this.#slabs.push(this.#pool.take()) - 1;
@@ -116,12 +119,18 @@ export class SlabPool {
   /** For the lasting copies of its arenas. */
   readonly copies = new CopySlab();
   readonly #spare: Slab[] = [];
+  readonly #blocks = new RecordBlocks();
   #memory = EMPTY;
   #cutBytes = 0;
 
   /** Of undefined content. */
   take(): Slab {
     return this.#spare.pop() ?? this.#cut();
+  }
+
+  /** For one large record. @param bytes a multiple of 4 */
+  takeLarge(bytes: number): Slab {
+    return slabOf(this.#blocks.take(bytes));
   }
 
   /** Cuts a slab from a larger allocation, which is freed once all of its slabs are. */
@@ -136,6 +145,7 @@ export class SlabPool {
   }
 
   giveBack(slab: Slab): void {
+    if (this.#blocks.giveBack(slab.bytes)) return;
     if (slab.bytes.length !== SLAB_BYTES || this.#spare.length === limits.spareSlabsMax) return;
     this.#spare.push(slab);
   }
@@ -143,12 +153,13 @@ export class SlabPool {
   /** Keeps none. */
   clear(): void {
     this.#spare.length = 0;
+    this.#blocks.clear();
   }
 }
 
 const SLAB_BYTES = 2 ** 16;
 const HEAD_BYTES = 4;
-/** Above this size, a separate allocation wastes less than the unused end of a slab would. */
+/** Above this size, a record would leave too much of a slab's end unused. */
 const LARGE_BYTES = 8 * 1024;
 const EMPTY = Buffer.alloc(0);
 const NO_WORDS = new Int32Array(0);

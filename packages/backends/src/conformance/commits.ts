@@ -68,12 +68,15 @@ export function testCommits(context: ConformanceContext): void {
   });
 
   context.testStore("the bytes are the caller's again once a commit settled", async (store) => {
-    const value = Buffer.alloc(500, 1);
-    const key = revisionKey(1, 0);
-    await store.commit([{ bucket: "key", key, value }]);
-    value.fill(9);
-    key.fill(9);
-    assertBytes(store.get("key", revisionKey(1, 0)), Buffer.alloc(500, 1));
+    const memory = Buffer.alloc(200_000);
+    for (const length of [500, 100_000]) {
+      const value = memory.subarray(4, 4 + length).fill(1);
+      const key = revisionKey(length, 0);
+      await store.commit([{ bucket: "key", key, value }]);
+      memory.fill(9);
+      key.fill(9);
+      assertBytes(store.get("key", revisionKey(length, 0)), Buffer.alloc(length, 1));
+    }
   });
 
   context.testStore("what get returned stays as it is while others read", async (store) => {

@@ -9,7 +9,6 @@ import { limits } from "./limits.js";
  * appendix. Taken from the write buffer, they spare reading all values back from the engine.
  */
 export class SettledHeads {
-  readonly #reader = new KeyValueReader();
   #full: AppendixFrame[] = [];
   /** Undefined while nothing is known of the last commit's records. */
   #open: AppendixFrameWriter | undefined;
@@ -24,9 +23,10 @@ export class SettledHeads {
     if (isLeftOut || this.#full.length >= limits.settledFramesMax) this.forget();
     if (isLeftOut) return;
     this.#open ??= new AppendixFrameWriter(firstMain - 1);
+    const reader = new KeyValueReader();
     for (let main = firstMain; main < endMain; main++) {
       for (let sub = 0; sub < generation.subCount(main); sub++) {
-        this.#open.add(headOf(generation.storedAt(main, sub), this.#reader));
+        this.#open.add(headOf(generation.storedAt(main, sub), reader));
       }
       if (this.#open.lengthBytes >= limits.frameBytes) this.#full.push(this.#open.take(main));
     }
