@@ -287,6 +287,12 @@ export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
 export const SPARE_MEMORY_BYTES_MAX = 8 << 20;
 
 /**
+ * A LevelDB batch that has held more than that is given up after so many smaller commits in a row.
+ * Source: ten seconds of commits at the usual interval.
+ */
+export const LEVELDB_HUGE_BATCH_COMMITS = 100;
+
+/**
  * The part of a SQLite file that is read through a memory map: address space, not memory. Pages are
  * then not copied into the connection's cache, which every commit of the worker empties. Source: the
  * most that SQLite maps. To find one of a cluster's objects takes 20 us where all is mapped, and 30 in a

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../common/packed-ops.js";
 import { SpareMemory } from "../common/spare-memory.js";
-import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { LEVELDB_HUGE_BATCH_COMMITS, SPARE_MEMORY_BYTES_MAX } from "../limits.js";
 import { BatchWriter } from "./batch-writer.js";
 import { storedKey } from "./key-codec.js";
 import { openStore } from "./open-store.js";
 
-test("commits share one batch, which forgets each of them and is given up after a huge one", async () => {
+test("commits share one batch, which forgets each of them and is given up once huge ones have ended", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-batch-"));
   const store = await openStore(directory);
   onTestFinished(async () => {
@@ -28,7 +28,11 @@ test("commits share one batch, which forgets each of them and is given up after 
   await put("a", 10);
   await store.del(stored("a"));
   await put("b", SPARE_MEMORY_BYTES_MAX);
+  await put("b", 10);
+  await put("b", SPARE_MEMORY_BYTES_MAX);
+  for (let i = 0; i < LEVELDB_HUGE_BATCH_COMMITS; i++) await put("b", 10);
   expect(made).toHaveBeenCalledTimes(1);
+  await put("c", 10);
   await put("c", 10);
   expect(made).toHaveBeenCalledTimes(2);
   expect(await store.keys().all()).toEqual([stored("b"), stored("c")]);

@@ -1,6 +1,6 @@
 import { unpackOps } from "../common/packed-ops.js";
 import type { ValueForm } from "../compression/value-form.js";
-import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { LEVELDB_HUGE_BATCH_COMMITS, SPARE_MEMORY_BYTES_MAX } from "../limits.js";
 import { prefixInto } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 
@@ -26,6 +26,8 @@ export class BatchWriter {
   readonly #store: LeveldbStore;
   readonly #values: ValueForm;
   #batch: NativeBatch | undefined;
+  /** Commits until the batch is given up; unlimited while it has held no huge one. */
+  #commitsLeft = Number.POSITIVE_INFINITY;
 
   constructor(store: LeveldbStore, values: ValueForm) {
     this.#values = values;
@@ -49,8 +51,13 @@ export class BatchWriter {
     if (alsoDeleted !== undefined) batch._del(alsoDeleted);
     await batch._write({ sync: true });
     batch._clear();
-    // An empty batch keeps the memory of its largest commit.
-    if (packed.length <= SPARE_MEMORY_BYTES_MAX) this.#batch = batch;
-    else await batch.close();
+    // An empty batch keeps the memory of its largest commit, which further huge ones can use.
+    if (packed.length > SPARE_MEMORY_BYTES_MAX) this.#commitsLeft = LEVELDB_HUGE_BATCH_COMMITS;
+    if (this.#commitsLeft-- > 0) {
+      this.#batch = batch;
+      return;
+    }
+    this.#commitsLeft = Number.POSITIVE_INFINITY;
+    await batch.close();
   }
 }
