@@ -31,6 +31,7 @@ export const engine = defineEngine({
   // The library writes both ends of a range into 4,096 bytes.
   keyBytesMax: 2_000,
   compactsDuringWrites: true,
+  copiesWrites: true,
   fileForm: library.versions.rocksdb,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],

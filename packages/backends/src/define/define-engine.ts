@@ -83,7 +83,7 @@ async function open(
   definition: EngineDefinition<SettingsDeclaration>,
   { directory, warn, settings, values, capabilities }: Opening,
 ): Promise<Backend> {
-  const { name: engineName, module } = definition;
+  const { name: engineName, module, copiesWrites = false } = definition;
   let store: Store | undefined;
   let writer: Writer | undefined;
   try {
@@ -92,7 +92,7 @@ async function open(
     checkStore(engineName, store);
     store = withLongKeys(store, definition.keyBytesMax);
     if (store.copy !== undefined) await removeCopies(directory);
-    const workerData = module && { module, engineName, directory, settings, values };
+    const workerData = module && { module, engineName, directory, settings, values, copiesWrites };
     writer = workerData ? await writerInThread(workerData) : writerHere(store, values);
     // The names of files that were made.
     if (capabilities.persistent) await syncDirectory(directory);

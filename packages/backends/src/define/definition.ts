@@ -46,7 +46,8 @@ export interface Store extends Scannable {
 
   /**
    * Applies the operations in order, all or none, and returns or resolves once they would survive
-   * power loss. The engine may keep the bytes. After an error, Kvorum only closes the store.
+   * power loss. The engine may keep the bytes, unless it sets `copiesWrites`. After an error,
+   * Kvorum only closes the store.
    */
   write(ops: readonly Op[]): void | Promise<void>;
 
@@ -125,6 +126,11 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
    * lot of unused space.
    */
   readonly compactsDuringWrites?: boolean;
+  /**
+   * Whether the store is done with a write's keys and values when `write` returns or its promise
+   * settles. Default false. If true, an engine with a `module` gets each write in the same memory.
+   */
+  readonly copiesWrites?: boolean;
   /**
    * Identifies the file format, for example by the library's version. For engines whose stores have
    * `copy`: a member with the same engine and format then receives the files, and need not write

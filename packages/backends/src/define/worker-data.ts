@@ -9,4 +9,5 @@ export interface WorkerData {
   readonly directory: string;
   readonly settings: SettingValues<SettingsDeclaration>;
   readonly values: ValueForm;
+  readonly copiesWrites: boolean;
 }

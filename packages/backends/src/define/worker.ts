@@ -15,7 +15,7 @@ import type { Work } from "./writer.js";
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
-const { directory, values } = data;
+const { directory, values, copiesWrites } = data;
 // Now, since a commit must not fail for want of a descriptor.
 if (values === "zstd") loadZstd();
 
@@ -46,18 +46,21 @@ async function answer(request: Request): Promise<void> {
     } else if (request.work === "compact") {
       await store.compact?.();
     }
-    send({ id, result: store.stat?.() });
+    const result = store.stat?.();
+    if (request.kind === "commit" && copiesWrites) {
+      send({ id, result, packed: request.packed }, [request.packed]);
+    } else send({ id, result });
   } catch (error) {
     failure ??= toBackendError(error, directory);
     send({ id, error: { code: failure.code, message: failure.message } });
   }
 }
 
-function send(message: CommitAnswer<BackendStat | undefined>): void {
-  port!.postMessage(message);
+function send(message: CommitAnswer<BackendStat | undefined>, transfer: ArrayBuffer[] = []): void {
+  port!.postMessage(message, transfer);
 }
 
-/** The memory is not used again, so the engine may keep its parts. */
+/** Keys and values are parts of `packed`. */
 function opsOf(packed: Buffer): Op[] {
   const ops: Op[] = [];
   unpackOps(packed, values, {
