@@ -34,6 +34,8 @@ exports.start = (name, run) => {
   const code = wrapped(`(function (${parameters}) {`, readBundle(file), "\n})");
   const script = new Script(code, { filename: file, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) keepCode(script, kept, run);
+  // After the code is kept: the next start would refuse code that was kept under other flags.
+  setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
   free(cachedData);
   // Known to Node as if it had loaded it: other files of the bundle require it.
   const module = new Module(file);
@@ -67,6 +69,20 @@ function takeBackHeapFlags() {
     const [flag] = /^--(max-semi-space|initial-old-space)-size=/.exec(argument) ?? [];
     if (flag !== undefined) require("node:v8").setFlagsFromString(`${flag}0`);
   }
+}
+
+/**
+ * Up to Node 23, 32 MB of new buffers start a collection of the young generation. Node 24 waits for
+ * 128 MB, so a full collection comes first: several a second with large values, in each thread.
+ * This flag brings the old bound back; later versions have none.
+ * Source: Heap::AllocateExternalBackingStore in V8.
+ */
+function collectBuffersYoung() {
+  const { node, bun, deno } = process.versions;
+  if (!node.startsWith("24.") || (bun ?? deno) !== undefined) return;
+  const flag = "--scavenger-max-new-space-capacity-mb";
+  if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) return;
+  require("node:v8").setFlagsFromString(`${flag}=8`);
 }
 
 /**
