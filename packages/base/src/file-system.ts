@@ -26,6 +26,25 @@ export interface FileStat {
   readonly modifiedMs: number;
 }
 
+/** Asks for the newest large files below a directory. */
+export interface PinRequest {
+  readonly directory: string;
+  /** Whether to look at this file, or into this directory. */
+  includes(path: string): boolean;
+  readonly bytesMin: number;
+  readonly filesMax: number;
+}
+
+/** Files that keep their space when they are removed, so that removing them takes no time. */
+export interface PinnedFiles {
+  /**
+   * Ends all pins, even if it fails. Resolves to the files that have durably lost their last name and
+   * that the process has no other descriptor of. They are open for writing, and closing one frees
+   * it. Later calls find none.
+   */
+  takeRemoved(): Promise<File[]>;
+}
+
 /**
  * The file system as a port. Real: `@kvorum/base/node`. Simulated: `MemoryFileSystem`, which drops
  * what was not synced when its crash is simulated and injects errors.
@@ -53,6 +72,8 @@ export interface FileSystem {
   realPath?(path: string): Promise<string>;
   /** What this process may still write to the medium of a directory. Absent or undefined: unknown. */
   freeBytes?(path: string): Promise<number | undefined>;
+  /** Absent or undefined: this file system does not pin files. */
+  pinFiles?(request: PinRequest): PinnedFiles | undefined;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
 }

@@ -17,7 +17,14 @@ export type { Clock, Timer } from "./clock.js";
 export { type DecodedPem, decodePem, type PemContent } from "./decode-pem.js";
 export { type DecodedText, decodeText, markOf } from "./decode-text.js";
 export { Fifo } from "./fifo.js";
-export type { File, FileStat, FileSystem, OpenMode } from "./file-system.js";
+export type {
+  File,
+  FileStat,
+  FileSystem,
+  OpenMode,
+  PinnedFiles,
+  PinRequest,
+} from "./file-system.js";
 export type {
   ClusterId,
   Flavor,
@@ -34,7 +41,12 @@ export { isPeerUrl } from "./is-peer-url.js";
 export { isError, messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
 export { createPrng, type Prng } from "./prng.js";
-export { FREE_STEP_BYTES, type RemoveInStepsOptions, removeInSteps } from "./remove-in-steps.js";
+export {
+  FREE_STEP_BYTES,
+  freeInSteps,
+  type RemoveInStepsOptions,
+  removeInSteps,
+} from "./remove-in-steps.js";
 export { REPLACE_MEMBER } from "./replace-member.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";

@@ -61,13 +61,20 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   }
 }
 
-async function freeInSteps(
+/** As in `RemoveInStepsOptions`. */
+interface Pace {
+  readonly clock?: Clock | undefined;
+  readonly isHurried?: () => boolean | Promise<boolean>;
+}
+
+/** The steps alone, for a file whose removal is durable. The caller closes it, which frees the rest. */
+export async function freeInSteps(
   file: File,
   sizeBytes: number,
-  { clock, isHurried }: RemoveInStepsOptions,
+  { clock, isHurried }: Pace,
 ): Promise<void> {
   if (((await file.nameCount?.()) ?? 0) > 0) return;
-  for (let left = sizeBytes; left > 0 && !isHurried?.(); ) {
+  for (let left = sizeBytes; left > 0 && !(await isHurried?.()); ) {
     const startMs = clock?.nowMs() ?? 0;
     left = Math.max(0, left - FREE_STEP_BYTES);
     await file.truncate(left);

@@ -15,6 +15,7 @@ import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../file-system.js";
 import { freeBytesAt } from "./free-bytes.js";
 import { isMountPoint } from "./is-mount-point.js";
+import { pinFiles } from "./pin-files.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -150,6 +151,7 @@ export const nodeFileSystem: FileSystem = {
   },
   realPath: (path) => realpath(path),
   freeBytes: (path) => freeBytesAt(path),
+  pinFiles: (request) => pinFiles(nodeFileSystem, request),
   async syncDirectory(path) {
     const handle = await open(path, constants.O_RDONLY);
     try {

@@ -18,6 +18,7 @@ import { checkBuckets } from "./check-buckets.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { forceNewCluster } from "./force-new-cluster.js";
+import { LeftoverSpace } from "./leftover-space.js";
 import {
   doubtingLog,
   isMemberIn,
@@ -45,6 +46,8 @@ export interface OpenedDisk {
    * once: without streams a leader's heartbeats crowd out the append that leads to the snapshot.
    */
   readonly remotes: readonly ClusterMember[];
+  /** Still being freed, perhaps. */
+  readonly leftovers?: LeftoverSpace;
 }
 
 /**
@@ -56,12 +59,17 @@ export interface OpenedDisk {
 export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
   let empty: string | undefined;
   const isEmpty = async (path: string) => (await filesOfStore(options.fs, path)).length === 0;
+  const leftovers = new LeftoverSpace(options);
   try {
     return await withDataDir(options, async (dataDir) => {
       if (await isEmpty(dataDir.engineDirectory)) empty = dataDir.engineDirectory;
-      return openParts(options, dataDir);
+      if (dataDir.hasWal) await leftovers.pin(dataDir);
+      const disk = await openParts(options, dataDir);
+      await leftovers.beginFreeing();
+      return { ...disk, leftovers };
     });
   } catch (error) {
+    const isAnyFreed = await leftovers.close();
     if ((error as { readonly code?: unknown }).code !== "NO_SPACE")
       throw doubtingLog(options, error);
     // Taken anew: the first try may have made a received store the member's.
@@ -72,7 +80,7 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
       const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
       const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
       const isAnyRemoved = hadData && (await removeLeftovers(options, dataDir, [path]));
-      if (!isAnyDiscarded && !isAnyRemoved) throw error;
+      if (!isAnyFreed && !isAnyDiscarded && !isAnyRemoved) throw error;
       return openParts(options, dataDir);
     });
   }
@@ -197,10 +205,12 @@ function forceOn(
 }
 
 /** Closes the log and unlocks the directory. The engine's owner must have closed the engine. */
-export async function closeDisk({ log, dataDir }: OpenedDisk): Promise<void> {
+export async function closeDisk({ log, dataDir, leftovers }: OpenedDisk): Promise<void> {
+  const freed = leftovers?.close();
   try {
     await log.wal.close();
   } finally {
+    await freed;
     await dataDir.release();
   }
 }

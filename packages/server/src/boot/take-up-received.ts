@@ -87,7 +87,8 @@ export async function takeUpReceived(
     await adopt(place, index, built.directory);
     const { engineDirectory } = place.dataDir;
     if (place.engine.capabilities.persistent) {
-      await removeStore({ fs: place.fs, directory: engineDirectory });
+      // No log write waits yet; steps would only hold up the start.
+      await removeStore({ fs: place.fs, directory: engineDirectory, isHurried: () => true });
     }
   } catch (error) {
     await built.backend.close();

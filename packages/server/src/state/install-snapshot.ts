@@ -238,7 +238,7 @@ export async function removeReceived(place: InstallPlace, inUse: string): Promis
   for (const { name } of await readReceivedMarks(place)) {
     await removeMark(place, name);
     const directory = join(place.dataDir.memberDirectory, name);
-    if (directory !== inUse) await removeStore({ fs: place.fs, directory });
+    if (directory !== inUse) await removeStore({ fs: place.fs, directory, isHurried: () => true });
   }
 }
 

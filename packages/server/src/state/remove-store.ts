@@ -9,7 +9,7 @@ export interface RemoveStoreOptions {
   readonly directory: string;
   /** For the rests between the steps; there are none without it. */
   readonly clock?: Clock;
-  /** The member stops: what is left may go at once. */
+  /** The member starts or stops: what is left may go at once. */
   readonly isHurried?: () => boolean;
 }
 
@@ -26,6 +26,7 @@ export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   const isOwn = (await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory));
   if (isOwn && !(await holdsLog(fs, directory))) {
     for (const name of await fs.list(directory)) {
+      if (options.isHurried?.()) break;
       const isDirectory = (await fs.stat(join(directory, name)))?.isDirectory;
       if (!isDirectory) await removeInSteps({ ...options, name });
     }

@@ -33,3 +33,12 @@ export const SECTOR_BYTES = 512;
  * (180 ns a call, plus next to nothing a byte; the table takes 1 ns a byte).
  */
 export const NATIVE_CRC_BYTES_MIN = 160;
+
+/**
+ * Which files a start pins, to free them later if it removes them. Each takes one of the reserved
+ * descriptors. Source: RocksDB compresses 20 GB of a cluster's objects into some 27 files.
+ */
+export const LEFTOVER_PINS = { bytesMin: 32 * 1024 * 1024, filesMax: 32 } as const;
+
+/** With less free space, leftovers are freed at once. Source: some seconds of writes at full speed. */
+export const LEFTOVER_ROOM_BYTES_MIN = 2 * 1024 ** 3;
