@@ -151,6 +151,17 @@ test("long entries make snapshots in between, which leave the log to the followe
   expect(events).toEqual(SNAPSHOT_AT_101);
 });
 
+test("segments that pile up over several snapshots don't wait for the timer", async () => {
+  segmentEntries = (2 * COUNT) / serverLimits.snapshotSegments;
+  const compactor = open();
+  const isPurged: boolean[] = [];
+  for (const snapshot of [1, 2, 3, 4]) {
+    await reach(compactor, snapshot * (COUNT + 1));
+    isPurged.push(events.splice(0).includes("purge 5 wal"));
+  }
+  expect(isPurged).toEqual([false, true, false, true]);
+});
+
 describe("entries that take more room than the store", () => {
   const { catchUpSegmentsMin } = serverLimits;
   const compactions = () => events.filter((event) => event.startsWith("compact"));

@@ -51,6 +51,8 @@ export class LogCompactor {
   #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;
+  /** Segments that the snapshots since the last purge have passed. */
+  #unpurgedSegments = 0;
   #running: Promise<void> | undefined;
 
   constructor(options: LogCompactorOptions, snapshotIndex: LogIndex) {
@@ -137,6 +139,7 @@ export class LogCompactor {
     // the previous snapshot record, so its segments are kept until the next snapshot.
     const isAhead = index > wal.commitIndex;
     await wal.saveSnapshot({ index, term, confState });
+    this.#unpurgedSegments += wal.segmentsBetween(this.#snapshotIndex, index);
     this.#snapshotIndex = index;
     member.logger.info("saved snapshot to disk", { "snapshot-index": index });
     if (isCountReached) this.#countedIndex = index;
@@ -148,8 +151,9 @@ export class LogCompactor {
     else if (byBytes > 0) this.#compactTo(Math.max(byBytes, this.#dueTo));
     // A start needs no entries before `index`, but followers may, and some are only on disk.
     if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
-    // Large entries would add gigabytes before the timer's next purge.
-    if (member.isEphemeral || !isCountReached) this.#purge();
+    // A heavy load would add gigabytes before the timer's next purge.
+    const isPiledUp = this.#unpurgedSegments >= serverLimits.snapshotSegments;
+    if (member.isEphemeral || !isCountReached || isPiledUp) this.#purge();
   }
 
   /** How much room the entries for followers may take. */
@@ -175,6 +179,7 @@ export class LogCompactor {
 
   #purge(): void {
     const { wal, snaps, member } = this.#options;
+    this.#unpurgedSegments = 0;
     const walsMax = member.isEphemeral ? 1 : member.walsMax;
     const purged = [wal.purge(walsMax), snaps.purge(member.snapshotsMax)];
     Promise.all(purged).catch((error: unknown) =>
