@@ -4,27 +4,23 @@
  * Frames don't change until the journal restarts with a new header.
  */
 export class FrameIndex {
-  /** By path, as long as a view has them. */
-  static readonly #shared = new Map<string, FrameIndex>();
-  readonly #path: string;
+  /** By path. One outlasts its views until it is collected: a start opens several in a row. */
+  static readonly #shared = new Map<string, WeakRef<FrameIndex>>();
   readonly #header: Buffer;
   /** Ascending. */
   readonly #framesOfPage = new Map<number, number | number[]>();
   #frameCount = 0;
-  #users = 0;
 
-  private constructor(path: string, header: Buffer) {
-    this.#path = path;
+  private constructor(header: Buffer) {
     this.#header = header;
   }
 
-  /** That of the journal with this header. The caller must `release` it. */
+  /** That of the journal with this header. */
   static of(path: string, header: Buffer): FrameIndex {
-    const known = FrameIndex.#shared.get(path);
-    const isSame = known !== undefined && header.equals(known.#header);
-    const index = isSame ? known : new FrameIndex(path, header);
-    FrameIndex.#shared.set(path, index);
-    index.#users++;
+    const known = FrameIndex.#shared.get(path)?.deref();
+    if (known !== undefined && header.equals(known.#header)) return known;
+    const index = new FrameIndex(header);
+    FrameIndex.#shared.set(path, new WeakRef(index));
     return index;
   }
 
@@ -45,10 +41,5 @@ export class FrameIndex {
     const known = this.#framesOfPage.get(page);
     if (Array.isArray(known)) return known.findLast((frame) => frame < frameCount);
     return known !== undefined && known < frameCount ? known : undefined;
-  }
-
-  release(): void {
-    if (--this.#users > 0 || FrameIndex.#shared.get(this.#path) !== this) return;
-    FrameIndex.#shared.delete(this.#path);
   }
 }

@@ -1,10 +1,11 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
 import { engine } from "./engine.js";
-import { verifyWal } from "./verify-wal.js";
+import { SYNC_STEP_BYTES, verifyWal } from "./verify-wal.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-wal-"));
 const wal = join(parent, "journal");
@@ -52,4 +53,26 @@ test("damage in the last transaction passes: it may not have been acknowledged",
   damaged[bytes.length - 100]! ^= 0x55;
   writeFileSync(wal, damaged);
   await verifyWal(wal);
+});
+
+test("a long journal is synced while it is copied, and stays if any of these syncs fails", async () => {
+  const directory = join(parent, "long");
+  const store = await engine.open({ directory });
+  const view = await store.view();
+  const value = Buffer.alloc(2.25 * SYNC_STEP_BYTES);
+  await store.commit([{ bucket: "key", key: revisionKey(1, 0), value }]);
+  copyFileSync(join(directory, "data.sqlite-wal"), wal);
+  await view.close();
+  await store.close();
+  const handle = await open(wal);
+  const datasync = vi.spyOn(Object.getPrototypeOf(handle), "datasync");
+  onTestFinished(() => datasync.mockRestore());
+  const { ino, size } = await handle.stat().finally(() => handle.close());
+  datasync.mockRejectedValueOnce(new Error("first"));
+  await expect(verifyWal(wal)).rejects.toThrow("first");
+  datasync.mockResolvedValueOnce(undefined).mockRejectedValueOnce(new Error("last"));
+  await expect(verifyWal(wal)).rejects.toThrow("last");
+  expect(statSync(wal).ino).toBe(ino);
+  await verifyWal(wal);
+  expect(statSync(wal).size).toBe(size);
 });

@@ -15,6 +15,9 @@ const MAGIC = 0x377f0682;
 /** Read at a time: a view that was open for long leaves a journal of gigabytes. */
 const PIECE_BYTES = 1 << 20;
 
+/** The disk writes so much of the copy while the next part is checked. */
+export const SYNC_STEP_BYTES = 32 << 20;
+
 /**
  * Makes sure, before SQLite opens the store, that its journal is intact and durable.
  *
@@ -42,11 +45,14 @@ export async function verifyWal(path: string): Promise<JournalPages | undefined>
   try {
     const { size, mode } = await source.stat();
     if (size < WAL_HEADER_BYTES) return undefined;
+    // Removed and not overwritten, since a start frees the space of removed files later.
+    await rm(copy, { force: true });
     const target = await open(copy, "w", mode);
     let pages: JournalPages | undefined;
     try {
-      pages = await new Journal(path, source, target).copy(size);
-      await target.sync();
+      const journal = new Journal(path, source, target);
+      pages = await journal.copy(size);
+      await journal.sync();
     } finally {
       await target.close();
     }
@@ -66,6 +72,8 @@ class Journal {
   #sum = new RunningSum(false);
   #badAt: number | undefined;
   #commitsAfter = 0;
+  #syncing = Promise.resolve();
+  #syncedTo = 0;
 
   constructor(path: string, source: FileHandle, target: FileHandle) {
     this.#path = path;
@@ -98,6 +106,12 @@ class Journal {
       if (isUsed) await this.#write(piece, at);
     }
     return pages;
+  }
+
+  /** Linux reports a failed write to only one sync, so each one's result counts. */
+  async sync(): Promise<void> {
+    await this.#syncing;
+    await this.#target.sync();
   }
 
   /** @param start where the piece of whole frames begins in the journal */
@@ -137,6 +151,12 @@ class Journal {
       const left = bytes.length - done;
       done += (await this.#target.write(bytes, done, left, position + done)).bytesWritten;
     }
+    if (position - this.#syncedTo < SYNC_STEP_BYTES) return;
+    await this.#syncing;
+    this.#syncedTo = position;
+    this.#syncing = this.#target.datasync();
+    // The next step or `sync` throws its error.
+    this.#syncing.catch(() => {});
   }
 
   #damaged(at: number): BackendError {

@@ -39,6 +39,9 @@ test("views share what is known of a journal, and each has its own frames", () =
     return () => [1, 2, 3].map((number) => (frames.read(page, 0, number) ? page[0] : "file"));
   };
   writeFileSync(path, journalOf(1, [1, 2, 1, 3, 1]));
+  const closed = new WalFrames(path);
+  closed.find(closed.header(), 2, 1);
+  closed.close();
   const views = [open(3), open(5), open(1)];
   expect(views.map((read) => read())).toEqual([
     [2, 1, "file"],

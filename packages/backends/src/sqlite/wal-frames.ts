@@ -68,7 +68,6 @@ export class WalFrames {
   }
 
   close(): void {
-    this.#index?.release();
     closeSync(this.#descriptor);
   }
 
