@@ -6,6 +6,7 @@ import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
 import { readPosition } from "../storage/position.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
+import { removeLargeFile } from "../storage/remove-large-file.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { type ImportBoltOptions, importBolt } from "../storage/snapshot/import-bolt.js";
 import { StorageError } from "../storage/storage-error.js";
@@ -73,11 +74,11 @@ export async function saveReceivedDatabase(
     await writeArriving(await fs.open(temporary, "create"), bytes, sync);
   } catch (error) {
     // A leader tries again, perhaps for hours: halves that stayed would fill the disk.
-    await fs.remove(temporary).catch(() => undefined);
+    await removeLargeFile(fs, temporary).catch(() => undefined);
     throw error;
   }
   if ((await fs.stat(path)) === undefined) await fs.rename(temporary, path);
-  else await fs.remove(temporary);
+  else await removeLargeFile(fs, temporary);
   await fs.syncDirectory(dataDir.snapDirectory);
 }
 
@@ -225,7 +226,7 @@ export async function removeDatabases(
     if (index === undefined || index > upTo) continue;
     const path = join(dataDir.snapDirectory, name);
     if (path === kept) continue;
-    await fs.remove(path).catch((error: NodeJS.ErrnoException) => {
+    await removeLargeFile(fs, path).catch((error: NodeJS.ErrnoException) => {
       // One that came late is being discarded meanwhile.
       if (error.code !== "ENOENT") throw error;
     });

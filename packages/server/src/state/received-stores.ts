@@ -1,8 +1,9 @@
 import { basename, join } from "node:path";
 import type { FastEngine } from "@kvorum/backends";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import { type LogIndex, messageOf, removeInSteps } from "@kvorum/base";
+import { type LogIndex, messageOf } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
+import { removeLargeFile } from "../storage/remove-large-file.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
 import { importRecords } from "../storage/snapshot/import-records.js";
 import { saveFiles } from "../storage/snapshot/save-files.js";
@@ -106,7 +107,7 @@ export class ReceivedStores {
     if (index > this.#adoptedIndex && index <= (this.#claimed ?? 0)) return;
     const path = receivedDatabasePath(dataDir, index);
     if ((await fs.stat(path)) === undefined) return;
-    await removeInSteps({ fs, directory: dataDir.snapDirectory, name: basename(path) });
+    await removeLargeFile(fs, path);
   }
 
   /** Gives up what arrives and closes what is complete, which a later start finds. */

@@ -1,6 +1,6 @@
 import { type BoltStream, ChunkMemory } from "@kvorum/backends/boltfile";
-import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
-import { beforeEach, describe, expect, test } from "vitest";
+import { FREE_STEP_BYTES, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import {
   SNAPSHOT_AHEAD_BYTES,
   SNAPSHOT_PATIENCE_MS,
@@ -65,6 +65,17 @@ test("loses its patience, is read to its end before the receiver takes anything,
   expect(bytes.equals(await collect(same))).toBe(true);
   expect(state.ended).toBe(1);
   expect(await tree(fs, "/spool")).toEqual([]);
+});
+
+test("the space of the spool is freed in steps", async () => {
+  const { stream, state, options } = sourceOf(SNAPSHOT_AHEAD_BYTES / CHUNK_BYTES + 5);
+  const ahead = runAhead(stream, { ...options, patienceMs: 0 });
+  await settled(() => state.ended === 1);
+  const spool = await fs.open(PATH, "read-write");
+  const truncate = vi.spyOn(spool, "truncate");
+  vi.spyOn(fs, "open").mockResolvedValueOnce(spool);
+  await collect(ahead);
+  expect(truncate.mock.calls.flat()).toEqual([FREE_STEP_BYTES + 100, 100, 0]);
 });
 
 test("goes from memory to the spool and back at any pace of the receiver", async () => {

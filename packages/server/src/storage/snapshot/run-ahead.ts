@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { BackendError } from "@kvorum/backends";
 import { type BoltStream, readFully } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
+import { removeLargeFile } from "../remove-large-file.js";
 import { StorageError } from "../storage-error.js";
 import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
@@ -99,7 +100,7 @@ class RunAhead {
     await this.#reading;
     if (this.#file === undefined) return;
     await this.#file.close();
-    await this.#spool.fs.remove(this.#spool.path);
+    await removeLargeFile(this.#spool.fs, this.#spool.path);
   }
 
   async #read(ended: () => Promise<void>): Promise<void> {

@@ -10,6 +10,7 @@ import {
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
+import { removeLargeFile } from "../remove-large-file.js";
 import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
 import { SPOOL_FREE_BYTES_MIN } from "./limits.js";
@@ -119,7 +120,7 @@ async function spoolSnapshot(view: View, { fs, path }: SpoolPlace): Promise<Bolt
   const discard = async (): Promise<void> => {
     if (file === undefined) return;
     await file.close();
-    await fs.remove(path);
+    await removeLargeFile(fs, path);
   };
   const write = async (): Promise<BoltStream> => {
     file = await createAnew(fs, path);
