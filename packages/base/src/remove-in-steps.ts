@@ -26,6 +26,8 @@ export interface RemoveInStepsOptions {
   readonly clock?: Clock | undefined;
   /** Asked before each step; once true, all that is left is freed at once. */
   readonly isHurried?: () => boolean;
+  /** Called when a large file has lost its name, before that is durable. */
+  readonly onNameGone?: () => void;
 }
 
 /**
@@ -50,6 +52,7 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
     // Some FUSE file systems don't count hard links, so they could not report another one.
     const isCounted = (await file.nameCount?.()) !== 0;
     await fs.remove(path);
+    options.onNameGone?.();
     await fs.syncDirectory(directory);
     if (!isCounted) return;
     await freeInSteps(file, sizeBytes, options).catch((error: unknown) => {

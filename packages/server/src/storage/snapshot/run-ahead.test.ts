@@ -75,6 +75,7 @@ test("the space of the spool is freed in steps", async () => {
   const truncate = vi.spyOn(spool, "truncate");
   vi.spyOn(fs, "open").mockResolvedValueOnce(spool);
   await collect(ahead);
+  await settled(() => truncate.mock.calls.length === 3);
   expect(truncate.mock.calls.flat()).toEqual([FREE_STEP_BYTES + 100, 100, 0]);
 });
 
