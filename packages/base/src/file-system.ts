@@ -72,7 +72,11 @@ export interface FileSystem {
   realPath?(path: string): Promise<string>;
   /** What this process may still write to the medium of a directory. Absent or undefined: unknown. */
   freeBytes?(path: string): Promise<number | undefined>;
-  /** Absent or undefined: this file system does not pin files. */
+  /**
+   * Each pin takes a descriptor until the caller calls `takeRemoved`. Absent or undefined: this file
+   * system does not pin files.
+   * @throws the system's errors; nothing stays pinned then
+   */
   pinFiles?(request: PinRequest): PinnedFiles | undefined;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;

@@ -70,7 +70,10 @@ interface Pace {
   readonly isHurried?: () => boolean | Promise<boolean>;
 }
 
-/** The steps alone, for a file whose removal is durable. The caller closes it, which frees the rest. */
+/**
+ * The steps alone, for a file whose removal is durable. The caller closes it, which frees the rest.
+ * @throws the file system's errors
+ */
 export async function freeInSteps(
   file: File,
   sizeBytes: number,

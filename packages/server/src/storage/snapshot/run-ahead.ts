@@ -92,7 +92,7 @@ class RunAhead {
     }
   }
 
-  /** Resolves when nothing of it is left. */
+  /** Resolves when the source has ended and the spool is removed; its space comes later. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#waiting = [];
