@@ -56,10 +56,11 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
   const sent: Sent[] = [];
   const discarded: (number | string)[] = [];
   const damages: Error[] = [];
+  const logged: string[] = [];
   const unseen = { observe() {} };
   const exchange = new SnapshotExchange({
     member: {
-      ...{ clock, logger: recordingLogger() },
+      ...{ clock, logger: recordingLogger((_level, text) => void logged.push(text)) },
       metrics: {
         histograms: { backendSnapshot: unseen, snapshotDbSave: unseen, snapshotDbSync: unseen },
       },
@@ -97,6 +98,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     buffered,
     damages,
     reports,
+    logged,
   };
 }
 
@@ -167,6 +169,15 @@ test("a db file that is given up before its first byte is removed", async () => 
   expect(await fs.list("/snap")).toHaveLength(1);
   sent[0]!.content.close();
   await expect.poll(() => fs.list("/snap")).toEqual([]);
+});
+
+test("a db file that is given up and can't be removed is only logged", async () => {
+  const { exchange, sent, fs, logged } = await leader();
+  exchange.send(snapshotTo(3n));
+  await expect.poll(() => sent.length).toBe(1);
+  fs.remove = () => Promise.reject(new Error("EIO"));
+  sent[0]!.content.close();
+  await expect.poll(() => logged).toContain("failed to clean up after sending a snapshot");
 });
 
 test("a store goes as files where both have them, and as records once that has failed", async () => {

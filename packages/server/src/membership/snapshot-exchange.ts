@@ -235,7 +235,18 @@ export class SnapshotExchange {
       totalBytes: content.totalBytes,
       chunks: this.#withinTerm(message, chunks),
       recycle: (chunk) => content.memory.give(chunk),
-      close: () => void chunks.return(undefined),
+      close: () => this.#endSending(chunks, index),
+    });
+  }
+
+  /** A spool that stays only takes space, and the next start removes it. */
+  #endSending(chunks: AsyncGenerator<Buffer, void>, index: LogIndex): void {
+    chunks.return().catch((error: unknown) => {
+      rethrowInvariant(error);
+      this.#options.member.logger.warn("failed to clean up after sending a snapshot", {
+        "snapshot-index": index,
+        error: String(error),
+      });
     });
   }
 
