@@ -19,6 +19,7 @@ import {
 } from "./revision-key.js";
 import type { Revision } from "./types.js";
 import { WriteGeneration } from "./write-generation.js";
+import { WritePace } from "./write-pace.js";
 
 interface FlushWaiter {
   readonly resolve: () => void;
@@ -57,6 +58,8 @@ export class BufferedBackend implements RecordStore {
   readonly #deletedBytesMax: number;
   readonly sizes = new RecordSizes();
   readonly #feeder: CommitFeeder;
+  readonly #pace: WritePace;
+  #settledBytes = 0;
   readonly #slabs = new SlabPool();
   #active = new WriteGeneration(this.#slabs);
   /** Not settled yet, oldest first; the first one is being committed. */
@@ -79,6 +82,8 @@ export class BufferedBackend implements RecordStore {
     this.#commitIntervalMs = options.commitIntervalMs ?? limits.commitIntervalMs;
     this.#commitOpsMax = options.commitOpsMax ?? limits.commitOpsMax;
     this.#feeder = new CommitFeeder(options.backend, options.clock, this.#commitOpsMax);
+    const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
+    this.#pace = new WritePace(options.clock, bufferedBytesPressure);
     const { zeroCopyReads = false, deletedBytesMax } = options.backend.capabilities;
     this.#copiesReads = zeroCopyReads;
     this.#deletedBytesMax = deletedBytesMax ?? Number.POSITIVE_INFINITY;
@@ -91,10 +96,15 @@ export class BufferedBackend implements RecordStore {
     return bytes;
   }
 
-  /** The engine falls behind: proposals should be slowed down until this is false again. */
+  /** The buffer is full: nothing more should be written until this is false again. */
   get pressure(): boolean {
-    const bytesMax = this.#options.bufferedBytesPressure ?? limits.bufferedBytesPressure;
-    return this.bufferedBytes > bytesMax;
+    return this.bufferedBytes > this.#pace.fullBytes;
+  }
+
+  /** Whether writes have to wait now: under `pressure`, and for moments before it comes to that. */
+  mustWritesWait(): boolean {
+    const { bufferedBytes } = this;
+    return this.#pace.mustWait(bufferedBytes, this.#settledBytes + bufferedBytes);
   }
 
   /** The next commit is sealed in a coming turn, and is large enough: more writes should wait. */
@@ -360,6 +370,7 @@ export class BufferedBackend implements RecordStore {
 
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
+    this.#settledBytes += generation.bytes;
     const leftBytes = this.sizes.heldBytes;
     this.#backend.noteDeleted?.({ bytes: generation.deletedBytes, leftBytes });
     this.#onCommitted?.(generation);

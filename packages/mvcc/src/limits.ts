@@ -31,9 +31,14 @@ export const limits = {
   commitPartOps: 5_000,
   /**
    * Bytes waiting in all generations of the write buffer above which `pressure` is on. At 30 MB/s
-   * of writes the engine may stall for two seconds before proposals are slowed down.
+   * of writes the engine may stall for two seconds before they stop.
    */
   bufferedBytesPressure: 64 * 1024 ** 2,
+  /**
+   * Writes are slowed down above this share of those bytes, but not below so many full commits, which
+   * keep the engine busy. They then go at about the rate that would fill the rest in `spreadMs`.
+   */
+  writePace: { freeShare: 1 / 4, freeCommits: 2, spreadMs: 500 },
   /**
    * What one buffered or cached record costs beside its bytes: its Buffer and its slot, in bytes.
    */

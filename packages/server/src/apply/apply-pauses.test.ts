@@ -1,5 +1,6 @@
 import { encodeProposal, ProposalField } from "@kvorum/api";
 import { loadEngine } from "@kvorum/backends";
+import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, mvccLimits } from "@kvorum/mvcc";
 import { EntryType } from "@kvorum/raft";
@@ -35,4 +36,17 @@ test("a backlog of large entries reaches the engine in commits of the usual size
   await buffered.close();
   expect(Math.max(...commits)).toBeLessThanOrEqual(4);
   expect(commits.reduce((sum, ops) => sum + ops)).toBe(18);
+});
+
+test("entries wait for moments long before the write buffer is full", async () => {
+  const backend = await (await loadEngine("memory")).open({ directory: "" });
+  backend.commit = () => new Promise(() => {});
+  const clock = new SimulatedClock();
+  const buffered = new BufferedBackend({ backend, clock, onFault: vi.fn() });
+  const { underPressure } = applyPauses({ buffered } as OpenedStore, -1, () => true);
+  const value = Buffer.alloc(2 ** 20);
+  for (let main = 1; !underPressure(0); main++) buffered.putRecord(main, 0, value, false);
+  expect(buffered.bufferedBytes).toBeLessThan(mvccLimits.bufferedBytesPressure / 2);
+  clock.advance(10);
+  expect(underPressure(0)).toBe(false);
 });

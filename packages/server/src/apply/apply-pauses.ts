@@ -10,7 +10,7 @@ export function applyPauses(
 ): Pick<ApplyLoopOptions, "underPressure" | "isCommitFull"> {
   return {
     underPressure: (queuedBytes) =>
-      opened.buffered.pressure ||
+      opened.buffered.mustWritesWait() ||
       (!isLeader() && outrunsCompactions(opened, quotaBytes, queuedBytes)),
     isCommitFull: () => opened.buffered.isCommitFull,
   };
