@@ -76,6 +76,8 @@ export interface Capabilities {
   readonly deletedBytesMax?: number;
   /** A deletion reads nothing of the store, so a compaction need not wait for commits. */
   readonly blindDeletes?: boolean;
+  /** A commit may take long however little it holds, so a backlog should come in larger ones. */
+  readonly costlyCommits?: boolean;
   /** Reads and commits are known to go on while `defragment` runs. Kvorum does not read it. */
   readonly onlineDefragment: boolean;
   /** The engine is known to compress. Kvorum does not read it. */

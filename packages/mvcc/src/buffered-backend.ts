@@ -1,6 +1,7 @@
 import type { BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
 import type { Clock, Timer } from "@kvorum/base";
 import type { BufferedBackendOptions } from "./buffered-backend-options.js";
+import { CommitBounds } from "./commit-bounds.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { emptyView } from "./empty-view.js";
 import { entriesOf } from "./entries-of.js";
@@ -55,7 +56,7 @@ export class BufferedBackend implements RecordStore {
   readonly #commitIntervalMs: number;
   readonly #commitOpsMax: number;
   readonly #copiesReads: boolean;
-  readonly #deletedBytesMax: number;
+  readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
   readonly #feeder: CommitFeeder;
   readonly #pace: WritePace;
@@ -84,9 +85,9 @@ export class BufferedBackend implements RecordStore {
     this.#feeder = new CommitFeeder(options.backend, options.clock, this.#commitOpsMax);
     const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
     this.#pace = new WritePace(options.clock, bufferedBytesPressure);
-    const { zeroCopyReads = false, deletedBytesMax } = options.backend.capabilities;
-    this.#copiesReads = zeroCopyReads;
-    this.#deletedBytesMax = deletedBytesMax ?? Number.POSITIVE_INFINITY;
+    const { capabilities } = options.backend;
+    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure);
+    this.#copiesReads = capabilities.zeroCopyReads ?? false;
   }
 
   /** Bytes that wait for a commit to settle. */
@@ -232,9 +233,7 @@ export class BufferedBackend implements RecordStore {
 
   roomForDeletions({ isHurried = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
-    const { blindDeletes = false } = this.#backend.capabilities;
-    const hasRoom = isHurried ? this.#takesHurriedDeletions : this.#sealed.length < 2;
-    if (blindDeletes || hasRoom) return Promise.resolve();
+    if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
 
@@ -289,26 +288,14 @@ export class BufferedBackend implements RecordStore {
   /** Whether a generation may be sealed now, if there is a reason to. */
   get #isSealable(): boolean {
     if (this.#fault !== undefined) return false;
-    return this.#sealed.length === 0 || this.#isFull;
-  }
-
-  /** Whether no more should go into one commit. */
-  get #isFull(): boolean {
-    const { bytes, deletedBytes } = this.#active;
-    return bytes >= limits.commitBytesMax || deletedBytes >= this.#deletedBytesMax;
-  }
-
-  get #takesHurriedDeletions(): boolean {
-    const queued = this.#sealed.reduce((sum, { generation }) => sum + generation.deletedBytes, 0);
-    const { commits, perWrittenByte } = limits.hurriedDeletions;
-    return queued <= Math.max(commits * this.#deletedBytesMax, perWrittenByte * this.bufferedBytes);
+    return this.#sealed.length === 0 || this.#bounds.isFull(this.#active);
   }
 
   #written(): void {
     if (!this.#isSealable) return;
     const { ops, bytes } = this.#active;
     const isEnough = ops >= this.#commitOpsMax || bytes >= limits.commitBytesEnough;
-    if (isEnough || this.#isFull) this.#scheduleSeal();
+    if (isEnough || this.#bounds.isFull(this.#active)) this.#scheduleSeal();
     else if (this.#timer === undefined) this.#gather(this.#commitIntervalMs);
   }
 

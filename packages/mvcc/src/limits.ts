@@ -10,6 +10,12 @@ export const limits = {
    */
   commitBytesMax: 4 * 1024 ** 2,
   /**
+   * What a commit holds instead if the engine has `costlyCommits` and is behind: so many bytes, but at
+   * most this share of the write buffer, and up to so many deletions of a compaction. Source: on lmdb
+   * at 20 GB, 12 MiB were no faster.
+   */
+  costlyCommit: { bytes: 8 * 1024 ** 2, bufferShare: 1 / 8, deletions: 1_500 },
+  /**
    * With so many an engine that has nothing to do gets its commit before the interval is over. Source:
    * against 4 MiB, puts at full speed were no slower on any engine, and left up to 7 MiB less resident.
    */

@@ -34,9 +34,8 @@ export interface RecordStore extends BufferedStore {
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
   /**
-   * Resolves when the commit under way has settled; at once if no other waits for its turn, or if the
-   * engine deletes without reading. Not when all have: where writes keep many waiting, a compaction
-   * would get nowhere.
+   * Resolves when the commit under way has settled; at once if `CommitBounds` allows more deletions.
+   * It does not wait for all commits: where writes keep many waiting, a compaction would get nowhere.
    * @param pace a hurried compaction waits only beyond `limits.hurriedDeletions`
    * @throws MvccError "CLOSED" when the engine has failed
    */

@@ -50,7 +50,12 @@ export class WriteGeneration {
 
   /** Operations that the commit of this generation makes. */
   get ops(): number {
-    return this.#addresses.length + this.#deletedRecords.length / 2 + this.#changeCount;
+    return this.#addresses.length + this.deletions + this.#changeCount;
+  }
+
+  /** How many records it deletes. */
+  get deletions(): number {
+    return this.#deletedRecords.length / 2;
   }
 
   get recordCount(): number {

@@ -42,6 +42,8 @@ import type { ScanThreadData } from "./worker.js";
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
   deletedBytesMax: LMDB_DELETED_BYTES_MAX,
+  // Each commit sorts the list of free pages, twice.
+  costlyCommits: true,
 };
 
 /**

@@ -1,0 +1,41 @@
+import type { Capabilities } from "@kvorum/backends";
+import { expect, test } from "vitest";
+import { CommitBounds } from "./commit-bounds.js";
+import { limits } from "./limits.js";
+import { SlabPool } from "./record-arena.js";
+import { WriteGeneration } from "./write-generation.js";
+
+const MIB = 2 ** 20;
+
+const generation = () => new WriteGeneration(new SlabPool());
+const boundsOf = (costlyCommits: boolean, bufferMib = 64) =>
+  new CommitBounds({ costlyCommits, deletedBytesMax: 6 * MIB } as Capabilities, bufferMib * MIB);
+
+test.each([
+  { isCostly: false, bufferMib: 64, commitMib: 4 },
+  { isCostly: true, bufferMib: 64, commitMib: 8 },
+  { isCostly: true, bufferMib: 640, commitMib: 8 },
+  { isCostly: true, bufferMib: 16, commitMib: 4 },
+])("costly commits are larger where the memory allows it: %j", (each) => {
+  const bounds = boundsOf(each.isCostly, each.bufferMib);
+  const active = generation();
+  while (!bounds.isFull(active)) active.addRecord(active.ops + 1, 0, MIB, false);
+  expect(active.ops).toBe(each.commitMib);
+});
+
+test.each([
+  { isCostly: false, recordBytes: 100, steps: 1 },
+  { isCostly: true, recordBytes: 100, steps: 3 },
+  { isCostly: true, recordBytes: 5_000, steps: 2 },
+  { isCostly: true, recordBytes: 15_000, steps: 1 },
+])("behind a backlog a commit takes a few steps of a compaction: %j", (each) => {
+  const bounds = boundsOf(each.isCostly);
+  const active = generation();
+  const unsettled = [generation(), generation(), active];
+  expect(bounds.takesDeletions(unsettled)).toBe(false);
+  do {
+    for (let i = 0; i < limits.compactionStepRecords; i++) active.deleteRecord(1, i, false);
+    active.deletedBytes = active.deletions * each.recordBytes;
+  } while (bounds.takesDeletions(unsettled));
+  expect(active.deletions).toBe(each.steps * limits.compactionStepRecords);
+});
