@@ -283,8 +283,8 @@ export const THREAD_START_PAUSE_MS_MAX = 2_000;
  */
 export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
 
-/** Memory that a store keeps between commits. Source: 10,000 records of 300 bytes are 3 MB. */
-export const SPARE_MEMORY_BYTES_MAX = 8 << 20;
+/** Memory that a store keeps between commits. Source: a full commit of lmdb, and one large request. */
+export const SPARE_MEMORY_BYTES_MAX = 10 << 20;
 
 /**
  * A LevelDB batch that has held more than that is given up after so many smaller commits in a row.

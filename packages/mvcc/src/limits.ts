@@ -41,8 +41,8 @@ export const limits = {
    */
   bufferedBytesPressure: 64 * 1024 ** 2,
   /**
-   * Writes are slowed down above this share of those bytes, but not below so many full commits, which
-   * keep the engine busy. They then go at about the rate that would fill the rest in `spreadMs`.
+   * Writes are slowed down above this share of those bytes, but not below so many times `commitBytesMax`,
+   * which keep the engine busy. Near the bound, their rate would fill the rest in `spreadMs`.
    */
   writePace: { freeShare: 1 / 4, freeCommits: 2, spreadMs: 500 },
   /**
@@ -50,8 +50,8 @@ export const limits = {
    */
   recordOverheadBytes: 120,
   /**
-   * Slabs of 64 KiB kept for the records of the next generations of the write buffer. Source: two full
-   * ones, which settle and fill by turns.
+   * Slabs of 64 KiB kept for the records of the next generations of the write buffer. Source: two of
+   * `commitBytesMax`, which settle and fill by turns.
    */
   spareSlabsMax: 128,
   /** The same for records above 8 KiB. A block holds two of the largest that etcd accepts by default. */

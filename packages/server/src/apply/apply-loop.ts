@@ -28,7 +28,7 @@ export interface ApplyLoopOptions {
   readonly onEmptyEntry: (entry: { readonly term: Term; readonly opensTerm: boolean }) => void;
   /** Told of each entry just before its effects, so that both reach the engine together. */
   readonly onEntry: (entry: Entry) => void;
-  /** The store can't keep up: entries wait until it has caught up. */
+  /** The store can't keep up: entries wait, and this is asked again each millisecond. */
   readonly underPressure: (queuedBytes: number) => boolean;
   /** Entries wait for the next turn then, because all that one turn writes goes into one commit. */
   readonly isCommitFull: () => boolean;
