@@ -120,6 +120,18 @@ export const LMDB_NEW_FILES_BYTES = 128 * 1024;
  */
 export const LMDB_COPY_STEP_BYTES = 256 << 10;
 
+/**
+ * A step also copies this multiple of what was committed since the one before. So the copy is complete
+ * before the writes have doubled the store.
+ */
+export const LMDB_COPY_PER_COMMITTED_BYTE = 2;
+
+/**
+ * No rest follows a step that commits have made larger than this: the commits of that rest would make
+ * the next step larger still. Source: a usual step that ends with the largest request is smaller.
+ */
+export const LMDB_COPY_HURRIED_BYTES = 2 << 20;
+
 /** Bytes copied by such steps between two syncs of the copy: what the disk is given at a time. */
 export const LMDB_COPY_SYNC_BYTES = 2 << 20;
 

@@ -4,7 +4,12 @@ import { toBackendError } from "../common/backend-errors.js";
 import { checkRoom } from "../common/check-room.js";
 import { syncDirectory } from "../common/directory.js";
 import { explainWrite } from "../common/write-error.js";
-import { LMDB_COPY_SYNC_BYTES, LMDB_EMPTY_COPY_BYTES, LMDB_REST_RATIO } from "../limits.js";
+import {
+  LMDB_COPY_HURRIED_BYTES,
+  LMDB_COPY_SYNC_BYTES,
+  LMDB_EMPTY_COPY_BYTES,
+  LMDB_REST_RATIO,
+} from "../limits.js";
 import { BackendError, type DefragmentProgress } from "../port.js";
 import { copyFile, dataFile, numberOf, removeData } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
@@ -102,6 +107,7 @@ async function copyInSteps(
 ): Promise<void> {
   const totalBytes = statOf(host.environment).sizeInUseBytes;
   let doneBytes = 0;
+  let copiedBytes = 0;
   let syncedBytes = 0;
   for (let isComplete = false; !isComplete; ) {
     host.check();
@@ -110,14 +116,16 @@ async function copyInSteps(
     const startMs = performance.now();
     const { copied } = await ask(host, { kind: "copyStep" });
     isComplete = copied!.isComplete;
-    if (isComplete || copied!.bytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
+    const isHurried = copied!.bytes - copiedBytes > LMDB_COPY_HURRIED_BYTES;
+    copiedBytes = copied!.bytes;
+    if (isComplete || copiedBytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
       await file.datasync();
-      syncedBytes = copied!.bytes;
+      syncedBytes = copiedBytes;
     }
     const tookMs = performance.now() - startMs;
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
     doneBytes = Math.min(totalBytes, (await file.stat()).size);
-    if (!isComplete) {
+    if (!isComplete && !isHurried) {
       await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_REST_RATIO, resolve));
     }
   }

@@ -66,7 +66,7 @@ test("a copy made in steps between commits holds what the store holds", async ()
   await source.root.close();
 });
 
-test("however much is committed between the steps, the copy comes to its end", async () => {
+test("however much is committed between the steps, the copy ends before the store doubles", async () => {
   const source = open("busy.mdb");
   const commit = (number: number): Op[] => {
     return Array.from({ length: 100 }, (_, sub) => {
@@ -78,7 +78,7 @@ test("however much is committed between the steps, the copy comes to its end", a
   let number = 10;
   // Each commit is larger than a step.
   while (!copy.step() && number < 200) write(source, commit(number++), copy);
-  expect(number).toBeLessThan(60);
+  expect(number).toBeLessThanOrEqual(20);
   copy.finish();
   copy.close();
   await source.root.close();

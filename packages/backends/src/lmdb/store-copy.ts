@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
-import { LMDB_COPY_STEP_BYTES } from "../limits.js";
+import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../port.js";
 import { ChangedKeys } from "./changed-keys.js";
 import { type Environment, entriesOf, openUnsyncedEnvironment } from "./environment.js";
@@ -63,14 +63,15 @@ export class StoreCopy {
     if (this.#isCopied(bucket, key)) this.#changed.add(bucket, key);
   }
 
-  /** To be told the size of each commit: the next step copies so much more, so it can't run away. */
+  /** To be told the size of each commit: the next step copies more than that, to outrun the writes. */
   noteCommit(bytes: number): void {
     this.#committedBytes += bytes;
   }
 
   /** Brings over what has changed and copies on; true when the copy holds what the store holds. */
   step(): boolean {
-    const enough = this.#copiedBytes + this.#committedBytes + this.#stepBytes;
+    const owedBytes = LMDB_COPY_PER_COMMITTED_BYTE * this.#committedBytes;
+    const enough = this.#copiedBytes + owedBytes + this.#stepBytes;
     this.#committedBytes = 0;
     let isComplete = false;
     this.#copy.root.transactionSync(() => {
