@@ -42,9 +42,10 @@ export const limits = {
   bufferedBytesPressure: 64 * 1024 ** 2,
   /**
    * Writes are slowed down above this share of those bytes, but not below so many times `commitBytesMax`,
-   * which keep the engine busy. Near the bound, their rate would fill the rest in `spreadMs`.
+   * which keep the engine busy. Near the bound, their rate would fill the rest in `spreadMs`. It is
+   * never below `slowestBytesPerMs`: a member whose engine hangs must soon be seen to stand still.
    */
-  writePace: { freeShare: 1 / 4, freeCommits: 2, spreadMs: 500 },
+  writePace: { freeShare: 1 / 4, freeCommits: 2, spreadMs: 500, slowestBytesPerMs: 8_000 },
   /**
    * What one buffered or cached record costs beside its bytes: its Buffer and its slot, in bytes.
    */

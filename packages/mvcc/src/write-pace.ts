@@ -44,10 +44,11 @@ export class WritePace {
     return this.#aheadBytes > 0;
   }
 
-  /** Grows from 0 at `#freeBytes` to infinity at `fullBytes`. */
+  /** Grows from 0 at `#freeBytes` to its maximum shortly before `fullBytes`. */
   #msOfByte(bufferedBytes: number): number {
-    const { spreadMs } = limits.writePace;
+    const { spreadMs, slowestBytesPerMs } = limits.writePace;
     const wholeRoom = this.fullBytes - this.#freeBytes;
-    return spreadMs / (this.fullBytes - bufferedBytes) - spreadMs / wholeRoom;
+    const room = this.fullBytes - bufferedBytes;
+    return Math.min(spreadMs / room - spreadMs / wholeRoom, 1 / slowestBytesPerMs);
   }
 }
