@@ -67,8 +67,9 @@ export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"):
   if (!ArrayBuffer.isView(bytes)) throw refusal("is no Buffer: give the content of a PEM file");
   const decoded = decodePem(bytes as Uint8Array, name === "key" ? "private key" : "certificate");
   if (decoded.kind !== "pem") throw refusal(decoded.message);
+  if (name !== "ca") return decoded.bytes;
   try {
-    return name === "ca" ? asTrustAnchors(decoded.bytes) : decoded.bytes;
+    return asTrustAnchors(decoded.bytes, (text) => warnOfMisuse(`tls.ca ${text}`));
   } catch (error) {
     throw refusal(messageOf(error));
   }

@@ -16,26 +16,34 @@ const PURPOSES = [
  *
  * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers ignore.
  * @param pem as `decodePem` gives it
- * @throws Error for an unreadable certificate; the message is worded to follow the file name
+ * @param warn is told of a damaged certificate, which is left out: OpenSSL would stop there without
+ *   a word, and trust none of those behind it
+ * @throws Error if only damaged ones are there. Both texts are worded to follow the file name.
  */
-export function asTrustAnchors(pem: Buffer): Buffer {
+export function asTrustAnchors(pem: Buffer, warn: (text: string) => void): Buffer {
   let count = 0;
+  const damaged: number[] = [];
   const text = pem.toString("latin1").replace(CERTIFICATE, (one, end?: string) => {
     count++;
     // Go skips a truncated certificate; OpenSSL would lose the next one as well.
-    return end === undefined ? "" : marked(one.slice(one.indexOf("-")), count);
+    if (end === undefined) return "";
+    try {
+      return marked(one.slice(one.indexOf("-")));
+    } catch {
+      damaged.push(count);
+      return "";
+    }
   });
+  if (damaged.length > 0) {
+    const problem = `has a damaged certificate, number ${damaged.join(", ")}: replace or remove it`;
+    if (!/^-----BEGIN (TRUSTED )?CERTIFICATE-----/m.test(text)) throw new Error(problem);
+    warn(problem);
+  }
   return Buffer.from(text, "latin1");
 }
 
-function marked(text: string, number: number): string {
-  let certificate: X509Certificate;
-  try {
-    certificate = new X509Certificate(text);
-  } catch (cause) {
-    // OpenSSL would stop there without a word, and trust none of those behind it.
-    throw new Error(`has a damaged certificate, number ${number}: replace or remove it`, { cause });
-  }
+function marked(text: string): string {
+  const certificate = new X509Certificate(text);
   // The mark takes the place of the certificate's own purposes, so it names no others.
   const own: readonly string[] | undefined = certificate.keyUsage;
   const purposes = PURPOSES.filter(([id]) => own?.includes(id) ?? true);

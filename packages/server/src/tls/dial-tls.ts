@@ -22,15 +22,16 @@ export interface DialTls {
  * certificate, and verifies the peer against the CA file, or else Node's authorities. Common name,
  * host name and revocation are checked as for clients. With `--peer-auto-tls` the certificates are
  * self-signed, so nothing is verified.
- * @param isIdle no member is known to use TLS. The CA file may then be empty, as an optional secret
- *   is, and nobody is trusted until it is filled.
+ * @param isIdle no member is known to use TLS. The files may then be placeholders, as optional
+ *   secrets are, and nobody is trusted until they are filled.
  * @throws Error when files are missing or don't fit together, with etcd's message where it has one
  */
 export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = false } = {}): DialTls {
   const certFile = config.clientCertFile ?? config.certFile;
   const keyFile = config.clientKeyFile ?? config.keyFile;
   const { trustedCaFile } = config;
-  const files = new WatchedFiles([certFile, keyFile, trustedCaFile]);
+  const paths = [certFile, keyFile, trustedCaFile];
+  const files = new WatchedFiles(paths);
   const identity = new ClientIdentityCheck(config);
   const ciphers = opensslCiphers(config.cipherSuites);
   const fixed: ConnectionOptions = {
@@ -47,20 +48,28 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
     },
     ...(ciphers === undefined ? {} : { ciphers }),
   };
-  const authorities = (path: string) =>
-    isIdle && readConfiguredFile(path).length === 0 ? [] : readAuthorities(path);
   const read = (): ConnectionOptions => {
     const options = {
       ...fixed,
       ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
       ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
-      ...(trustedCaFile === undefined ? {} : { ca: authorities(trustedCaFile) }),
+      ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile, logger) }),
     };
     // Node would parse key and certificates for each connection, which costs more than the handshake.
-    const secureContext = checkedContext(options, [certFile, keyFile, trustedCaFile]);
+    const secureContext = checkedContext(options, paths);
     return { ...options, secureContext };
   };
-  let current = read();
+  let current: ConnectionOptions = { ...fixed, ca: [] };
+  try {
+    current = read();
+  } catch (error) {
+    if (!isIdle) throw error;
+    // A file that can't even be read is no placeholder.
+    for (const path of paths) if (path !== undefined) readConfiguredFile(path);
+    logger.warn("can't call members over TLS until the peer certificate files are usable", {
+      error,
+    });
+  }
   files.haveChanged();
   return {
     options() {

@@ -346,13 +346,17 @@ describe("a wrong configuration", () => {
     expect(() => createServerTls({ config, logger, endpoint: "client" })).toThrow(message);
   });
 
-  it("with a damaged authority is refused, as those behind it would not count", async () => {
-    const trustedCaFile = join(directory, "ca.pem");
-    const whole = testAuthority().toString();
-    writeFileSync(trustedCaFile, whole + whole.replace(/\n.+/, "") + whole);
-    await expect(serve({ ...SERVER_TLS, trustedCaFile })).rejects.toThrow(
-      `${trustedCaFile} has a damaged certificate, number 2`,
-    );
+  it("with a damaged authority trusts the others, and is refused if there are none", async () => {
+    const config = { ...SERVER_TLS, trustedCaFile: join(directory, "ca.pem") };
+    const damaged = testAuthority().toString().replace(/\n.+/, "");
+    const problem = `${config.trustedCaFile} has a damaged certificate, number 1`;
+    writeFileSync(config.trustedCaFile, damaged);
+    await expect(serve(config)).rejects.toThrow(problem);
+    writeFileSync(config.trustedCaFile, damaged + testAuthority());
+    const { logger, lines } = recorder();
+    createServerTls({ config, logger, endpoint: "client" });
+    expect(JSON.stringify(lines)).toContain(problem);
+    expect((await visit(await serve(config), asClient("client"))).text).toBe("welcome");
   });
 
   it("is told from the scheme", () => {

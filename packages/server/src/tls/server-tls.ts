@@ -53,7 +53,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
   const { config, logger, endpoint } = options;
   const problem = findContradiction(config);
   if (problem !== undefined) throw new Error(problem);
-  const context = readContext(config);
+  const context = readContext(config, logger);
   const files = new WatchedFiles([config.certFile, config.keyFile, config.trustedCaFile]);
   const identity = new ClientIdentityCheck(config);
   const checksOrigin = endpoint === "peer" && !config.skipClientSanVerification;
@@ -166,7 +166,7 @@ function goList(texts: readonly string[]): string {
   return `[${texts.map((text) => JSON.stringify(text)).join(" ")}]`;
 }
 
-function readContext(config: TlsConfig): SecureContextOptions {
+function readContext(config: TlsConfig, logger: Logger): SecureContextOptions {
   const { trustedCaFile } = config;
   const ciphers = opensslCiphers(config.cipherSuites);
   const context: SecureContextOptions = {
@@ -174,7 +174,7 @@ function readContext(config: TlsConfig): SecureContextOptions {
     key: readPemFile(config.keyFile!, "private key"),
     minVersion: nodeVersion(config.minVersion) ?? "TLSv1.2",
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
-    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile) }),
+    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile, logger) }),
     ...(ciphers === undefined ? {} : { ciphers }),
     // A certificate is checked only after the first handshake. A renegotiation could present
     // another one, and a resumed session would outlive the certificate.
@@ -197,7 +197,7 @@ function refresh(
 ): void {
   const { config, files, logger } = state;
   try {
-    if (files.haveChanged()) server.setSecureContext(readContext(config));
+    if (files.haveChanged()) server.setSecureContext(readContext(config, logger));
   } catch (error) {
     files.forget();
     warnOfOldFiles(logger, config, error);

@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { decodePem, messageOf, type PemContent } from "@kvorum/base";
 import { asTrustAnchors } from "@kvorum/base/node";
+import type { Logger } from "../observe/logger.js";
 
 /**
  * Files that are read again when their mtime, size or inode changes. Synchronous, because a
@@ -52,10 +53,14 @@ export function readPemFile(path: string, wanted: PemContent): Buffer {
 }
 
 /** The certificates that vouch for others, roots or not. @throws as `readPemFile` */
-export function readAuthorities(path: string): Buffer {
+export function readAuthorities(path: string, logger: Logger): Buffer {
   const pem = readPemFile(path, "certificate");
   try {
-    return asTrustAnchors(pem);
+    return asTrustAnchors(pem, (text) =>
+      logger.warn("trusting only the intact certificates of a CA file", {
+        error: `${path} ${text}`,
+      }),
+    );
   } catch (cause) {
     throw new Error(`${path} ${messageOf(cause)}`, { cause });
   }

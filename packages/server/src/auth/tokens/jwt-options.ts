@@ -73,7 +73,12 @@ function checked(key: KeyObject, type: string): KeyObject {
   if (key.asymmetricKeyType !== type) {
     throw new Error(`key is of type ${key.asymmetricKeyType ?? "unknown"}, not ${type}`);
   }
+  return key;
+}
+
+/** Why the key is too short for any token, if it is. */
+export function keyShortfall(key: KeyObject): string | undefined {
   const bits = key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN;
-  if (bits >= RSA_BITS_MIN) return key;
-  throw new Error(`key has ${bits} bits: make one of ${RSA_BITS_MIN} or more`);
+  if (bits >= RSA_BITS_MIN) return undefined;
+  return `key has ${bits} bits: make one of ${RSA_BITS_MIN} or more`;
 }

@@ -24,10 +24,10 @@ for (const [name, pair] of Object.entries(keysOf)) {
 }
 files.set("rsa.pkcs1", Buffer.from(rsa.privateKey.export({ type: "pkcs1", format: "pem" })));
 
-function read(text: string) {
+function read(text: string, logger = recordingLogger()) {
   return readTokenSpec(text, {
     ttlSeconds: 300,
-    logger: recordingLogger(),
+    logger,
     readFile(path) {
       const file = files.get(path);
       if (file === undefined) throw new Error(`open ${path}: no such file or directory`);
@@ -117,10 +117,17 @@ test.each([
   expect(() => read(text)).toThrow(reason);
 });
 
-test("an RSA key that is too short for any token is refused", () => {
-  const { publicKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
-  files.set("short.pub", Buffer.from(publicKey.export({ type: "spki", format: "pem" })));
-  expect(() => read("jwt,sign-method=RS256,pub-key=short.pub")).toThrow("key has 1024 bits");
+test("an RSA key that is too short is reported at the start, and signs no token", async () => {
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
+  files.set("short", Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })));
+  const spec = "jwt,sign-method=RS256,priv-key=short";
+  const logged: unknown[] = [];
+  read(
+    spec,
+    recordingLogger((_level, _message, fields) => logged.push(fields)),
+  );
+  expect(logged).toEqual([{ error: "key has 1024 bits: make one of 2048 or more" }]);
+  await expect(issue(jwt(spec))).rejects.toThrow();
 });
 
 test("keys that don't belong together are refused", () => {

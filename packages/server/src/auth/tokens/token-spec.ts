@@ -1,6 +1,12 @@
 import { decodePem, type PemContent, parseGoDuration } from "@kvorum/base";
 import type { Logger } from "../../observe/logger.js";
-import { isJwtMethod, isSecretMethod, type JwtOptions, readJwtKeys } from "./jwt-options.js";
+import {
+  isJwtMethod,
+  isSecretMethod,
+  type JwtOptions,
+  keyShortfall,
+  readJwtKeys,
+} from "./jwt-options.js";
 
 /** The kind of tokens that a member makes and takes. */
 export type TokenSpec =
@@ -80,8 +86,11 @@ function readJwtOptions(
     return isSecretMethod(method) ? bytes : pemOf(path, bytes, wanted);
   };
   const publicKey = fileOf("pub-key", "public key");
-  const keys = { publicKey, privateKey: fileOf("priv-key", "private key") };
-  return { method, ttlMs: ttlNs / NS_PER_MS, ...readJwtKeys({ method, ...keys }) };
+  const keys = readJwtKeys({ method, publicKey, privateKey: fileOf("priv-key", "private key") });
+  const error = keyShortfall(keys.verifyingKey);
+  // The member is still of use to clients with certificates, or without authentication.
+  if (error !== undefined) logger.error("nobody can log in with this JWT key", { error });
+  return { method, ttlMs: ttlNs / NS_PER_MS, ...keys };
 }
 
 function pemOf(path: string, bytes: Buffer, wanted: PemContent): Buffer {
