@@ -95,13 +95,6 @@ describe("texts in another encoding", () => {
   });
 });
 
-test("a process that may open few files ends", async () => {
-  const script = `ulimit -n 100; exec "$0" --data-dir /nowhere/kvorum`;
-  const { stderr, code } = await runToEnd(["-c", script, KVORUM], "/bin/sh");
-  expect(stderr).toMatch(/"fatal".*file descriptor limit .* too low.*may open 100 files/);
-  expect(code).toBe(1);
-});
-
 describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
   "a data directory of %s",
   (engine) => {

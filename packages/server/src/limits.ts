@@ -160,6 +160,8 @@ export const serverLimits = {
   memberConnectionsKept: 40,
   /** Of these, for connections that wait until another one closes; more are closed at once. */
   waitingConnectionsMax: 16,
+  /** Share of the file descriptors that clients get even if fewer than `descriptorsKept` remain. */
+  clientShareMin: 0.25,
   /** With this many others unused, `leaseQuestionsGrownMax` may apply. Source: four times that. */
   descriptorsPlenty: 1_024,
   /** Between two lines of the log about connections that were closed for want of a place. */

@@ -6,7 +6,6 @@ import { afterEach, describe, expect, it } from "vitest";
 import { serverLimits } from "../limits.js";
 import type { LogFields, Logger } from "../observe/logger.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { StartError } from "../start-error.js";
 import { ClientListener } from "./client-listener.js";
 import { type Caller, ConnectionLimit } from "./connection-limit.js";
 import { readFileLimit } from "./file-limit.js";
@@ -19,7 +18,7 @@ afterEach(() => {
   for (const end of ends.splice(0)) end();
 });
 
-const { descriptorsKept, memberConnectionsKept, waitingConnectionsMax } = serverLimits;
+const { memberConnectionsKept, waitingConnectionsMax } = serverLimits;
 
 /** A port that greets whom it serves. */
 async function greeter(
@@ -56,7 +55,7 @@ function visit(at: string): Visit {
 
 describe("the limit of connections", () => {
   it("lets clients of all ports wait for a place, and closes those beyond", async () => {
-    const limit = new ConnectionLimit(descriptorsKept + 2);
+    const limit = new ConnectionLimit(2);
     const lines: LogFields[] = [];
     const logger = recordingLogger((_, message, fields) => lines.push({ message, ...fields }));
     const ports = [await greeter(limit, { logger }), await greeter(limit)] as const;
@@ -79,7 +78,7 @@ describe("the limit of connections", () => {
   });
 
   it("keeps places for other members", async () => {
-    const limit = new ConnectionLimit(descriptorsKept + 1);
+    const limit = new ConnectionLimit(1);
     const clients = await greeter(limit);
     const members = await greeter(limit, { caller: "member" });
     expect(await visit(clients).greeting).toBe("hello");
@@ -88,7 +87,7 @@ describe("the limit of connections", () => {
   });
 
   it("ends idle HTTP connections for those that wait", async () => {
-    const connectionLimit = new ConnectionLimit(descriptorsKept + 1);
+    const connectionLimit = new ConnectionLimit(1);
     const listener = new ClientListener({ ...testPort({ connectionLimit }), clock: nodeClock });
     ends.push(() => listener.close());
     await listener.listen();
@@ -103,7 +102,7 @@ describe("the limit of connections", () => {
   });
 
   it("spares a member's connection whose answer is being sent", async () => {
-    const connectionLimit = new ConnectionLimit(descriptorsKept + 1);
+    const connectionLimit = new ConnectionLimit(1);
     const listener = new PeerListener(testPort({ connectionLimit }));
     ends.push(() => listener.close());
     await listener.listen();
@@ -118,15 +117,10 @@ describe("the limit of connections", () => {
   });
 
   it("has plenty left only while connections leave it", () => {
-    const limit = new ConnectionLimit(descriptorsKept + serverLimits.descriptorsPlenty);
+    const limit = new ConnectionLimit(serverLimits.descriptorsPlenty);
     expect(limit.hasPlenty).toBe(true);
     limit.admit(new Socket(), "client", () => {});
     expect(limit.hasPlenty).toBe(false);
-  });
-
-  it("stops the start when it leaves none for clients", () => {
-    expect(() => new ConnectionLimit(descriptorsKept)).toThrow(StartError);
-    expect(() => new ConnectionLimit(descriptorsKept)).toThrow(/150 files \(ulimit -n\): raise it/);
   });
 
   it("comes from the process", () => {

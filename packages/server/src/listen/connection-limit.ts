@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { serverLimits } from "../limits.js";
-import { StartError } from "../start-error.js";
+import type { Logger } from "../observe/logger.js";
 import { readFileLimit } from "./file-limit.js";
 
 /** As in etcd's log. */
@@ -27,18 +27,9 @@ export class ConnectionLimit {
   readonly #ofMembers = new Places(serverLimits.memberConnectionsKept);
   readonly #onShortage = new Set<() => void>();
 
-  /**
-   * @param fileLimit descriptors that the process may have; Infinity for no limit
-   * @throws StartError when none would be left for clients
-   */
-  constructor(fileLimit: number) {
-    const { descriptorsKept } = serverLimits;
-    if (fileLimit <= descriptorsKept) {
-      const remedy = `raise it above ${descriptorsKept}, which the member keeps for itself`;
-      const text = `the process may open ${fileLimit} files (ulimit -n): ${remedy}`;
-      throw new StartError(LINE, text);
-    }
-    this.#shared = new Places(fileLimit - descriptorsKept);
+  /** @param shared how many connections are served beside those kept for members */
+  constructor(shared: number) {
+    this.#shared = new Places(shared);
   }
 
   /**
@@ -115,11 +106,18 @@ class Places {
 
 let ofProcess: ConnectionLimit | undefined;
 
-/**
- * The limit that all members in this process share, as they share its descriptors.
- * @throws StartError when the process may open too few files
- */
-export function connectionLimitOfProcess(): ConnectionLimit {
-  ofProcess ??= new ConnectionLimit(readFileLimit());
+/** The limit that all members in this process share, as they share its descriptors. */
+export function connectionLimitOfProcess(logger: Logger): ConnectionLimit {
+  ofProcess ??= new ConnectionLimit(sharedPlaces(readFileLimit(), logger));
   return ofProcess;
+}
+
+/** Under a very low limit clients get a share of it, and less is kept back. */
+function sharedPlaces(fileLimit: number, logger: Logger): number {
+  const { descriptorsKept, clientShareMin } = serverLimits;
+  const share = Math.ceil(fileLimit * clientShareMin);
+  if (fileLimit - descriptorsKept >= share) return fileLimit - descriptorsKept;
+  const remedy = `raise it to ${descriptorsKept / (1 - clientShareMin)} or more`;
+  logger.warn(LINE, { error: `the process may open ${fileLimit} files (ulimit -n): ${remedy}` });
+  return share;
 }

@@ -75,7 +75,7 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   await startLog.found(disk.fs);
   const config = await withGeneratedCertificates(given);
   const options = { ...given, config };
-  const binding = { config, logger, connectionLimit: connectionLimitOfProcess() };
+  const binding = { config, logger, connectionLimit: connectionLimitOfProcess(logger) };
   const peerPorts = await bindPeers(binding);
   const listening = await bindClients(binding).catch((error: unknown) => {
     for (const port of peerPorts) port.close();
