@@ -9,6 +9,7 @@ const PROGRAM = `
 import type { Engine, ScanBatch, View } from "@kvorum/backends";
 import { type Client, op } from "@kvorum/client";
 import { type Io, kvorumctl, runTool } from "@kvorum/ctl";
+import { RecordSizes, type RemovedSizes, type SizeClass } from "@kvorum/mvcc";
 import { type EmbedOptions, Member, type MemberOptions } from "@kvorum/server";
 import { createServer } from "node:http";
 export { decodeDeleteRangeRequest, decodePutRequest, decodeTxnRequest } from "@kvorum/api";
@@ -25,6 +26,11 @@ await client.kv.txn({ success: ["a"].map((key) => op.get(key)).concat(ops, one) 
 for await (const batch of view.scan("key")) batch.packed?.recycle?.();
 export const batch: ScanBatch = { keys: [], values: [], packed: undefined };
 export const pages = view.pages;
+
+const sizes = new RecordSizes();
+const removed: RemovedSizes = sizes.removed();
+sizes.put(100);
+export const classes: SizeClass[] = sizes.heldSince(removed);
 
 export const texts: string[] = [embed.dataDir, ...Object.values(embed.flags ?? {})];
 const { onlineDefragment, compression, zeroCopyReads } = engine.capabilities;

@@ -23,8 +23,9 @@ export {
 export { limits as mvccLimits } from "./limits.js";
 export type { RangeChunk } from "./range-stream.js";
 export type { LatestRecord } from "./read-latest.js";
-export { RecordSizes, type RecordTotal } from "./record-sizes.js";
+export type { RecordTotal } from "./record-sizes.js";
 export type { RecordStore } from "./record-store.js";
+export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
 export { Slab } from "./slab.js";
 export { Store, type StoreOptions, type StoreStat } from "./store.js";
