@@ -139,12 +139,13 @@ export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeE
 
 /**
  * The same for a call that must not reach further than it was told.
- * @throws ClientError "OPTIONS" if `prefix` or `fromKey` overrides `rangeEnd`
+ * @throws ClientError "OPTIONS" if `prefix` or `fromKey` reaches beyond `rangeEnd`
  */
 export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyRange) {
   const found = keyRange(key, range);
   const given = toBytes(range.rangeEnd ?? EMPTY);
-  if (given.length === 0 || Buffer.compare(given, found.rangeEnd) === 0) return found;
+  if (given.length === 0 || ZERO.equals(given)) return found;
+  if (!ZERO.equals(found.rangeEnd) && Buffer.compare(found.rangeEnd, given) <= 0) return found;
   const text = `prefix and fromKey would ${verb} beyond rangeEnd: give one of them`;
   throw new ClientError("OPTIONS", text);
 }

@@ -89,6 +89,10 @@ test("options that are known, or not set, are not warned of", async () => {
   expect(warnings).toEqual([]);
 });
 
+test.each(["a0", "z", "\0"])("a prefix that ends within rangeEnd %j is deleted", (rangeEnd) => {
+  expect(op.delete("a/", { prefix: true, rangeEnd })).toEqual(op.delete("a/", { prefix: true }));
+});
+
 const guard = [compare.version("k", "=", 0)];
 const work = [op.put("k", "v")];
 const wide = { access: "read", key: "a", rangeEnd: "b", fromKey: true } as const;
@@ -106,6 +110,7 @@ test.each<[string, () => unknown]>([
   ],
   ["password is of the type Object", () => client.auth.userAdd("u", untyped({ password: "p" }))],
   ["name is of the type Undefined", () => client.auth.roleAdd(untyped(undefined))],
+  ["would delete beyond rangeEnd", () => op.delete("a/", { prefix: true, rangeEnd: "a/m" })],
   ["would grant beyond rangeEnd", () => client.auth.roleGrantPermission("r", wide)],
   ["write isLearner", () => client.cluster.memberAdd(["http://a:1"], untyped({ learner: true }))],
   ["a time-out is 5s", () => client.kv.get("k", untyped({ timeoutMs: "5s" }))],

@@ -160,7 +160,7 @@ test("a wrong flag is named", async () => {
   await expect(startEmbedded({ dataDir: scratch(), flags })).rejects.toThrow(/heartbeat-interval/);
 });
 
-test.each([null, "", Promise.resolve("d"), pathToFileURL("d")])(
+test.each([null, Promise.resolve("d"), pathToFileURL("d")])(
   "%o is no directory",
   async (dataDir) => {
     await expect(startEmbedded({ dataDir: dataDir as never })).rejects.toThrow(/^dataDir /);

@@ -30,7 +30,7 @@ test.each([
   expect(() => parseFlag("f", definition, text)).toThrow(message);
 });
 
-test("typographic quotation marks are no part of a value, unless it is secret", () => {
+test("typographic quotation marks are part of a text, and of no other value", () => {
   expect(() => parseFlag("endpoints", flag.strings("", []), "“h:1”")).toThrow(
     /^invalid argument "“h:1”" for "--endpoints" flag: it is in typographic quotation marks/,
   );

@@ -9,17 +9,23 @@ export function readable(line: string): string {
 
 const QUOTED = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
+/** A word that opens a quotation and leaves it open for the next. */
+const OPEN = /(?:^|\s)[\u2018-\u201f][^\s\u2018-\u201f]*\s/;
 
 /**
- * Refuses typographic quotation marks, as pasted from a web page or a word processor: they don't
- * group words and would become part of them. They are allowed inside plain quotes.
- * @throws CtlError "invalidInput"
+ * Looks for typographic quotation marks outside plain ones, as pasted from a web page or a word
+ * processor. They don't group words, and become part of them.
+ * @returns a warning if there are any
+ * @throws CtlError "invalidInput" if they were meant to group words
  */
-export function refusePastedQuotes(line: string): void {
+export function checkPastedQuotes(line: string): string | undefined {
   const text = readable(line);
   // First, since QUOTED takes quadratic time where a quotation is never closed.
-  if (!/[\u2018-\u201f]/.test(text)) return;
-  if (!TYPOGRAPHIC.test(text.replaceAll(QUOTED, ""))) return;
+  if (!/[\u2018-\u201f]/.test(text)) return undefined;
+  const unquoted = text.replaceAll(QUOTED, "");
+  if (!TYPOGRAPHIC.test(unquoted)) return undefined;
   const remedy = "write plain ones, or put plain ones around them";
-  throw new CtlError("invalidInput", `typographic quotation marks in ${text}: ${remedy}`);
+  const problem = `typographic quotation marks in ${text}: ${remedy}`;
+  if (OPEN.test(unquoted)) throw new CtlError("invalidInput", problem);
+  return problem;
 }

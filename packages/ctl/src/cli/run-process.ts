@@ -10,7 +10,7 @@ import { runTool, type Tool } from "./program.js";
 export async function runProcess<Context>(tool: Tool<Context>, otherBytes = ""): Promise<void> {
   const io = processIo();
   const words = process.argv.slice(2);
-  const replaced = findReplacedText(words, "arguments");
+  const replaced = findReplacedText(withoutLogin(words), "arguments");
   if (replaced < 0) {
     process.exitCode = await runTool(tool, words, io);
   } else {
@@ -21,6 +21,14 @@ export async function runProcess<Context>(tool: Tool<Context>, otherBytes = ""):
   }
   // Standard input may still be open; nothing more is read from it.
   io.leaveInput();
+}
+
+/** A login stores nothing, and the same bytes are replaced in the same way each time. */
+function withoutLogin(words: readonly string[]): string[] {
+  const isLogin = (word: string, before = "") =>
+    /^--?(user|password)=/.test(word) || /^--?(user|password)$/.test(before);
+  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  return words.map((word, at) => (at < end && isLogin(word, words[at - 1]) ? "" : word));
 }
 
 /**

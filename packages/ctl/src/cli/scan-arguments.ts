@@ -16,6 +16,7 @@ export interface Scanned<Context> {
   readonly args: readonly string[];
   /** How many of `args` stand before a "--". */
   readonly separator: number | undefined;
+  readonly warnings: readonly string[];
 }
 
 interface Tool<Context> {
@@ -40,13 +41,18 @@ export function scanArguments<Context>(
   const path = [tool.name];
   const flags: string[] = [];
   const args: string[] = [];
+  const warnings: string[] = [];
   let entries: readonly Entry<Context>[] | undefined = tool.entries;
   let elsewhere: Elsewhere;
   let verb: Verb<Context> | undefined;
   let separator: number | undefined;
   for (let i = 0; i < words.length; i++) {
     const word = words[i]!;
-    if (separator === undefined) refusePastedFlag({ ...tool.globals, ...verb?.flags }, word);
+    const pasted = pastedFlag({ ...tool.globals, ...verb?.flags }, word);
+    if (pasted !== undefined && separator === undefined) {
+      if (verb === undefined || word.startsWith("-")) throw new CtlError("error", pasted);
+      warnings.push(pasted);
+    }
     if (word === "--" && separator === undefined) {
       separator = args.length;
     } else if (separator === undefined && word.startsWith("-") && word !== "-") {
@@ -66,10 +72,13 @@ export function scanArguments<Context>(
       args.push(word);
     }
   }
+  // It would pass for a range end, or move the other arguments.
+  if (warnings.length > 0 && args.length > (verb?.dataArgs ?? 0))
+    throw new CtlError("error", warnings[0]!);
   // Behind "--" the parser would take them for a verb, and run it.
   const asksHelp = flags.some((flag) => flag.startsWith("--help="));
   if (asksHelp && verb === undefined && entries !== undefined) args.length = 0;
-  return { path, verb, flags, args, separator };
+  return { path, verb, flags, args, separator, warnings };
 }
 
 /**
@@ -84,20 +93,18 @@ function flagsBelow<Context>(entries: readonly Entry<Context>[] = []): Flags {
   return Object.fromEntries([...all, ...all.filter(([, { type }]) => type !== "bool")]);
 }
 
-/** Refuses a flag pasted with a typographic dash, which would pass for a key or a range end. */
-function refusePastedFlag(known: Flags, word: string): void {
+/** What to say of a word that is a flag but for its typographic dash. */
+function pastedFlag(known: Flags, word: string): string | undefined {
   // A line's words hold one character a byte.
   const plain = withPlainDashes(word) ?? withPlainDashes(readable(word));
   const name = plain?.slice(2).split("=", 1)[0];
-  if (name === undefined) return;
+  if (name === undefined) return undefined;
   const isShort = Object.values(known).some(({ shorthand }) => shorthand === name);
-  if (!isShort && known[name] === undefined) return;
+  if (!isShort && known[name] === undefined) return undefined;
   const meant = isShort ? plain!.slice(1) : plain!;
   const way = `write ${meant}; an argument that begins so goes behind "--"`;
-  throw new CtlError(
-    "error",
-    `"${withPlainDashes(word) ? word : readable(word)}" begins with a typographic dash, as pasted texts do: ${way}`,
-  );
+  const shown = withPlainDashes(word) ? word : readable(word);
+  return `"${shown}" begins with a typographic dash, as pasted texts do: ${way}`;
 }
 
 function findEntry<Context>(

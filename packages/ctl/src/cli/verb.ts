@@ -21,6 +21,8 @@ export interface Verb<Context> {
   readonly choices?: readonly string[];
   /** For a verb that ignores further arguments, as etcd's does: they get a warning. */
   readonly argsUsed?: number;
+  /** With no more arguments than these, each is a key or value, even if it looks like a pasted flag. */
+  readonly dataArgs?: number;
   run(context: Context, invocation: Invocation<Flags>): Promise<void>;
 }
 

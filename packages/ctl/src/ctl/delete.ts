@@ -21,6 +21,7 @@ const SECOND_THOUGHTS_MS = 2_000;
 export const del = ctlVerb({
   name: "del",
   usage: "del [options] <key> [range_end]",
+  dataArgs: 1,
   summary: "Removes the specified key or range of keys [key, range_end)",
   flags: deleteFlags,
   async run(context, { args, flags }) {

@@ -34,6 +34,7 @@ export const getFlags = {
 export const get = ctlVerb({
   name: "get",
   usage: "get [options] <key> [range_end]",
+  dataArgs: 1,
   summary: "Gets the key or a range of keys",
   flags: getFlags,
   argsUsed: 2,

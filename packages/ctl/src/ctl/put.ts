@@ -15,6 +15,7 @@ export const putFlags = {
 export const put = ctlVerb({
   name: "put",
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
+  dataArgs: 2,
   summary: "Puts the given key into the store",
   description: `Puts the given key into the store.
 

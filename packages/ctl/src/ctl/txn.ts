@@ -4,7 +4,7 @@ import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
 import { badArguments, CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { hasLoneQuote, splitWords } from "../cli/go-words.js";
-import { readable, refusePastedQuotes } from "../cli/input-line.js";
+import { checkPastedQuotes, readable } from "../cli/input-line.js";
 import type { Io } from "../cli/io.js";
 import { LineReader } from "../cli/line-reader.js";
 import { readFlags } from "../cli/read-flags.js";
@@ -84,7 +84,8 @@ async function* readBlock(lines: LineReader, io: Io): AsyncGenerator<string, voi
     // Not `trim`: it takes the last byte of "à" for a space.
     const line = raw.replaceAll(SPACES_AROUND, "");
     if (line === "") return;
-    refusePastedQuotes(line);
+    const pasted = checkPastedQuotes(line);
+    if (pasted !== undefined) warn(io, pasted);
     if (!isUtf8(Buffer.from(line, "latin1"))) warn(io, `${readable(line)}${RAW}`);
     yield line;
   }
@@ -110,6 +111,7 @@ async function readOp(line: string, io: Io): Promise<Op> {
   }
   const scanned = orInvalid(line, () => scanArguments(OPERATIONS, words));
   const args: Bytes[] = scanned.args.map((word) => Buffer.from(word, "latin1"));
+  for (const text of scanned.warnings) warn(io, text);
   if (scanned.verb !== undefined) warnOfSurplus(io, scanned.verb, args);
   if (hasLoneQuote(line)) warn(io, `${readable(line)}: a quotation mark is not closed`);
   if (scanned.verb === get) {

@@ -90,7 +90,7 @@ test.each([
 ])("txn refuses %j, and shows it as it was written", async (stdin, message) => {
   const { code, err } = await ctl(["txn"], { stdin: `${stdin}\n\n\n\n` });
   expect(code).toBe(3);
-  expect(err).toContain(`Error: ${message}`);
+  expect(err).toContain(message);
 });
 
 test("--discovery-srv alone is refused, and no default endpoint is asked in its place", async () => {

@@ -7,6 +7,7 @@ import { splitWatch, startWatch, watchFlags } from "./watch-request.js";
 export const watch = ctlVerb({
   name: "watch",
   usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
+  dataArgs: 1,
   summary: "Watches events stream on keys or prefixes",
   flags: watchFlags,
   async run(context, { args, flags, separator }) {

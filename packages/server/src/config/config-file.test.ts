@@ -180,7 +180,6 @@ peer-transport-security:
       /^\/c\.yaml is not UTF-8 .*line 2 holds the byte 0xfc, "ü" in Windows-1252; save it as UTF-8$/,
     ],
     [Buffer.from("name: m", "utf16le"), /^\/c\.yaml is UTF-16 without a byte order mark; /],
-    ["name: “m1”", /^invalid value for name: it is in typographic quotation marks/],
     ["pre-vote: true\nname:\u00a0m1", /^line 2 has a no-break space/],
   ])("%j is refused, and says what it is", (content, message) => {
     const result = parse(content);

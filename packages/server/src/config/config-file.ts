@@ -1,13 +1,7 @@
 import { createRequire } from "node:module";
 import { isDeepStrictEqual } from "node:util";
 import { decodeText, goQuote, utf8Text } from "@kvorum/base";
-import {
-  type FlagValue,
-  FlagValues,
-  isIntegerType,
-  parseFlagValue,
-  quotesProblem,
-} from "./flag-value.js";
+import { type FlagValue, FlagValues, isIntegerType, parseFlagValue } from "./flag-value.js";
 import { type Flag, type FlagName, flags } from "./flags.js";
 
 export type ConfigFileResult =
@@ -180,8 +174,6 @@ function toValue(flag: Flag<FlagName>, found: unknown): FlagValue {
   if (isIntegerType(flag.type) || flag.type === "duration") return toInteger(flag, found);
   if (isYamlList(flag)) return toList(flag, found);
   if (typeof found !== "string") throw mismatch(found, key, "string");
-  const quotes = quotesProblem(flag, found);
-  if (quotes !== undefined) throw new FileProblem(`invalid value for ${key}: ${quotes}`);
   // The allowed values of an enum are checked later, with another message than a flag's.
   if (flag.type === "enum" || flag.type === "enums" || flag.type === "string") return found;
   const parsed = parseFlagValue(flag, found);

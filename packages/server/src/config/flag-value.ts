@@ -40,16 +40,19 @@ export function isIntegerType(type: FlagType): boolean {
   return INTEGER_BOUNDS[type] !== undefined;
 }
 
-/** The error for a value in typographic quotation marks, if any. A secret may have them. */
+/** What to say of a value in typographic quotation marks, if it is. A secret may have them. */
 export function quotesProblem(flag: Flag, text: string): string | undefined {
   if (flag.secret || !hasTypographicQuotes(text)) return undefined;
-  return "it is in typographic quotation marks, which would be part of it: write plain ones";
+  return "it is in typographic quotation marks, which count as part of it: write plain ones";
 }
 
 /** Reads `text` as the flag's type. The messages are those of Go's flag package and of etcd. */
 export function parseFlagValue(flag: Flag, text: string): FlagValueResult {
-  const quotes = quotesProblem(flag, text);
-  if (quotes !== undefined) return fail(quotes);
+  const parsed = parseByType(flag, text);
+  return parsed.kind === "ok" ? parsed : fail(quotesProblem(flag, text) ?? parsed.message);
+}
+
+function parseByType(flag: Flag, text: string): FlagValueResult {
   switch (flag.type) {
     case "string":
       return ok(text);

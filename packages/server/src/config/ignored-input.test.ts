@@ -20,6 +20,10 @@ test.each<[Given, object[]]>([
     { flags: "--auto-tls --client-cert-auth --trusted-ca-file=ca" },
     [{ flag: "client-cert-auth" }, { flag: "trusted-ca-file" }],
   ],
+  [{ flags: "--data-dir=/srv/«prod»" }, [{ flag: "data-dir", value: "/srv/«prod»" }]],
+  [{ env: { ETCD_INITIAL_CLUSTER_TOKEN: "“t”" } }, [{ flag: "initial-cluster-token" }]],
+  [{ file: "name: “m1”" }, [{ flag: "name", value: "“m1”" }]],
+  [{ flags: "--discovery-password=“x" }, []],
   [{ flags: "--peer-auto-tls --peer-trusted-ca-file=ca" }, [{ flag: "peer-trusted-ca-file" }]],
   [
     { flags: "--cert-file=c --key-file=k --client-cert-allowed-hostname=h" },

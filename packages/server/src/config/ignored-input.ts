@@ -1,4 +1,4 @@
-import type { FlagValues } from "./flag-value.js";
+import { type FlagValues, quotesProblem } from "./flag-value.js";
 import { type FlagName, flags } from "./flags.js";
 import { configLimits } from "./limits.js";
 import type { Notice } from "./notice.js";
@@ -77,6 +77,17 @@ function replacedValues(values: FlagValues): Notice[] {
     );
   }
   return notices;
+}
+
+/** Warnings for texts in typographic quotation marks. Values of other types are invalid in them. */
+export function pastedQuotes(values: FlagValues): Notice[] {
+  return flags.flatMap((flag) => {
+    if (!values.isGiven(flag.name)) return [];
+    const value = values.value(flag.name);
+    const problem = quotesProblem(flag, String(value));
+    if (problem === undefined) return [];
+    return ignoredInput("flag's value looks pasted", { flag: flag.name, value, problem });
+  });
 }
 
 /** In a file a duration has no unit, and whoever writes 60 rarely means nanoseconds. */

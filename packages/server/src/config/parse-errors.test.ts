@@ -36,7 +36,10 @@ describe("usage errors end with status 2 and the usage", () => {
     [["--Data-Dir=x"], "flag provided but not defined: -Data-Dir; write --data-dir"],
     [["--data_dir", "x"], "flag provided but not defined: -data_dir; write --data-dir"],
     [["-–data-dir=x"], /-–data-dir; write --data-dir \(it begins with a typographic dash/],
-    [["--name=“m1”"], /^invalid value "“m1”" for flag -name: it is in typographic quotation marks/],
+    [
+      ["--max-wals=“1”"],
+      /^invalid value "“1”" for flag -max-wals: it is in typographic quotation marks/,
+    ],
   ])("%j is told what was meant", (argv, message) => {
     const result = parse(argv);
     if (result.kind !== "error") throw new Error(`parsed: ${result.kind}`);

@@ -3,7 +3,7 @@ import { buildConfig } from "./build-config.js";
 import type { Config, LoggingConfig } from "./config.js";
 import type { FlagValues } from "./flag-value.js";
 import { flags } from "./flags.js";
-import { ineffectiveValues } from "./ignored-input.js";
+import { ineffectiveValues, pastedQuotes } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
@@ -42,6 +42,8 @@ export function settleConfig(
   origin: ValuesOrigin,
   notices: Notice[],
 ): SettledConfig {
+  // First, since it may explain a refusal below.
+  notices.push(...pastedQuotes(values));
   const read = readLogConfig(values);
   if (read.kind !== "ok") {
     const kind = read.kind === "panic" ? "panic" : "refused";
