@@ -9,8 +9,6 @@ export function readable(line: string): string {
 
 const QUOTED = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 const TYPOGRAPHIC = /[\u201c-\u201f]|(?:^|[\s(])[\u2018\u201a\u201b]/;
-/** A word that opens a quotation and leaves it open for the next. */
-const OPEN = /(?:^|\s)[\u2018-\u201f][^\s\u2018-\u201f]*\s/;
 
 /**
  * Looks for typographic quotation marks outside plain ones, as pasted from a web page or a word
@@ -22,10 +20,17 @@ export function checkPastedQuotes(line: string): string | undefined {
   const text = readable(line);
   // First, since QUOTED takes quadratic time where a quotation is never closed.
   if (!/[\u2018-\u201f]/.test(text)) return undefined;
-  const unquoted = text.replaceAll(QUOTED, "");
+  const unquoted = text.replaceAll(QUOTED, " _");
   if (!TYPOGRAPHIC.test(unquoted)) return undefined;
   const remedy = "write plain ones, or put plain ones around them";
   const problem = `typographic quotation marks in ${text}: ${remedy}`;
-  if (OPEN.test(unquoted)) throw new CtlError("invalidInput", problem);
+  const words = unquoted.split(/\s+/);
+  if (words.slice(0, -1).some(leavesQuoteOpen)) throw new CtlError("invalidInput", problem);
   return problem;
+}
+
+/** A single mark within a word may be an apostrophe, so only one at the end closes. */
+function leavesQuoteOpen(word: string): boolean {
+  const doubles = word.match(/[\u201c-\u201f]/g)?.length ?? 0;
+  return doubles % 2 === 1 || (/[\u2018\u201a\u201b]/.test(word) && !/.[\u2018\u2019]$/.test(word));
 }

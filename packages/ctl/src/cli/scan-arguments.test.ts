@@ -72,6 +72,10 @@ test.each([
   ["get –prefix a", "–prefix", "--prefix"],
   ["get a —limit=3", "—limit=3", "--limit=3"],
   ["—endpoints=h:1 get a", "—endpoints=h:1", "--endpoints=h:1"],
+  ["put k –lease=1", "–lease=1", "--lease=1"],
+  ["put k –ignore-value", "–ignore-value", "--ignore-value"],
+  ["put –lease 1", "–lease", "--lease"],
+  ["del k –user", "–user", "--user"],
   ["get a –w json", "–w", "-w"],
 ])("%s is pasted text, and no key", (line, word, meant) => {
   const message = `"${word}" begins with a typographic dash, as pasted texts do: write ${meant}; `;

@@ -50,8 +50,11 @@ export function scanArguments<Context>(
     const word = words[i]!;
     const pasted = pastedFlag({ ...tool.globals, ...verb?.flags }, word);
     if (pasted !== undefined && separator === undefined) {
-      if (verb === undefined || word.startsWith("-")) throw new CtlError("error", pasted);
-      warnings.push(pasted);
+      // Only what can't be meant as a flag passes, and never as the end of a range.
+      const isData =
+        pasted.needsValue && i === words.length - 1 && args.length < (verb?.dataArgs ?? 0);
+      if (!isData) throw new CtlError("error", pasted.text);
+      warnings.push(pasted.text);
     }
     if (word === "--" && separator === undefined) {
       separator = args.length;
@@ -72,9 +75,6 @@ export function scanArguments<Context>(
       args.push(word);
     }
   }
-  // It would pass for a range end, or move the other arguments.
-  if (warnings.length > 0 && args.length > (verb?.dataArgs ?? 0))
-    throw new CtlError("error", warnings[0]!);
   // Behind "--" the parser would take them for a verb, and run it.
   const asksHelp = flags.some((flag) => flag.startsWith("--help="));
   if (asksHelp && verb === undefined && entries !== undefined) args.length = 0;
@@ -93,18 +93,28 @@ function flagsBelow<Context>(entries: readonly Entry<Context>[] = []): Flags {
   return Object.fromEntries([...all, ...all.filter(([, { type }]) => type !== "bool")]);
 }
 
-/** What to say of a word that is a flag but for its typographic dash. */
-function pastedFlag(known: Flags, word: string): string | undefined {
+interface PastedFlag {
+  /** Says what was probably meant. */
+  readonly text: string;
+  /** As a flag it would take the next word. */
+  readonly needsValue: boolean;
+}
+
+/** Recognizes a word that is a flag but for its typographic dash. */
+function pastedFlag(known: Flags, word: string): PastedFlag | undefined {
   // A line's words hold one character a byte.
-  const plain = withPlainDashes(word) ?? withPlainDashes(readable(word));
-  const name = plain?.slice(2).split("=", 1)[0];
-  if (name === undefined) return undefined;
-  const isShort = Object.values(known).some(({ shorthand }) => shorthand === name);
-  if (!isShort && known[name] === undefined) return undefined;
-  const meant = isShort ? plain!.slice(1) : plain!;
-  const way = `write ${meant}; an argument that begins so goes behind "--"`;
   const shown = withPlainDashes(word) ? word : readable(word);
-  return `"${shown}" begins with a typographic dash, as pasted texts do: ${way}`;
+  const plain = withPlainDashes(shown);
+  if (plain === undefined) return undefined;
+  const [name = "", value] = plain.slice(2).split("=", 2);
+  const short = Object.values(known).find(({ shorthand }) => shorthand === name);
+  const flag = short ?? known[name];
+  if (flag === undefined) return undefined;
+  const way = `write ${short ? plain.slice(1) : plain}; an argument that begins so goes behind "--"`;
+  return {
+    text: `"${shown}" begins with a typographic dash, as pasted texts do: ${way}`,
+    needsValue: flag.type !== "bool" && value === undefined,
+  };
 }
 
 function findEntry<Context>(

@@ -21,7 +21,7 @@ export interface Verb<Context> {
   readonly choices?: readonly string[];
   /** For a verb that ignores further arguments, as etcd's does: they get a warning. */
   readonly argsUsed?: number;
-  /** With no more arguments than these, each is a key or value, even if it looks like a pasted flag. */
+  /** How many of the first arguments are a key or a value, and no range end. */
   readonly dataArgs?: number;
   run(context: Context, invocation: Invocation<Flags>): Promise<void>;
 }

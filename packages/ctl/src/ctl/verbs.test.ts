@@ -85,6 +85,9 @@ test.each([
   ['xx("ü") > "1"', 'malformed comparison: xx("ü") > "1" (unknown target xx)'],
   ["mod(“ü”) > “1”", "typographic quotation marks in mod(“ü”) > “1”: write plain ones"],
   ["\nput ü “b c”", "typographic quotation marks in put ü “b c”: write plain ones"],
+  ["\ndel app/“my key”", "Error: typographic quotation marks"],
+  ["\nput k “it’s fine”", "Error: typographic quotation marks"],
+  ["\nput k ‘it’s fine’", "Error: typographic quotation marks"],
   ["\nput –lease=1 ü v", "invalid txn request: put –lease=1 ü v"],
   ["\n-- note", "invalid txn request: -- note"],
 ])("txn refuses %j, and shows it as it was written", async (stdin, message) => {

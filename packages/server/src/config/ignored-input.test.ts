@@ -22,6 +22,7 @@ test.each<[Given, object[]]>([
   ],
   [{ flags: "--data-dir=/srv/«prod»" }, [{ flag: "data-dir", value: "/srv/«prod»" }]],
   [{ env: { ETCD_INITIAL_CLUSTER_TOKEN: "“t”" } }, [{ flag: "initial-cluster-token" }]],
+  [{ flags: "--host-whitelist=“z,a”" }, [{ flag: "host-whitelist" }]],
   [{ file: "name: “m1”" }, [{ flag: "name", value: "“m1”" }]],
   [{ flags: "--discovery-password=“x" }, []],
   [{ flags: "--peer-auto-tls --peer-trusted-ca-file=ca" }, [{ flag: "peer-trusted-ca-file" }]],

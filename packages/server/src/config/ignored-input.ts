@@ -84,7 +84,7 @@ export function pastedQuotes(values: FlagValues): Notice[] {
   return flags.flatMap((flag) => {
     if (!values.isGiven(flag.name)) return [];
     const value = values.value(flag.name);
-    const problem = quotesProblem(flag, String(value));
+    const [problem] = [value].flat().flatMap((part) => quotesProblem(flag, String(part)) ?? []);
     if (problem === undefined) return [];
     return ignoredInput("flag's value looks pasted", { flag: flag.name, value, problem });
   });
