@@ -73,6 +73,14 @@ export const serverLimits = {
   proposalSlabBytes: 256 * 1024,
   /** Pieces of the log that are held after they were read back, each for a follower or two. */
   logPiecesMax: 4,
+  /** Data in one such piece at most. Source: half of what may be in flight. */
+  logPieceBytesMax: 16 * 1024 * 1024,
+  /** Its entries at most, which are decoded in one turn. Source: about 1 MiB of the shortest. */
+  logPieceEntriesMax: 30_000,
+  /** Pieces go when none was used for this long, or at most twice that. */
+  logPieceIdleMs: 5_000,
+  /** Pieces grow until they have so many times the entries that are appended while one is read. */
+  logPieceLead: 3,
   /** Entries of the log that are forgotten together, once no member needs them. */
   logTrimEntries: 500,
   /**

@@ -10,6 +10,7 @@ function open(read: (first: number) => Promise<Entry[]>) {
   const backlog = new ApplyBacklog({
     node: {
       unloaded: { first: 10, last: 90 },
+      lastIndex: 100,
       termAt: (index) => (index >= core.compacted ? 1 : undefined),
     },
     log: {

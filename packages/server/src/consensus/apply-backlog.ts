@@ -1,11 +1,9 @@
 import { type LogIndex, rethrowInvariant } from "@kvorum/base";
-import type { Entry, RawNode } from "@kvorum/raft";
+import type { Entry } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
-import type { EntryReader } from "../storage/wal/entry-reader.js";
+import { ReadBack, type ReadBackOptions } from "./read-back.js";
 
-export interface ApplyBacklogOptions {
-  readonly node: Pick<RawNode, "unloaded" | "termAt">;
-  readonly log: Pick<EntryReader, "read">;
+export interface ApplyBacklogOptions extends ReadBackOptions {
   /** The core has entries to deliver. */
   readonly wake: () => void;
   /** The log can't be read, so nothing more can be applied: the member must stop. */
@@ -19,12 +17,14 @@ export interface ApplyBacklogOptions {
  */
 export class ApplyBacklog {
   readonly #options: ApplyBacklogOptions;
+  readonly #readBack: ReadBack;
   #piece: readonly Entry[] | undefined;
   #reading: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: ApplyBacklogOptions) {
     this.#options = options;
+    this.#readBack = new ReadBack(options, serverLimits.raftCommittedBytesMax);
   }
 
   /** Hands over some entries from `low` on; undefined when they must be read first. */
@@ -43,16 +43,13 @@ export class ApplyBacklog {
   }
 
   async #read(first: LogIndex): Promise<void> {
-    const { node, log, wake, onFault } = this.#options;
-    const { last } = node.unloaded!;
-    const termAt = (index: LogIndex) => node.termAt(index);
-    const bytesMax = serverLimits.raftCommittedBytesMax;
+    const { node, wake, onFault } = this.#options;
     try {
-      this.#piece = await log.read({ first, last, termAt, bytesMax });
+      this.#piece = await this.#readBack.piece(first);
     } catch (error) {
       rethrowInvariant(error);
       // The failure is harmless only if a leader's snapshot has replaced these entries.
-      if (termAt(first - 1) !== undefined) {
+      if (node.termAt(first - 1) !== undefined) {
         this.#isStopped = true;
         onFault(error);
       }

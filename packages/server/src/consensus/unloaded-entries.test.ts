@@ -1,5 +1,7 @@
+import { SimulatedClock } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
+import { serverLimits } from "../limits.js";
 import type { WantedEntries } from "../storage/wal/entry-reader.js";
 import { UnloadedEntries } from "./unloaded-entries.js";
 
@@ -12,9 +14,12 @@ function entriesFrom(first: number, count: number): Entry[] {
 function open(read: (wanted: WantedEntries) => Promise<Entry[]>, applied = () => 80) {
   const events: string[] = [];
   let compacted = 0;
+  const clock = new SimulatedClock();
   const entries = new UnloadedEntries({
+    clock,
     node: {
       unloaded: { first: 10, last: 90 },
+      lastIndex: 100,
       get appliedIndex() {
         return applied();
       },
@@ -34,14 +39,14 @@ function open(read: (wanted: WantedEntries) => Promise<Entry[]>, applied = () =>
     wake: () => void events.push("wake"),
     logger: { warn: (text) => void events.push(text) },
   });
-  return { entries, events };
+  return { entries, events, clock };
 }
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 test("are read once for all who ask, then are there from any place on", async () => {
   const { entries, events } = open(async ({ first }) => entriesFrom(first, 5));
-  expect([entries.from(10), entries.from(10), entries.from(40)]).toEqual(Array(3).fill(undefined));
+  expect([entries.from(10), entries.from(10), entries.from(12)]).toEqual(Array(3).fill(undefined));
   await settled();
   expect(events).toEqual(["read 10..90", "loaded", "wake"]);
   expect(entries.from(10)).toEqual(entriesFrom(10, 5));
@@ -49,6 +54,28 @@ test("are read once for all who ask, then are there from any place on", async ()
   expect(entries.from(15)).toBeUndefined();
   await settled();
   expect(events.slice(3)).toEqual(["read 15..90", "loaded", "wake"]);
+});
+
+test("two followers at different places take turns", async () => {
+  const { entries } = open(async ({ first }) => entriesFrom(first, 5));
+  const followers = [{ next: 10 }, { next: 60 }];
+  for (let round = 0; round < 7; round++) {
+    for (const one of followers) while (entries.from(one.next) !== undefined) one.next += 5;
+    await settled();
+  }
+  expect(followers).toEqual([{ next: 25 }, { next: 75 }]);
+});
+
+test("are kept only while somebody uses them", async () => {
+  const { entries, clock } = open(async ({ first }) => entriesFrom(first, 5));
+  entries.from(10);
+  await settled();
+  for (let i = 0; i < 3; i++) {
+    clock.advance(serverLimits.logPieceIdleMs);
+    expect(entries.from(10)).toHaveLength(5);
+  }
+  clock.advance(2 * serverLimits.logPieceIdleMs);
+  expect(entries.from(10)).toBeUndefined();
 });
 
 test("what can't be read is given up, so that followers get a snapshot", async () => {

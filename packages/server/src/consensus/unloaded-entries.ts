@@ -1,12 +1,12 @@
-import { type LogIndex, rethrowInvariant } from "@kvorum/base";
+import { type Clock, type LogIndex, rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Entry, RawNode } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
-import type { EntryReader } from "../storage/wal/entry-reader.js";
+import { ReadBack, type ReadBackOptions } from "./read-back.js";
 
-export interface UnloadedEntriesOptions {
-  readonly node: Pick<RawNode, "unloaded" | "termAt" | "loaded" | "compact" | "appliedIndex">;
-  readonly log: Pick<EntryReader, "read">;
+export interface UnloadedEntriesOptions extends ReadBackOptions {
+  readonly node: ReadBackOptions["node"] & Pick<RawNode, "loaded" | "compact" | "appliedIndex">;
+  readonly clock: Clock;
   /** The core has something to send. */
   readonly wake: () => void;
   readonly logger: Pick<Logger, "warn">;
@@ -18,41 +18,81 @@ export interface UnloadedEntriesOptions {
  */
 export class UnloadedEntries {
   readonly #options: UnloadedEntriesOptions;
+  readonly #readBack: ReadBack;
   /** Read lately, each without a gap, the newest last. */
   #pieces: (readonly Entry[])[] = [];
-  #isReading = false;
+  /** Whether a piece was used since `#expiry` last looked. */
+  #isUsed = false;
+  #expiry: Timer | undefined;
+  /** Where the current read begins, and where another follower asked meanwhile. */
+  #reading: LogIndex | undefined;
+  #passedOver: LogIndex | undefined;
   /** The highest entry at which a read has failed. */
   #unreadable = 0;
 
   constructor(options: UnloadedEntriesOptions) {
     this.#options = options;
+    this.#readBack = new ReadBack(options, serverLimits.raftMessageBytesMax);
   }
 
-  /** Some entries from `low` on; undefined when they must be read first. */
+  /** Entries for one message, from `low` on; undefined when they must be read first. */
   from(low: LogIndex): readonly Entry[] | undefined {
-    for (const piece of this.#pieces) {
+    const piece = this.#pieceWith(low);
+    if (piece !== undefined) {
+      this.#isUsed = true;
       const at = low - piece[0]!.index;
-      if (at >= 0 && at < piece.length) return at === 0 ? piece : piece.slice(at);
+      return piece.slice(at, messageEnd(piece, at));
     }
     // An unreadable entry can't be compacted until it is applied. The core asks again with each
     // heartbeat.
     if (low <= this.#unreadable && low > this.#options.node.appliedIndex) return undefined;
     // One read at a time: the core repeats any other request once this read is done.
-    if (!this.#isReading) void this.#read(low);
+    if (this.#reading === undefined) void this.#read(this.#takePassedOver() ?? low);
+    else if (low !== this.#reading) this.#passedOver ??= low;
     return undefined;
   }
 
+  #pieceWith(index: LogIndex): readonly Entry[] | undefined {
+    return this.#pieces.find((piece) => piece[0]!.index <= index && index <= piece.at(-1)!.index);
+  }
+
+  /** The core asks in a fixed order, so its first follower would otherwise get every read. */
+  #takePassedOver(): LogIndex | undefined {
+    const low = this.#passedOver;
+    this.#passedOver = undefined;
+    if (low === undefined || low <= this.#unreadable || this.#pieceWith(low)) return undefined;
+    return low >= (this.#options.node.unloaded?.first ?? Number.POSITIVE_INFINITY)
+      ? low
+      : undefined;
+  }
+
+  #keep(piece: readonly Entry[]): void {
+    // The piece before it is sent. A short one may still serve a follower that is a little later.
+    const isSpent = (other: readonly Entry[]) =>
+      other.at(-1)!.index + 1 === piece[0]!.index && messageEnd(other, 0) < other.length;
+    const others = this.#pieces.filter((other) => !isSpent(other));
+    this.#pieces = [...others, piece].slice(-serverLimits.logPiecesMax);
+    this.#isUsed = true;
+    this.#expiry ??= this.#options.clock.every(serverLimits.logPieceIdleMs, () => this.#expire());
+  }
+
+  #expire(): void {
+    if (!this.#isUsed) {
+      this.#pieces = [];
+      this.#expiry?.clear();
+      this.#expiry = undefined;
+    }
+    this.#isUsed = false;
+  }
+
   async #read(first: LogIndex): Promise<void> {
-    const { node, log, wake, logger } = this.#options;
+    const { node, wake, logger } = this.#options;
     const unloaded = node.unloaded;
     if (unloaded === undefined) return;
     const { last } = unloaded;
-    this.#isReading = true;
+    this.#reading = first;
     try {
-      const termAt = (index: LogIndex) => node.termAt(index);
-      const bytesMax = serverLimits.raftMessageBytesMax;
-      const piece = await log.read({ first, last, termAt, bytesMax });
-      this.#pieces = [...this.#pieces, piece].slice(-serverLimits.logPiecesMax);
+      this.#keep(await this.#readBack.piece(first));
     } catch (error) {
       rethrowInvariant(error);
       // They were compacted meanwhile: the follower gets a snapshot in any case.
@@ -64,9 +104,19 @@ export class UnloadedEntries {
       this.#unreadable = Math.max(this.#unreadable, first);
       node.compact(Math.min(last, node.appliedIndex));
     } finally {
-      this.#isReading = false;
+      this.#reading = undefined;
       node.loaded();
       wake();
     }
   }
+}
+
+/** Where the message ends that begins at `start`; it has at least one entry. */
+function messageEnd(entries: readonly Entry[], start: number): number {
+  let bytes = entries[start]!.data.length;
+  for (let end = start + 1; end < entries.length; end++) {
+    bytes += entries[end]!.data.length;
+    if (bytes > serverLimits.raftMessageBytesMax) return end;
+  }
+  return entries.length;
 }

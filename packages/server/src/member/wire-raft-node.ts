@@ -30,7 +30,8 @@ export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
     backlog: (low) => backlog.take(low),
   });
   const log = new EntryReader({ fs: options.fs, directory: disk.dataDir.walDirectory });
-  const unloaded = new UnloadedEntries({ node, log, wake, logger: options.logger });
+  const { clock, logger } = options;
+  const unloaded = new UnloadedEntries({ node, log, wake, clock, logger });
   const backlog = new ApplyBacklog({ node, log, wake, onFault: options.onFault });
   return { node, backlog };
 }

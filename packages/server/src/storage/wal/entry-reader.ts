@@ -48,9 +48,9 @@ export class EntryReader {
 
   /** @throws StorageError "NOT_FOUND" | "CORRUPT" | "IO" */
   async read(wanted: WantedEntries): Promise<Entry[]> {
-    const segments = await listSegments(this.#fs, this.#directory);
+    const segments = () => listSegments(this.#fs, this.#directory);
     const { first } = wanted;
-    let place = this.#places.get(first) ?? placeBefore(segments, first);
+    let place = this.#places.get(first) ?? placeBefore(await segments(), first);
     this.#places.delete(first);
     while (place !== undefined) {
       const { entries, next } = await this.#readSegment(place, wanted);
@@ -59,7 +59,7 @@ export class EntryReader {
         return entries;
       }
       const { sequence } = place.segment;
-      const segment = segments.find((candidate) => candidate.sequence === sequence + 1);
+      const segment = (await segments()).find((candidate) => candidate.sequence === sequence + 1);
       place = segment && { segment, position: 0, crc: 0 };
     }
     const text = `entry ${first} is not in the log any more`;
@@ -114,7 +114,9 @@ async function readEntries(
   for (let next = first; next <= last; ) {
     const status = reader.peek();
     if (status === "refill") {
-      await reader.refill();
+      // Not worth another turn of the event loop.
+      if (bytes * 2 >= bytesMax) break;
+      await reader.refill(bytesMax - bytes);
       continue;
     }
     if (status !== "frame") break;

@@ -74,8 +74,8 @@ export class FrameReader {
   }
 
   /** Reads on from the current frame. */
-  async refill(): Promise<void> {
-    const wanted = Math.max(READ_CHUNK_BYTES, this.#frameLength());
+  async refill(bytesMin = 0): Promise<void> {
+    const wanted = Math.max(READ_CHUNK_BYTES, bytesMin, this.#frameLength());
     const length = Math.min(wanted, this.#sizeBytes - this.#position);
     const piece = Buffer.allocUnsafeSlow(length);
     let done = 0;
