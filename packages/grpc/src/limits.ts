@@ -118,8 +118,8 @@ export interface TransportLimits {
   /** A stream with this much queued asks its sender to wait; half of it is low enough to go on. */
   readonly streamHighBytes: number;
   /**
-   * Replaces `outputHighBytes` and `streamHighBytes` for a feed, see `StreamCall.isFeed`. Source: the
-   * events of 100 changed pods with their old values, which came up to three times as late without.
+   * Replaces `outputHighBytes` and `streamHighBytes` for a feed, see `StreamCall.isFeed`. Source: with
+   * half of it, a watch that was behind did not gain on 1,000 writers of 10 kB values.
    */
   readonly feedHighBytes: number;
   /** Body of one HTTP/2 request that is not gRPC. */
@@ -187,7 +187,7 @@ export const defaultLimits: TransportLimits = {
   outputHighBytes: 512 * KIB,
   turnBytesMax: 4 * MIB,
   streamHighBytes: 64 * KIB,
-  feedHighBytes: 2 * MIB,
+  feedHighBytes: 4 * MIB,
   requestBodyBytesMax: 16 * MIB,
 };
 

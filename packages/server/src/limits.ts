@@ -10,6 +10,11 @@ export const serverLimits = {
   applyEntriesPerTurnMax: 5_000,
   /** The same by time, for entries that each take long. Source: the default interval of heartbeats. */
   applyTurnMsMax: 100,
+  /**
+   * The same in bytes while anybody watches, so that a watch gets more in a turn than the writes bring.
+   * Source: with twice as much, a watch of 10 kB values and their old ones stayed behind 1,000 writers.
+   */
+  watchedTurnBytesMax: 256 * 1024,
   /** Proposals of this member that are not applied yet; further requests wait for their turn. */
   proposalsUnderWayMax: 4_096,
   /** A follower whose proposals under way stand still sends one more this often. Five heartbeats. */

@@ -59,6 +59,18 @@ describe("history", () => {
     expect(revisions).toEqual(Array.from({ length: 2_200 }, (_, i) => i + 2));
   });
 
+  it("comes in several responses a turn, since writes may bring more than one", async () => {
+    create("keeps the recent revisions in memory");
+    for (let i = 0; i < 3_000; i++) store.put("a", "v");
+    create("a", { startRevision: 2 });
+    let inFirstTurn: unknown[] = [];
+    clock.soon(() => {
+      inFirstTurn = output.take();
+    });
+    await settle();
+    expect(inFirstTurn).toHaveLength(3);
+  });
+
   it("has in each header the revision behind which a client may resume", async () => {
     store.put("a", "first");
     for (let i = 0; i < 1_500; i++) store.put("b", "x");

@@ -213,7 +213,8 @@ export class CatchUp {
   }
 
   #serve(watchers: readonly Watcher[], slice: LogSlice): void {
-    const { source, header } = this.#core;
+    const { source, header, counters } = this.#core;
+    const areFew = counters.slowWatchers <= watchLimits.pacedWatchersMax;
     const reader = new SliceReader(slice, source, header);
     const streams = new Set<HubStream>();
     let previous: HubStream | undefined;
@@ -224,8 +225,8 @@ export class CatchUp {
       previous = stream;
       while (this.#advance(watcher, reader)) {
         streams.add(stream);
-        // Short responses bound what a stream holds, not what it gets: writes would outrun it.
-        if (!stream.isCrowded) break;
+        // Writes would outrun one response a turn. Many long ones would hold up the writes instead.
+        if (!stream.isCrowded && !areFew) break;
         stream.flush();
       }
     }

@@ -47,8 +47,8 @@ export const watchLimits = {
   /** Keys of one batch of the log whose old values are fetched ahead: some 40 ms of a cluster's objects. */
   keysAheadMax: 1_024,
   /**
-   * Watchers of a stream up to which it sends all that a turn brings. Source: an estimate, measured
-   * with one watcher a stream.
+   * Watchers of a stream up to which it sends all that a turn brings; also lagging watchers up to
+   * which each gets several responses a turn. Source: an estimate, measured with one watcher a stream.
    */
   pacedWatchersMax: 16,
   /** Recent revisions kept for watchers that fall behind for a moment. */

@@ -167,6 +167,8 @@ describe("watchers that resume one after the other", () => {
     const received = () => output.responses.flatMap((response) => response.events).length;
     await expect.poll(received).toBe(events);
     await expect.poll(() => hub!.counters.slowWatchers).toBe(0);
+    // The catch-up drops its reads one turn after the last response.
+    await new Promise((resolve) => setImmediate(resolve));
     output.take();
   }
 

@@ -46,6 +46,7 @@ function open(consistentIndex = 0, overrides: Partial<ApplyLoopOptions> = {}): A
     onFault: (error) => void events.push(`fault: ${String(error)}`),
     underPressure: () => pressure,
     isCommitFull: () => false,
+    turnBytesMax: () => Number.POSITIVE_INFINITY,
     onApplied: (index) => void events.push(`applied ${index}`),
     onOutcome: (proposal, response, tookMs) => {
       const what = response === undefined ? "refusing" : "applying";
@@ -117,6 +118,12 @@ test("what the engine holds already is skipped without a trace", () => {
   loop.push(entries(1, 5));
   expect(events).toEqual(["apply 4", "apply 5", "applied 5"]);
   expect(told).toEqual([4, 5]);
+});
+
+test("a long queue is applied without the bound on a turn's bytes", () => {
+  const loop = open(0, { turnBytesMax: () => 1 });
+  loop.push(entries(1, serverLimits.applyGapEntriesMax - 1));
+  expect(loop.appliedIndex).toBe(serverLimits.applyGapEntriesMax - 1);
 });
 
 test("a gap is a broken invariant", () => {

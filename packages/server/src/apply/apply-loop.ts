@@ -32,6 +32,11 @@ export interface ApplyLoopOptions {
   readonly underPressure: (queuedBytes: number) => boolean;
   /** Entries wait for the next turn then, because all that one turn writes goes into one commit. */
   readonly isCommitFull: () => boolean;
+  /**
+   * A turn ends after this much data from the member's own clients. Other entries don't count: their
+   * writers would not slow down, so the member would fall behind.
+   */
+  readonly turnBytesMax: () => number;
   /** Entries up to here are applied; called once a batch. */
   readonly onApplied: (index: LogIndex) => void;
   /** How long it took, in milliseconds. @param response undefined: the request was refused */
@@ -65,11 +70,13 @@ export class ApplyLoop {
   #head = 0;
   /** Of the entries that wait. */
   #queuedBytes = 0;
+  #lastQueued: LogIndex = 0;
   #waiting = false;
   #stopped = false;
   /** When the entry before the present one was done. */
   #nowMs = 0;
   #turnEndMs = 0;
+  #turnBytesLeft = 0;
   #appliedIndex: LogIndex;
   #appliedTerm: Term;
 
@@ -90,6 +97,7 @@ export class ApplyLoop {
   /** Committed entries, in log order. */
   push(entries: readonly Entry[]): void {
     this.#queue.push(entries);
+    this.#lastQueued = entries.at(-1)?.index ?? this.#lastQueued;
     for (const { data } of entries) this.#queuedBytes += data.length;
     if (!this.#waiting) this.#run();
   }
@@ -113,6 +121,9 @@ export class ApplyLoop {
     const { onApplied, underPressure, clock } = this.#options;
     this.#nowMs = clock.nowMs();
     this.#turnEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
+    // Short turns must not let the queue grow until clients are refused.
+    const isLong = this.#lastQueued - this.#appliedIndex > serverLimits.applyGapEntriesMax / 2;
+    this.#turnBytesLeft = isLong ? Number.POSITIVE_INFINITY : this.#options.turnBytesMax();
     let budget: number = serverLimits.applyEntriesPerTurnMax;
     for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
       if ("install" in next) {
@@ -135,7 +146,9 @@ export class ApplyLoop {
   };
 
   get #isTurnOver(): boolean {
-    return this.#nowMs > this.#turnEndMs || this.#options.isCommitFull();
+    return (
+      this.#nowMs > this.#turnEndMs || this.#turnBytesLeft <= 0 || this.#options.isCommitFull()
+    );
   }
 
   /** Also rejects queued installs, whose waiters would keep the member from stopping. */
@@ -217,6 +230,7 @@ export class ApplyLoop {
     const { takeOwner, apply, refuse } = this.#options;
     const proposal = decodeProposal(data);
     const owner = takeOwner(proposal.idHigh, proposal.idLow);
+    if (owner !== undefined) this.#turnBytesLeft -= data.length;
     let response: AppliedResponse;
     try {
       response = apply(proposal, this.#appliedIndex, owner !== undefined && !owner.isOver);

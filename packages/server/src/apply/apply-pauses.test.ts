@@ -1,10 +1,11 @@
-import { encodeProposal, ProposalField } from "@kvorum/api";
+import { encodeProposal, etcdserverpb, ProposalField } from "@kvorum/api";
 import { loadEngine } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, mvccLimits } from "@kvorum/mvcc";
 import { EntryType } from "@kvorum/raft";
 import { expect, test, vi } from "vitest";
+import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ApplyLoop } from "./apply-loop.js";
 import { applyPauses } from "./apply-pauses.js";
@@ -20,7 +21,11 @@ test("a backlog of large entries reaches the engine in commits of the usual size
     ...{ ...common, consistentIndex: 0, consistentTerm: 1 },
     ...{ takeOwner: vi.fn(), refuse: vi.fn(), applyConfChange: vi.fn(), onEmptyEntry: vi.fn() },
     ...{ onEntry: vi.fn(), onApplied: vi.fn(), onOutcome: vi.fn() },
-    ...applyPauses({ buffered } as OpenedStore, Number.POSITIVE_INFINITY, () => true),
+    ...applyPauses(
+      { buffered, watchHub: { isWatched: false } } as OpenedStore,
+      Number.POSITIVE_INFINITY,
+      () => true,
+    ),
     apply(_proposal, index) {
       buffered.putRecord(index, 0, value, false);
       return { kind: "none" };
@@ -50,3 +55,37 @@ test("entries wait for moments long before the write buffer is full", async () =
   clock.advance(10);
   expect(underPressure(0)).toBe(false);
 });
+
+test.each([
+  { isWatched: true, isOwn: true, inFirstTurn: 2 },
+  { isWatched: true, isOwn: false, inFirstTurn: 6 },
+  { isWatched: false, isOwn: true, inFirstTurn: 6 },
+])(
+  "a member's own writers leave turns to its watchers: %j",
+  ({ isWatched, isOwn, inFirstTurn }) => {
+    const clock = new SimulatedClock();
+    const opened = { buffered: { mustWritesWait: () => false }, watchHub: { isWatched } };
+    const loop = new ApplyLoop({
+      ...{ clock, consistentIndex: 0, consistentTerm: 1, apply: vi.fn(), onFault: vi.fn() },
+      ...{ refuse: vi.fn(), applyConfChange: vi.fn(), onEmptyEntry: vi.fn() },
+      ...{ onEntry: vi.fn(), onApplied: vi.fn(), onOutcome: vi.fn() },
+      ...applyPauses(opened as OpenedStore, Number.POSITIVE_INFINITY, () => true),
+      takeOwner: () => (isOwn ? { applied: vi.fn(), failed: vi.fn() } : undefined),
+    });
+    const { PutRequest } = etcdserverpb;
+    const value = Buffer.alloc(serverLimits.watchedTurnBytesMax / 2);
+    const put = PutRequest.encode(PutRequest.create({ key: Buffer.from("k"), value })).finish();
+    const data = encodeProposal(
+      { take: Buffer.allocUnsafe },
+      { high: 1, low: 1 },
+      ProposalField.put,
+      put,
+    );
+    loop.push(
+      [1, 2, 3, 4, 5, 6].map((index) => ({ type: EntryType.Normal, term: 1, index, data })),
+    );
+    expect(loop.appliedIndex).toBe(inFirstTurn);
+    clock.advance(1);
+    expect(loop.appliedIndex).toBe(6);
+  },
+);

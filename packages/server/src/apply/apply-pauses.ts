@@ -1,3 +1,4 @@
+import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ApplyLoopOptions } from "./apply-loop.js";
 import { outrunsCompactions } from "./outruns-compactions.js";
@@ -7,11 +8,13 @@ export function applyPauses(
   opened: OpenedStore,
   quotaBytes: number,
   isLeader: () => boolean,
-): Pick<ApplyLoopOptions, "underPressure" | "isCommitFull"> {
+): Pick<ApplyLoopOptions, "underPressure" | "isCommitFull" | "turnBytesMax"> {
   return {
     underPressure: (queuedBytes) =>
       opened.buffered.mustWritesWait() ||
       (!isLeader() && outrunsCompactions(opened, quotaBytes, queuedBytes)),
     isCommitFull: () => opened.buffered.isCommitFull,
+    turnBytesMax: () =>
+      opened.watchHub.isWatched ? serverLimits.watchedTurnBytesMax : Number.POSITIVE_INFINITY,
   };
 }
