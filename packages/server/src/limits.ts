@@ -12,7 +12,7 @@ export const serverLimits = {
   applyTurnMsMax: 100,
   /**
    * The same in bytes while anybody watches, so that a watch gets more in a turn than the writes bring.
-   * Source: with twice as much, a watch of 10 kB values and their old ones stayed behind 1,000 writers.
+   * Source: 1,000 writers of 10 kB led a watch by some 50 revisions; with twice as much, by 500.
    */
   watchedTurnBytesMax: 256 * 1024,
   /** Proposals of this member that are not applied yet; further requests wait for their turn. */
