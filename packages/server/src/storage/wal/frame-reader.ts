@@ -73,7 +73,7 @@ export class FrameReader {
     return this.#frameLength() > held ? "refill" : "frame";
   }
 
-  /** Reads on from the current frame. */
+  /** Reads on from the current frame: at least `bytesMin`, or up to the end of the file. */
   async refill(bytesMin = 0): Promise<void> {
     const wanted = Math.max(READ_CHUNK_BYTES, bytesMin, this.#frameLength());
     const length = Math.min(wanted, this.#sizeBytes - this.#position);
