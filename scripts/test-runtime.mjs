@@ -10,6 +10,7 @@ const TESTS = [
   ...["packages/rocksdb", "compression/zstd", "compression/load-zstd"],
   ...["recordstream/codings", "peer/snapshot.test", "membership/snapshot-exchange"],
   ...["lmdb/exit-gate", "grpc/src/feed", "gateway/stream-json-call", "e2e/cold-store"],
+  "common/scan-thread",
 ];
 
 if (process.versions.node === RUNTIME_VERSION) {

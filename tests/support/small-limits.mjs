@@ -25,6 +25,8 @@ const SMALLEST = new Map([
         sortRunRecords: 2,
         sortRunBytes: 500,
         historyBytesMax: 2_000,
+        historyAheadReads: 1,
+        historyScansMax: 1,
         wholeRevisionEventsMax: 1,
       },
       ...{ indexedEventsMax: 1, indexedBytesMax: 100, indexSearchKeys: 2, indexedKeysMax: 50 },

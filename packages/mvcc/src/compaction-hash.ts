@@ -39,7 +39,8 @@ export async function hashCompaction(
   });
   let from = encodeRevisionKey(0, 0);
   for (;;) {
-    const cursors = await nextBatches(state.records, from, revision);
+    const range = { start: from, end: encodeRevisionKey(revision + 1, 0) };
+    const cursors = await nextBatches(await state.records.engineView(), range);
     const last = cursors.at(-1);
     if (last === undefined) return hasher.digest();
     // Each cursor stands at its last record.

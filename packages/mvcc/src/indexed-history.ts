@@ -2,17 +2,17 @@ import type { MainRevision } from "@kvorum/base";
 import { DeleteEvent } from "./delete-event.js";
 import type { ChangeSink } from "./ended-generation.js";
 import { readAheadRevisions } from "./gathered-reads.js";
-import { toEvent } from "./history.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { StoreState } from "./store-state.js";
+import { storedEvent } from "./stored-event.js";
 import type { History, Revision, StoreEvent } from "./types.js";
 
 /**
  * The events of a range from revision `from` on, found through the index. The cost depends on the
  * range's keys and these events, not on other writes. `limits.indexedEventsMax` and
  * `limits.indexedBytesMax` bound the result; a revision is never split.
- * @returns undefined where `readHistory` is about as quick, or knows more than the index
+ * @returns undefined where `HistoryReader` is about as quick, or knows more than the index
  * @throws as `RecordReader.read`
  */
 export function readIndexedHistory(
@@ -110,7 +110,7 @@ function readChanges(state: StoreState, { list, to }: FirstChanges): History {
     }
     const event = isTombstone
       ? new DeleteEvent(key, main, sub)
-      : toEvent({ main, sub }, reader.readOnce(main, sub), false);
+      : storedEvent({ main, sub }, reader.readOnce(main, sub), false);
     revisions.at(-1)!.events.push(event);
   }
   return { revisions, next: to };

@@ -140,8 +140,17 @@ export const limits = {
    * its way. Source: a client that keeps reading gets a gigabyte in this time.
    */
   lentPinMs: 5_000,
-  /** One read of the history takes no further revision after this many bytes of events. */
-  historyBytesMax: 8 * 1024 ** 2,
+  /**
+   * One read of the history takes no further revision after this many bytes of events. Source: with
+   * their old values they are what a watch's stream takes in a turn.
+   */
+  historyBytesMax: 2 * 1024 ** 2,
+  /** A scan of the history that is followed loads as much as this many reads take, from one view. */
+  historyAheadReads: 4,
+  /** Such scans that are kept; each holds two loads at most. Source: three API servers. */
+  historyScansMax: 3,
+  /** How long a scan is kept for its next read. Source: `watchLimits.sliceIdleMs`. */
+  historyScanIdleMs: 1_000,
   /** What such an event takes beside its record. Source: an estimate of its objects. */
   historyEventBytes: 400,
   /**
@@ -185,7 +194,7 @@ export const limits = {
   compactionBatchLimit: 1_000,
   /** Default of the compactor: --compaction-sleep-interval of etcd. */
   compactionSleepMs: 10,
-  /** Batches of about a mebibyte that work in the background takes from one view, and holds. */
+  /** Batches of about a mebibyte that `nextBatches` takes from one view at most. */
   scanViewBatches: 16,
   /** Records that a compaction deletes in one synchronous stretch, behind which a commit may begin. */
   compactionStepRecords: 500,

@@ -1,24 +1,18 @@
+import type { FastView, ScanRange } from "@kvorum/backends";
 import { BatchCursor } from "./batch-cursor.js";
 import { limits } from "./limits.js";
-import type { RecordStore } from "./record-store.js";
-import { encodeRevisionKey } from "./revision-key.js";
 
 /**
- * Reads a few batches from one view, since some engines take longer to open a view than to scan a
- * batch. The view is closed before the batches are processed, because an engine can't reuse what a
- * view pins. Only a compaction changes records at or below the revision, so batches from different
- * views are still consistent.
- * @returns cursors at the last record of each batch; none at the end
+ * Reads a few batches of revisions from one view, since some engines take longer to open a view than
+ * to scan a batch. It closes the view before the batches are processed, because an engine can't reuse
+ * what a view pins. Only a compaction changes committed records, so batches from different views are
+ * still consistent.
+ * @returns cursors at the last record of each batch; fewer than `limits.scanViewBatches` only at the
+ *   end of the range
  */
-export async function nextBatches(
-  records: RecordStore,
-  from: Buffer,
-  upToRevision: number,
-): Promise<BatchCursor[]> {
+export async function nextBatches(view: FastView, range: ScanRange): Promise<BatchCursor[]> {
   const cursors: BatchCursor[] = [];
-  const view = await records.engineView();
   try {
-    const range = { start: from, end: encodeRevisionKey(upToRevision + 1, 0) };
     for await (const batch of view.scan("key", range)) {
       const cursor = new BatchCursor(batch);
       cursor.moveTo(cursor.count - 1);

@@ -1,4 +1,4 @@
-import { SizesByRevision } from "./sizes-by-revision.js";
+import { SizesByRevision, type Weight } from "./sizes-by-revision.js";
 import type { Revision } from "./types.js";
 
 /** A number of records, and the bytes of their keys and values. */
@@ -57,6 +57,11 @@ export class RecordSizes {
   countStored(from: Revision, to: Revision): number {
     const start = from.main > this.doubtfulUpTo ? from : { main: this.doubtfulUpTo + 1, sub: 0 };
     return this.#byRevision.count(start, to);
+  }
+
+  /** As `SizesByRevision.endOf`. */
+  endOf(from: Revision, weight: Weight): number {
+    return this.#byRevision.endOf(from, weight);
   }
 
   /** As `SizesByRevision.visitBlock`. */

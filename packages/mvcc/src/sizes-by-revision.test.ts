@@ -36,3 +36,16 @@ test("gives each size once, whatever was taken before and however far revisions 
   expect(wrong).toEqual([]);
   expect(sizes.take(main, 99)).toBe(0);
 });
+
+test("tells where the records from a revision on reach a weight, across blocks", () => {
+  const sizes = new SizesByRevision();
+  for (let main = 10; main < 5_010; main++) for (const sub of [0, 1]) sizes.add(main, sub, 30);
+  sizes.take(11, 0);
+  const endOf = (main: number, sub: number, records: number) =>
+    sizes.endOf({ main, sub }, { bytes: 50 * records, extraBytes: 20 });
+  expect([endOf(0, 0, 1), endOf(10, 0, 2), endOf(10, 1, 2), endOf(10, 1, 3)]).toEqual([
+    11, 11, 12, 13,
+  ]);
+  expect(endOf(12, 0, 9_000)).toBe(4_512);
+  expect(endOf(5_009, 0, 3)).toBe(Number.POSITIVE_INFINITY);
+});

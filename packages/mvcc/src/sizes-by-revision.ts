@@ -38,6 +38,25 @@ export class SizesByRevision {
     return count;
   }
 
+  /**
+   * The main revision before which the records from `from` on reach `bytes`; infinity if they don't.
+   * @param weight.extraBytes are counted for each record beside its size
+   */
+  endOf(from: Revision, { bytes, extraBytes }: Weight): number {
+    let left = bytes;
+    let end = Number.POSITIVE_INFINITY;
+    const add = (main: number, _sub: number, size: number): void => {
+      if (left <= 0) return;
+      left -= size + extraBytes;
+      if (left <= 0) end = main + 1;
+    };
+    const first = Math.max(0, this.#blockOf(from.main, from.sub));
+    for (let at = first; left > 0 && at < this.#blocks.length; at++) {
+      this.#blocks[at]!.visit(add, from);
+    }
+    return end;
+  }
+
   /** Forgets the size that it returns; 0 when there is none. */
   take(main: number, sub: number): number {
     const at = this.#blockOf(main, sub);
@@ -87,6 +106,12 @@ export class SizesByRevision {
       this.#blocks.splice(at - 1, 2, ...joined([before, block]));
     } else this.#blocks[at] = joined([block])[0]!;
   }
+}
+
+/** An amount of records, as `SizesByRevision.endOf` counts it. */
+export interface Weight {
+  readonly bytes: number;
+  readonly extraBytes: number;
 }
 
 /** Holds 32 KiB while it is filled. */
@@ -170,8 +195,12 @@ class Block {
   }
 
   /** Tells `visitor` what was not taken. */
-  visit(visitor: (main: number, sub: number, bytes: number) => void): void {
-    for (let i = 0; i < this.count; i++) {
+  visit(visitor: (main: number, sub: number, bytes: number) => void, from?: Revision): void {
+    for (
+      let i = from === undefined ? 0 : this.#firstFrom(from.main, from.sub);
+      i < this.count;
+      i++
+    ) {
       const bytes = this.#sizes[i]!;
       if (bytes !== 0) visitor(this.firstMain + this.#offsets[i]!, this.#subAt(i), bytes);
     }

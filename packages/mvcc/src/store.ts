@@ -13,7 +13,7 @@ import { type Compaction, Compactor } from "./compactor.js";
 import type { FoundRevision } from "./found-revision.js";
 import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
-import { readHistory } from "./history.js";
+import { HistoryReader } from "./history-reader.js";
 import { readIndexedHistory } from "./indexed-history.js";
 import { LargeReads } from "./large-reads.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
@@ -88,6 +88,7 @@ export class Store implements WatchSource {
   readonly #compactor: Compactor;
   readonly #hasher: Hasher;
   readonly #gathered: GatheredReads;
+  readonly #history: HistoryReader;
   readonly #checkpointer: Checkpointer | undefined;
 
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
@@ -140,6 +141,7 @@ export class Store implements WatchSource {
           });
     this.#hasher = new Hasher(state);
     this.#gathered = new GatheredReads(state);
+    this.#history = new HistoryReader(state);
     const hashBytesMax = options.compactionHashBytes ?? limits.compactionHashBytes;
     this.#compactor = new Compactor(state, {
       batchLimit: options.compactionBatchLimit ?? limits.compactionBatchLimit,
@@ -319,7 +321,7 @@ export class Store implements WatchSource {
   }
 
   history(from: MainRevision, revisionsMax: number): Promise<History> {
-    return readHistory(this.#state, from, revisionsMax);
+    return this.#history.read(from, revisionsMax);
   }
 
   historyOf(range: KeyRange, from: MainRevision): History | undefined {
@@ -387,6 +389,7 @@ export class Store implements WatchSource {
   async close(): Promise<void> {
     // First: a compaction may wait for a hash.
     this.#state.pins.beginClosing();
+    this.#history.clear();
     await this.#checkpointer?.stop();
     await this.#compactor.stop();
     await this.#checkpointer?.close();

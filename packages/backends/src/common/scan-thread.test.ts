@@ -2,14 +2,14 @@ import { afterEach, expect, test } from "vitest";
 import { SCAN_AHEAD_BATCHES } from "../limits.js";
 import { ScanThread } from "./scan-thread.js";
 
-/** Answers as `serveScans` does, from a store of `workerData` batches, and tells how many it made. */
+/** Answers as `serveScans` does, from a store that `workerData` describes, and tells how many it made. */
 const SCRIPT = `
   import { parentPort, workerData } from "node:worker_threads";
   let made = 0;
   const make = (scan) => {
-    if (made === workerData) return parentPort.postMessage({ kind: "end", scan });
+    if (made === workerData.batches) return parentPort.postMessage({ kind: "end", scan });
     made++;
-    const bytes = new ArrayBuffer(2);
+    const bytes = new ArrayBuffer(workerData.batchBytes);
     const bounds = new Uint32Array([0, 1, 2]).buffer;
     parentPort.postMessage({ kind: "batch", scan, count: 1, bytes, bounds });
   };
@@ -40,11 +40,11 @@ interface Started {
   tell(): Promise<Told>;
 }
 
-function start(batches: number): Started {
+function start(batches: number, batchBytes = 2): Started {
   let told = (_: Told): void => {};
   const thread = new ScanThread({
     script: new URL(`data:text/javascript,${encodeURIComponent(SCRIPT)}`),
-    workerData: batches,
+    workerData: { batches, batchBytes },
     reusesMemory: true,
     file: "test",
     onOther: (message) => told(message as Told),
@@ -103,6 +103,15 @@ test("memory that comes back after a scan was left reaches the thread with the n
   await next.next();
   expect((await tell()).returned).toBe(6);
   await next.return(undefined);
+});
+
+test("memory that comes back after a scan has ended is freed, where Node can", async () => {
+  const { thread } = start(1, 1 << 20);
+  const batches = [];
+  for await (const { packed } of thread.scan(1, "key", {})) batches.push(packed!);
+  const { bytes, recycle } = batches[0]!;
+  recycle!();
+  expect(bytes.length).toBe("transfer" in ArrayBuffer.prototype ? 0 : 1 << 20);
 });
 
 test("all batches arrive, whether there are none or many", async () => {

@@ -4,6 +4,7 @@ import type { FastBatch } from "../fast-paths.js";
 import { SCAN_AHEAD_BATCHES, THREAD_RESOURCE_LIMITS } from "../limits.js";
 import type { PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
+import { freeMemory } from "./free-memory.js";
 import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, SentError, StreamForm } from "./scan-messages.js";
 
@@ -248,9 +249,10 @@ class RunningScan<Part> {
     this.#wake?.();
   }
 
-  /** Keeps the memory of a batch for the thread. */
+  /** Keeps the memory of a batch for the thread, or frees it if that makes no more batches. */
   giveBack(memory: ArrayBuffer): void {
-    if (!this.ended) this.#spare.push(memory);
+    if (this.ended) freeMemory(Buffer.from(memory));
+    else this.#spare.push(memory);
   }
 
   takeSpare(): ArrayBuffer[] {

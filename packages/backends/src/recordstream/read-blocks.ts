@@ -1,6 +1,7 @@
 import { messageOf } from "@kvorum/base";
 import { crc32c } from "@node-rs/crc32";
 import { BUCKET_NAMES } from "../common/bucket-id.js";
+import { freeMemory } from "../common/free-memory.js";
 import type { Bucket, ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 import {
@@ -15,7 +16,6 @@ import {
   type RecordBlock,
   readHeader,
 } from "./format.js";
-import { freeMemory } from "./free-memory.js";
 import { Unsealer } from "./unsealer.js";
 
 /** Bytes that arrive. */

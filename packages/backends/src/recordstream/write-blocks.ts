@@ -3,6 +3,7 @@ import { crc32c } from "@node-rs/crc32";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
 import { BUCKET_IDS } from "../common/bucket-id.js";
+import { freeMemory } from "../common/free-memory.js";
 import { packedOf } from "../common/packed-batch.js";
 import type { PackedRecords } from "../packed-forms.js";
 import { BUCKETS, type View } from "../port.js";
@@ -18,7 +19,6 @@ import {
   LENGTHS_BYTES,
   writeHeader,
 } from "./format.js";
-import { freeMemory } from "./free-memory.js";
 
 /**
  * The records of all buckets as a stream of blocks, in chunks that `memory` can take back. Memory: a

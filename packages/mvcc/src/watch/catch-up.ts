@@ -90,8 +90,20 @@ export class CatchUp {
       this.#core.clock.soon(this.#turn);
       return;
     }
+    this.#dropPassedSlices();
     void this.#readHistory(from, chosen);
   };
+
+  /** Kept any longer, the bytes of a long catch-up would be freed only by full collections. */
+  #dropPassedSlices(): void {
+    const { streams, counters } = this.#core;
+    if (counters.slowWatchers > watchLimits.pacedWatchersMax) return;
+    let furthest = Number.POSITIVE_INFINITY;
+    for (const { lagging } of streams) {
+      for (const { next } of lagging) furthest = Math.min(furthest, next);
+    }
+    this.#slices.dropBefore(furthest);
+  }
 
   /** Watchers to serve in this turn; streams that need no service are taken off the list. */
   #choose(): Watcher[] {

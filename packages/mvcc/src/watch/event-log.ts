@@ -66,18 +66,19 @@ export class LoggedEvent {
   }
 }
 
-export interface LoggedRevision {
+/** A class for the same reason as `StoredRevision`. */
+export class LoggedRevision {
   readonly main: MainRevision;
   readonly events: readonly LoggedEvent[];
   /** How many watchers have read all of a long one. */
-  scans?: number;
+  scans = 0;
   /** The index by key, built after a few full scans. */
-  byKey?: EventsByKey<LoggedEvent>;
-}
+  byKey: EventsByKey<LoggedEvent> | undefined;
 
-export function loggedRevision(revision: RevisionEvents, kept?: KeptBytes): LoggedRevision {
-  const events = revision.events.map((event) => new LoggedEvent(event, kept));
-  return { main: revision.main, events };
+  constructor({ main, events }: RevisionEvents, kept?: KeptBytes) {
+    this.main = main;
+    this.events = events.map((event) => new LoggedEvent(event, kept));
+  }
 }
 
 /** Where the store stands. */
@@ -146,7 +147,7 @@ export class EventLog {
     const revisions: LoggedRevision[] = [];
     for (let i = start; i < this.#end; i++) {
       const place = i % SIZE;
-      this.#asked[place] ??= loggedRevision(this.#revisions[place]!, this.#kept);
+      this.#asked[place] ??= new LoggedRevision(this.#revisions[place]!, this.#kept);
       revisions.push(this.#asked[place]);
     }
     return { from, next: current + 1, revisions };

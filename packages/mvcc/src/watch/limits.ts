@@ -63,10 +63,10 @@ export const watchLimits = {
   keptPreviousBytesMax: 16 * 1024,
   /**
    * The same for any old value once a read, or the recent revisions, keep this much encoded.
-   * Source: a read of 8 MiB of updates, encoded with and without old values of the same size.
+   * Source: 8 MiB of updates, encoded with and without old values of the same size.
    */
   keptWireBytesMax: 24 << 20,
-  /** Reads of the history that are kept for watchers at different places; up to 8 MiB of records each. */
+  /** Reads of the history that are kept for watchers at different places; up to 2 MiB of records each. */
   slicesMax: 3,
   /** More are kept while they are short: this many, with this many bytes in all, encodings included. */
   shortSlicesMax: 64,

@@ -3,7 +3,10 @@ import type { StoreEvent, WatchSource } from "../types.js";
 import { EventLog, type LogSlice } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 import { SliceCache } from "./slice-cache.js";
+import { FakeOutput } from "./testing/fake-output.js";
 import { ManualClock } from "./testing/manual-clock.js";
+import { createRequest } from "./testing/requests.js";
+import { StreamHarness } from "./testing/stream-harness.js";
 
 const putOf = (bytes: number) =>
   ({ type: "put", key: "k", kv: Buffer.alloc(bytes), revision: {} }) as unknown as StoreEvent;
@@ -63,4 +66,21 @@ test("so do the recent revisions, and those that go make room", () => {
     expect(kept).toBeLessThan(KEPT_BYTES_MAX);
     log.clear();
   }
+});
+
+test.each([
+  { isAwaited: false, reads: 2 },
+  { isAwaited: true, reads: 0 },
+])("a read that was passed is kept only for a watcher: %o", async ({ isAwaited, reads }) => {
+  const harness = new StreamHarness();
+  for (let i = 0; i < 2.5 * watchLimits.revisionsPerBatchMax; i++) harness.store.put("a", "x");
+  if (isAwaited) {
+    const blocked = new FakeOutput();
+    blocked.accepts = () => false;
+    harness.open(blocked).create(createRequest("a", { startRevision: 2 }));
+  }
+  harness.create("a", { startRevision: 2 });
+  expect(await harness.settle()).toBe(3);
+  harness.create("a", { startRevision: 2 });
+  expect(await harness.settle()).toBe(reads);
 });

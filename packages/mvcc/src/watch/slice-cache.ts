@@ -1,7 +1,7 @@
 import type { Clock, MainRevision, Timer } from "@kvorum/base";
 import { limits } from "../limits.js";
 import type { RevisionEvents } from "../types.js";
-import { type KeptBytes, type LogSlice, loggedRevision, revisionBytes } from "./event-log.js";
+import { type KeptBytes, LoggedRevision, type LogSlice, revisionBytes } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 
 /** All revisions with events in [from, next), as the store has read them. */
@@ -61,7 +61,7 @@ export class SliceCache {
       readBytes += revisionBytes(revision) + revision.events.length * limits.historyEventBytes;
     }
     const kept = { bytes: 0 };
-    const logged = revisions.map((revision) => loggedRevision(revision, kept));
+    const logged = revisions.map((revision) => new LoggedRevision(revision, kept));
     const slice = { keys, from, next, revisions: logged, readBytes, kept };
     this.#use(slice);
     return slice;
@@ -73,6 +73,11 @@ export class SliceCache {
     this.#trim();
     this.#wasUsed = true;
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
+  }
+
+  /** Drops those that end at or before `main`. */
+  dropBefore(main: MainRevision): void {
+    this.#slices = this.#slices.filter(({ next }) => next > main);
   }
 
   /** Drops all but the few that were used last. */

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
 import type { StoreEvent, WatchSource } from "../types.js";
-import { loggedRevision } from "./event-log.js";
+import { LoggedRevision } from "./event-log.js";
 import { responseKind, selects } from "./selector.js";
 import { SliceReader } from "./slice-reader.js";
 import type { Selector } from "./watcher.js";
@@ -35,7 +35,7 @@ test.each([
         return key;
       },
     }));
-    return loggedRevision({ main: at + 1, events: events as unknown as StoreEvent[] });
+    return new LoggedRevision({ main: at + 1, events: events as unknown as StoreEvent[] });
   });
   const slice = { from: 1, next: lists.length + 1, revisions };
   for (let turn = 0; turn < given.turns; turn++) {

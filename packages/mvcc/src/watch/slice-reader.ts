@@ -184,8 +184,7 @@ function groupByKey(events: readonly LoggedEvent[]): Map<string, LoggedEvent[]> 
 /** A long revision has an index of its own, which outlives the turn: a reader serves only some. */
 function candidates(revision: LoggedRevision, selector: Selector): readonly LoggedEvent[] {
   if (!isLong(revision)) return revision.events;
-  revision.scans = (revision.scans ?? 0) + 1;
-  if (revision.scans <= SCANS_BEFORE_INDEX) return revision.events;
+  if (++revision.scans <= SCANS_BEFORE_INDEX) return revision.events;
   revision.byKey ??= new EventsByKey(revision.events);
   return revision.byKey.of(rangeOf(selector));
 }

@@ -86,7 +86,7 @@ test.each(["memory", "engine"])(
       counts.push(revisions.length);
       from = next;
     }
-    expect(counts).toEqual([8, 8, 4]);
+    expect(counts).toEqual(Array(10).fill(2));
   },
 );
 

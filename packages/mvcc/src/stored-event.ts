@@ -1,0 +1,47 @@
+import type { RawKeyValue } from "@kvorum/api";
+import type { MainRevision } from "@kvorum/base";
+import { DeleteEvent } from "./delete-event.js";
+import { KeyValueReader } from "./key-value.js";
+import type { Revision, RevisionEvents, StoreEvent } from "./types.js";
+
+/** The event that a stored record stands for; takes over `record`. */
+export function storedEvent(
+  revision: Revision,
+  record: RawKeyValue,
+  isTombstone: boolean,
+): StoreEvent {
+  if (!isTombstone) return new StoredPut(revision, record);
+  return new DeleteEvent(reader.read(record).keyText(), revision.main, revision.sub);
+}
+
+/**
+ * What holds the history's records is made by constructors. V8 allocates an object or array literal
+ * in the old generation for good once its first hundred have survived a collection, as those of one
+ * read do. All later records would then wait for full collections.
+ */
+class StoredPut implements StoreEvent {
+  readonly type = "put";
+  readonly key: string;
+  readonly revision: Revision;
+  readonly kv: RawKeyValue;
+  readonly isCreate: boolean;
+
+  constructor(revision: Revision, record: RawKeyValue) {
+    this.key = reader.read(record).keyText();
+    this.revision = revision;
+    this.kv = record;
+    this.isCreate = reader.createRevision === revision.main;
+  }
+}
+
+/** The events of one revision while they are read; see `StoredPut` for why it is a class. */
+export class StoredRevision implements RevisionEvents {
+  readonly main: MainRevision;
+  readonly events: StoreEvent[] = Array.of();
+
+  constructor(main: MainRevision) {
+    this.main = main;
+  }
+}
+
+const reader = new KeyValueReader();
