@@ -120,8 +120,9 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
     `A cluster's objects instead of keys of one size
   --data kubernetes   pods, nodes, leases, events and others as an API server stores them
   --size BYTES        such as 1GB or 20GB, of keys and values (default 1GB)
-  --phases LIST       the report is written after each (default: all; fill always runs):
-      ${PHASES.map(({ name }) => name).join(", ")}
+  --phases LIST       the report is written after each (default: these; fill always runs):
+      ${PHASES.flatMap(({ name, isOptional }) => (isOptional ? [] : name)).join(", ")}
+      only when named: ${PHASES.flatMap(({ name, isOptional }) => (isOptional ? name : [])).join(", ")}
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
   --time-lapse        the same changes and compactions, as fast as the server takes them
                       One server at a time, 10 connections with 10 streams each; it takes no

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { lateWatch } from "../large/late-watch.js";
 import { findPhases } from "../large/phases.js";
 import { watchedChanges } from "../large/watched.js";
 import { DEFAULT_LOAD } from "../load/load-options.js";
@@ -10,8 +11,10 @@ import { kvorumTarget } from "./target.js";
 
 // Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {
-  const phases = findPhases("list,watched,crash,follower", 0.05, { isTimeLapse: true }).map(
-    (phase) => (phase.name === "watched" ? watchedChanges(3_000) : phase),
+  const shorter = [watchedChanges(3_000), lateWatch(2_000)];
+  const names = "list,watched,late-watch,crash,follower";
+  const phases = findPhases(names, 0.05, { isTimeLapse: true }).map(
+    (phase) => shorter.find(({ name }) => name === phase.name) ?? phase,
   );
   const kept: number[] = [];
   const comparison = await runStore(
@@ -34,16 +37,18 @@ it("fills a store with a cluster's objects, reads, restarts and changes it", asy
     "list",
     "updates",
     "watched",
+    "late-watch",
     "crash",
     "follower",
   ]);
   for (const { result } of comparison.runs) expect(result.errors).toEqual({});
-  expect(kept).toEqual([1, 2, 3, 4, 5, 6]);
+  expect(kept).toEqual([1, 2, 3, 4, 5, 6, 7]);
   const updated = comparison.runs[2]!.result;
   expect(updated.total).toBe(1_500);
   expect(updated.figures.longestCompactionMs).toBeGreaterThan(0);
   expect(comparison.runs[3]!.result.figures.eventP99Us).toBeGreaterThan(0);
-  expect(comparison.runs[5]!.result.figures.timesCopy).toBeGreaterThan(0);
+  expect(comparison.runs[4]!.result.figures.catchUpMs).toBeGreaterThan(0);
+  expect(comparison.runs[6]!.result.figures.timesCopy).toBeGreaterThan(0);
   const [filled] = comparison.runs;
   expect(filled!.result.figures.dataBytes).toBeGreaterThan(3e6);
   expect(renderText(comparison, undefined)).toMatch(/3 MB .*kvorum lmdb/);

@@ -16,5 +16,7 @@ export interface Phase {
   readonly name: string;
   /** One line for people. */
   readonly title: string;
+  /** It runs only if `--phases` names it. */
+  readonly isOptional?: boolean;
   run(context: PhaseContext): Promise<LoadResult>;
 }

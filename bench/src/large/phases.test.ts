@@ -5,7 +5,8 @@ const names = (list?: string, minutes?: number): string[] =>
   findPhases(list, minutes).map(({ name }) => name);
 
 it("puts the filling first, updates before other changes, and the follower last", () => {
-  expect(names()).toEqual(PHASES.map(({ name }) => name));
+  expect(names()).toEqual(PHASES.map(({ name }) => name).filter((name) => name !== "late-watch"));
+  expect(names("late-watch")).toEqual(["fill", "late-watch"]);
   expect(names("snapshot,restart")).toEqual(["fill", "restart", "snapshot"]);
   expect(names("follower,crash", 5)).toEqual(["fill", "updates", "crash", "follower"]);
   expect(names("follower")).toEqual(["fill", "follower"]);

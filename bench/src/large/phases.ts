@@ -2,6 +2,7 @@ import { BenchError } from "../bench-error.js";
 import { COMPACTION, STEADY_COMPACTION } from "./compaction.js";
 import { FILL } from "./fill.js";
 import { FOLLOWER } from "./follower.js";
+import { lateWatch } from "./late-watch.js";
 import { LIST } from "./list.js";
 import type { Phase } from "./phase.js";
 import { RANGE } from "./read.js";
@@ -18,11 +19,11 @@ import { watchedChanges } from "./watched.js";
  */
 export const PHASES: readonly Phase[] = [
   ...[FILL, RESTART, RANGE, LIST, STEADY_COMPACTION, COMPACTION],
-  ...[watchedChanges(), SNAPSHOT, CRASH, FOLLOWER],
+  ...[watchedChanges(), lateWatch(), SNAPSHOT, CRASH, FOLLOWER],
 ];
 
 /**
- * The phases that `list` names, or all of them; always after the fill, which they all need.
+ * The phases that `list` names, or all that are not optional; always after the fill, which they all need.
  * @param updateMinutes minutes of changes to measure, 0 for none. They run before the compactions,
  *   which would free disk space for them.
  * @throws BenchError "USAGE"
@@ -32,7 +33,8 @@ export function findPhases(
   updateMinutes = 0,
   { isTimeLapse = false } = {},
 ): readonly Phase[] {
-  const names = list?.split(",") ?? PHASES.map(({ name }) => name);
+  const names =
+    list?.split(",") ?? PHASES.flatMap(({ name, isOptional }) => (isOptional ? [] : name));
   const unknown = names.find(
     (name) => name !== "updates" && PHASES.every((phase) => phase.name !== name),
   );

@@ -128,6 +128,22 @@ const WATCHED: readonly Figure[] = [
   peakOf("watched", "the watched changes"),
 ];
 
+const LATE_WATCH: readonly Figure[] = [
+  {
+    ...{ label: "a late watch catches up", workload: "late-watch", format: milliseconds },
+    of: figureOf("catchUpMs"),
+  },
+  {
+    ...{ label: "its events meanwhile", workload: "late-watch", format: perSecond },
+    ...{ isLessBetter: false, of: figureOf("eventsPerSecond") },
+  },
+  {
+    ...{ label: "changes meanwhile", workload: "late-watch", format: perSecond },
+    ...{ isLessBetter: false, of: (run) => run.result.ratePerSecond },
+  },
+  peakOf("late-watch", "the late watch"),
+];
+
 const STEADY = "compaction-steady";
 
 const STEADY_COMPACTION: readonly Figure[] = [
@@ -197,5 +213,5 @@ const UPDATES: readonly Figure[] = [
 /** The table of a store with a cluster's objects. */
 export const STORE_FIGURES: readonly Figure[] = [
   ...[...FILL, ...RESTART, ...READS, ...CHANGES, ...STEADY_COMPACTION],
-  ...[...WATCHED, ...SNAPSHOT, ...FOLLOWER, ...UPDATES],
+  ...[...WATCHED, ...LATE_WATCH, ...SNAPSHOT, ...FOLLOWER, ...UPDATES],
 ];

@@ -11,6 +11,8 @@ export interface WatchCallOptions {
   /** Empty watches one key. */
   readonly rangeEnd: Buffer;
   readonly prevKv?: boolean;
+  /** Absent or 0: the watchers begin with the next change. */
+  readonly startRevision?: number;
   /** Every watcher has been created. */
   readonly onReady: () => void;
   /** After each message with events: how many it held. */
@@ -53,8 +55,9 @@ export class WatchCall implements Call {
 
   constructor(options: WatchCallOptions) {
     this.#options = options;
-    const { key, rangeEnd, prevKv = false } = options;
-    const value = etcdserverpb.WatchCreateRequest.fromPartial({ key, rangeEnd, prevKv });
+    const { key, rangeEnd, prevKv = false, startRevision = 0 } = options;
+    const watched = { key, rangeEnd, prevKv, startRevision };
+    const value = etcdserverpb.WatchCreateRequest.fromPartial(watched);
     const request = { requestUnion: { $case: "createRequest" as const, value } };
     this.#create = Buffer.from(etcdserverpb.WatchRequest.encode(request).finish());
     this.#revisions = new Array<number>(options.watchers).fill(0);
