@@ -14,8 +14,8 @@ export interface PackedRecords {
   /** The same records as they are stored, compressed and with checksums; see `BatchMemory`. */
   readonly sealed?: PackedRecords | undefined;
   /**
-   * Gives the memory back, for a later batch of the scan; from engines that can use it. A reader of
-   * many records who keeps no bytes should call it, once: nobody may look at the batch afterwards.
+   * Gives the memory back, for a later batch of the scan or to be freed at once. A reader of many
+   * records who keeps no bytes should call it, once: nobody may look at the batch afterwards.
    */
   readonly recycle?: (() => void) | undefined;
 }

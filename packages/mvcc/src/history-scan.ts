@@ -12,7 +12,7 @@ import type { History, Revision } from "./types.js";
  * Reads the history in the engine part by part. The first part takes no more from the engine than it
  * needs. From the second on, the engine's thread scans ahead while the event loop sends:
  *
- *     engine --scan--> batches, in memory that is reused --read--> events of one part
+ *     engine --scan--> batches, each freed once it is read --read--> events of one part
  *
  * Only the events of one part are objects at a time, so they die young. No view stays open between
  * two loads, and a scan that is dropped needs no closing.
@@ -26,7 +26,7 @@ export class HistoryScan {
   #next: MainRevision;
   /** The first record that is not loaded. */
   #unloaded: Revision;
-  /** Once the reads have passed this revision, they are within the last load and the next is due. */
+  /** Once the reads have reached this revision, they are within the last load and the next is due. */
   #lastLoadMain: MainRevision;
   /** A load that failed stays here, so the read that needs its records gets the error. */
   #loading: Promise<void> | undefined;
@@ -139,7 +139,7 @@ class EventCollector {
       if (this.#bytes >= limits.historyBytesMax) return false;
       revisions.push(new StoredRevision(main));
     }
-    // A copy, because a slow watcher keeps its events for long, and the batch's memory is reused.
+    // A copy, because a slow watcher keeps its events for long, and the batch's memory is freed.
     const record = cursor.copyRecord();
     this.#bytes += record.length + limits.historyEventBytes;
     revisions.at(-1)!.events.push(storedEvent({ main, sub }, record, isTombstone));

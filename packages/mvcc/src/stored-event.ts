@@ -15,9 +15,9 @@ export function storedEvent(
 }
 
 /**
- * What holds the history's records is made by constructors. V8 allocates an object or array literal
- * in the old generation for good once its first hundred have survived a collection, as those of one
- * read do. All later records would then wait for full collections.
+ * A class, not a literal: once the first hundred objects of a literal have survived a collection, as
+ * those of one read do, V8 allocates all later ones in the old generation. The records that they hold
+ * would then be freed only by full collections.
  */
 class StoredPut implements StoreEvent {
   readonly type = "put";

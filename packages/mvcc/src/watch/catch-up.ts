@@ -94,15 +94,16 @@ export class CatchUp {
     void this.#readHistory(from, chosen);
   };
 
-  /** Kept any longer, the bytes of a long catch-up would be freed only by full collections. */
+  /**
+   * Kept any longer, the bytes of a long catch-up would be freed only by full collections. Among many
+   * lagging watchers all reads are kept, since more of them may be about to arrive.
+   */
   #dropPassedSlices(): void {
-    const { streams, counters } = this.#core;
+    const { streams, counters, source } = this.#core;
     if (counters.slowWatchers > watchLimits.pacedWatchersMax) return;
-    let furthest = Number.POSITIVE_INFINITY;
-    for (const { lagging } of streams) {
-      for (const { next } of lagging) furthest = Math.min(furthest, next);
-    }
-    this.#slices.dropBefore(furthest);
+    const places: MainRevision[] = [];
+    for (const { lagging } of streams) for (const { next } of lagging) places.push(next);
+    this.#slices.keepAwaited(places, source.currentRevision);
   }
 
   /** Watchers to serve in this turn; streams that need no service are taken off the list. */

@@ -63,7 +63,7 @@ export const watchLimits = {
   keptPreviousBytesMax: 16 * 1024,
   /**
    * The same for any old value once a read, or the recent revisions, keep this much encoded.
-   * Source: 8 MiB of updates, encoded with and without old values of the same size.
+   * Source: a long revision of 8 MiB, encoded with and without old values of the same size.
    */
   keptWireBytesMax: 24 << 20,
   /** Reads of the history that are kept for watchers at different places; up to 2 MiB of records each. */

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { StoreEvent, WatchSource } from "../types.js";
 import { EventLog, type LogSlice } from "./event-log.js";
 import { watchLimits } from "./limits.js";
@@ -69,18 +69,21 @@ test("so do the recent revisions, and those that go make room", () => {
 });
 
 test.each([
-  { isAwaited: false, reads: 2 },
-  { isAwaited: true, reads: 0 },
-])("a read that was passed is kept only for a watcher: %o", async ({ isAwaited, reads }) => {
+  { where: "that a stalled watcher awaits are kept", stalledAt: 1_002, at: 2_002, isKept: true },
+  { where: "just before the present are kept", stalledAt: 2, at: 7_002, isKept: true },
+  { where: "far from either are dropped", stalledAt: 2, at: 5_002, isKept: false },
+])("passed reads $where", async ({ stalledAt, at, isKept }) => {
   const harness = new StreamHarness();
-  for (let i = 0; i < 2.5 * watchLimits.revisionsPerBatchMax; i++) harness.store.put("a", "x");
-  if (isAwaited) {
-    const blocked = new FakeOutput();
-    blocked.accepts = () => false;
-    harness.open(blocked).create(createRequest("a", { startRevision: 2 }));
-  }
+  const { store } = harness;
+  for (let i = 0; i < 9_500; i++) store.put("a", "x");
+  const stalled = new FakeOutput();
+  stalled.accepts = () => false;
+  harness.open(stalled).create(createRequest("a", { startRevision: stalledAt }));
   harness.create("a", { startRevision: 2 });
-  expect(await harness.settle()).toBe(3);
-  harness.create("a", { startRevision: 2 });
-  expect(await harness.settle()).toBe(reads);
+  const history = vi.spyOn(store, "history");
+  const readsAt = () => history.mock.calls.filter(([from]) => from === at).length;
+  await harness.settle();
+  harness.create("a", { startRevision: at });
+  await harness.settle();
+  expect(readsAt()).toBe(isKept ? 1 : 2);
 });

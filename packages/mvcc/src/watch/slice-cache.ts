@@ -75,9 +75,17 @@ export class SliceCache {
     this.#timer ??= this.#clock.after(watchLimits.sliceIdleMs, this.#expire);
   }
 
-  /** Drops those that end at or before `main`. */
-  dropBefore(main: MainRevision): void {
-    this.#slices = this.#slices.filter(({ next }) => next > main);
+  /**
+   * Keeps those that a watcher is in or a few reads before, and the last few before the present,
+   * which a client that is yet to reconnect may want.
+   * @param places of all lagging watchers
+   */
+  keepAwaited(places: readonly MainRevision[], currentRevision: MainRevision): void {
+    this.#slices = this.#slices.filter(({ from, next }) => {
+      const reach = watchLimits.slicesMax * (next - from);
+      const isAwaited = places.some((place) => from - reach <= place && place < next);
+      return isAwaited || currentRevision < from + reach;
+    });
   }
 
   /** Drops all but the few that were used last. */
