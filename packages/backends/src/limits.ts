@@ -265,6 +265,9 @@ export const SQLITE_REST_MS = 1_000;
 /** What SQLite's journal keeps of its space when it begins anew. Source: twice what it is under load. */
 export const SQLITE_JOURNAL_BYTES = 16 << 20;
 
+/** Above this a new view first has the journal emptied. Source: twice what the journal keeps. */
+export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
+
 /** Pages in SQLite's journal that are moved into the file after a commit. Source: SQLite's own number. */
 export const SQLITE_JOURNAL_PAGES = 1_000;
 

@@ -23,6 +23,7 @@ import {
   SQLITE_VACUUM_JOURNAL_BYTES_MAX,
   SQLITE_VACUUM_STEP_BYTES,
   SQLITE_VACUUM_WAIT_MS,
+  SQLITE_VIEW_JOURNAL_BYTES_MAX,
   STEP_ROOM_FACTOR,
   VIEWS_MAX,
 } from "../limits.js";
@@ -90,6 +91,7 @@ export class SqliteBackend implements FastBackend {
   #stat: BackendStat;
   #reading = false;
   #writesUnderWay = 0;
+  #hasCommitted = false;
   /** A defragmentation has ended beside a view. */
   #owesCheckpoint = false;
   #lastCommit: Promise<void> = Promise.resolve();
@@ -167,6 +169,7 @@ export class SqliteBackend implements FastBackend {
   async view(): Promise<View> {
     await this.#viewPlaces.take();
     try {
+      await this.#shortenJournal();
       this.#health.check();
       const thread = this.#scans();
       const parameters: ViewParameters = { descriptor: this.#descriptor };
@@ -218,6 +221,28 @@ export class SqliteBackend implements FastBackend {
     return this.#startedScans;
   }
 
+  /**
+   * The journal begins anew only at a commit that no view overlaps. Views that follow one another, as
+   * those of a watch that catches up, may leave no such gap, so the next view waits for one.
+   */
+  async #shortenJournal(): Promise<void> {
+    // A start must not wait for the long journal that a crash has left.
+    if (!this.#hasCommitted || this.#views.size > 0) return;
+    if (this.#journalBytes() > SQLITE_VIEW_JOURNAL_BYTES_MAX) await this.#checkpoint();
+  }
+
+  /** Runs after the commits under way, and empties the journal unless somebody reads it. */
+  #checkpoint(): Promise<void> {
+    const done = this.#write(() => this.#committer.ask("checkpoint"));
+    // A failure ends the store, and is told to whoever asks next.
+    this.#lastCommit = done.catch(() => {});
+    return done;
+  }
+
+  #journalBytes(): number {
+    return statSync(`${this.#file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+  }
+
   /** The committing thread stays: it may know of a failure that nobody has been told yet. */
   #endScans(): void {
     if (this.#views.size > 0 || !this.#startedScans?.isIdle) return;
@@ -238,7 +263,7 @@ export class SqliteBackend implements FastBackend {
       await this.#write(() => this.#committer.ask("vacuum"));
     }
     this.#owesCheckpoint = this.#views.size > 0;
-    await this.#write(() => this.#committer.ask("checkpoint"));
+    await this.#checkpoint();
     onProgress({ doneBytes: totalBytes, totalBytes });
   }
 
@@ -246,8 +271,7 @@ export class SqliteBackend implements FastBackend {
   #finishDefragmentation(): void {
     if (!this.#owesCheckpoint || this.#views.size > 0 || this.#health.closed) return;
     this.#owesCheckpoint = false;
-    // A failure ends the store, and is told to whoever asks next.
-    this.#lastCommit = this.#write(() => this.#committer.ask("checkpoint")).catch(() => {});
+    void this.#checkpoint();
   }
 
   /**
@@ -258,13 +282,13 @@ export class SqliteBackend implements FastBackend {
     for (;;) {
       report();
       this.#defragmentation.check();
-      const journalBytes = statSync(`${this.#file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
-      if (this.#views.size === 0 || journalBytes <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
+      if (this.#views.size === 0 || this.#journalBytes() <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
       await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
     }
   }
 
   #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    this.#hasCommitted = true;
     const commit = this.#write(() => {
       const written = this.#committer.commit(ops);
       onCopied?.();

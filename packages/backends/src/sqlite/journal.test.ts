@@ -1,9 +1,9 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
-import { SQLITE_JOURNAL_BYTES } from "../limits.js";
+import { SQLITE_JOURNAL_BYTES, SQLITE_VIEW_JOURNAL_BYTES_MAX } from "../limits.js";
 import type { Op, View } from "../port.js";
 import { openConnection } from "./connection.js";
 import { engine } from "./engine.js";
@@ -50,6 +50,38 @@ test("a journal that grew while a view was open gives its space back under load"
   for (let i = 0; i < 2; i++) await commit(10);
   expect(statSync(journal).size).toBeLessThanOrEqual(SQLITE_JOURNAL_BYTES);
   await store.close();
+});
+
+test("views that follow one another without a gap don't let the journal grow", async () => {
+  const directory = join(parent, "chained");
+  const store = await engine.open({ directory });
+  const value = (fill: number) => Buffer.alloc(SQLITE_VIEW_JOURNAL_BYTES_MAX / 8, fill);
+  const sizes: number[] = [];
+  for (let round = 1; round <= 20; round++) {
+    const view = await store.view();
+    await store.commit([{ bucket: "key", key: Buffer.of(1), value: value(round) }]);
+    sizes.push(statSync(join(directory, "data.sqlite-wal")).size);
+    const seen: number[] = [];
+    for await (const { values } of view.scan("key")) seen.push(values[0]![0]!);
+    expect(seen).toEqual(round === 1 ? [] : [round - 1]);
+    await view.close();
+  }
+  await store.close();
+  expect(Math.max(...sizes)).toBeLessThan(1.5 * SQLITE_VIEW_JOURNAL_BYTES_MAX);
+});
+
+test("the first view after a crash does not wait for a long journal to be emptied", async () => {
+  const [running, crashed] = [join(parent, "running"), join(parent, "crashed")];
+  const store = await engine.open({ directory: running });
+  await store.view();
+  const value = Buffer.alloc(SQLITE_VIEW_JOURNAL_BYTES_MAX, 1);
+  await store.commit([{ bucket: "key", key: Buffer.of(1), value }]);
+  cpSync(running, crashed, { recursive: true });
+  await store.close();
+  const again = await engine.open({ directory: crashed });
+  await again.view();
+  expect(statSync(join(crashed, "data.sqlite-wal")).size).toBeGreaterThan(value.length);
+  await again.close();
 });
 
 test("the journal stays where it is the only whole copy", async () => {
