@@ -1,7 +1,7 @@
 import { ENGINE_NAMES } from "@kvorum/backends";
 import { CLIENT_PHASES } from "../kubernetes/phases.js";
 import { PROFILES } from "../kubernetes/profile.js";
-import { PHASES } from "../large/phases.js";
+import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../large/phases.js";
 import { WORKLOADS } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import type { Verb } from "./flags.js";
@@ -121,8 +121,8 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --data kubernetes   pods, nodes, leases, events and others as an API server stores them
   --size BYTES        such as 1GB or 20GB, of keys and values (default 1GB)
   --phases LIST       the report is written after each (default: these; fill always runs):
-      ${PHASES.flatMap(({ name, isOptional }) => (isOptional ? [] : name)).join(", ")}
-      only when named: ${PHASES.flatMap(({ name, isOptional }) => (isOptional ? name : [])).join(", ")}
+      ${USUAL_PHASE_NAMES.join(", ")}
+      only when named: ${OPTIONAL_PHASE_NAMES.join(", ")}
   --updates MINUTES   of changes with a compaction a minute, then disk and memory (default 0)
   --time-lapse        the same changes and compactions, as fast as the server takes them
                       One server at a time, 10 connections with 10 streams each; it takes no

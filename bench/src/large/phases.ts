@@ -22,8 +22,14 @@ export const PHASES: readonly Phase[] = [
   ...[watchedChanges(), lateWatch(), SNAPSHOT, CRASH, FOLLOWER],
 ];
 
+const namesOf = (phases: readonly Phase[]): string[] => phases.map(({ name }) => name);
+
+/** Those that run unless `--phases` chooses others. */
+export const USUAL_PHASE_NAMES = namesOf(PHASES.filter(({ isOptional }) => !isOptional));
+export const OPTIONAL_PHASE_NAMES = namesOf(PHASES.filter(({ isOptional }) => isOptional));
+
 /**
- * The phases that `list` names, or all that are not optional; always after the fill, which they all need.
+ * The phases that `list` names, or the usual ones; always after the fill, which they all need.
  * @param updateMinutes minutes of changes to measure, 0 for none. They run before the compactions,
  *   which would free disk space for them.
  * @throws BenchError "USAGE"
@@ -33,13 +39,12 @@ export function findPhases(
   updateMinutes = 0,
   { isTimeLapse = false } = {},
 ): readonly Phase[] {
-  const names =
-    list?.split(",") ?? PHASES.flatMap(({ name, isOptional }) => (isOptional ? [] : name));
+  const names = list?.split(",") ?? USUAL_PHASE_NAMES;
   const unknown = names.find(
     (name) => name !== "updates" && PHASES.every((phase) => phase.name !== name),
   );
   if (unknown !== undefined) {
-    const known = PHASES.map(({ name }) => name).join(", ");
+    const known = namesOf(PHASES).join(", ");
     throw new BenchError("USAGE", `--phases ${unknown}: there are ${known}`);
   }
   if (names.includes("updates") && updateMinutes === 0) {

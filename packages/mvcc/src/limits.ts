@@ -145,14 +145,14 @@ export const limits = {
    * their old values they are what a watch's stream takes in a turn.
    */
   historyBytesMax: 2 * 1024 ** 2,
+  /** What such an event takes beside its record. Source: an estimate of its objects. */
+  historyEventBytes: 400,
   /** A scan of the history that is followed loads as much as this many reads take, from one view. */
   historyAheadReads: 4,
   /** Such scans that are kept; each holds two loads at most. Source: three API servers. */
   historyScansMax: 3,
   /** How long a scan is kept for its next read. Source: `watchLimits.sliceIdleMs`. */
   historyScanIdleMs: 1_000,
-  /** What such an event takes beside its record. Source: an estimate of its objects. */
-  historyEventBytes: 400,
   /**
    * Changes of one revision behind which a deletion gets an event only if a watcher wants it. Source: with
    * keys of 64 bytes these are more than the watchers' log of recent revisions keeps.
