@@ -47,7 +47,10 @@ function install() {
   const runtime = `${RUNTIME_NAME}@${RUNTIME_VERSION}`;
   const quietly = ["--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts"];
   // By name: what is optional may suit the runtime, but not the Node that runs here.
-  const optional = Object.entries(optionalDependencies).map(([name, of]) => `${name}@${of}`);
+  // Not the binary for one platform, which npm would refuse on the others.
+  const optional = Object.entries(optionalDependencies)
+    .filter(([name]) => name !== "crc32-sse42")
+    .map(([name, of]) => `${name}@${of}`);
   npm(library, "install", join(stage, packed), runtime, ...optional, ...quietly);
 }
 

@@ -110,20 +110,29 @@ describe("the packed package", () => {
     await expectCommandsAndModules(folder);
   });
 
+  async function versionWithout(parts: string[]): Promise<string> {
+    const paths = parts.map((part) => join(folder, "node_modules", part)).filter(existsSync);
+    for (const path of paths) renameSync(path, `${path}-away`);
+    try {
+      return await run(folder, "node_modules/.bin/kvorum", ["--version"]);
+    } finally {
+      for (const path of paths) renameSync(`${path}-away`, path);
+    }
+  }
+
+  test("does without the optional build of its checksums", async () => {
+    expect(await versionWithout(["crc32-sse42"])).toContain("Version");
+  });
+
   test.each([
     ["@node-rs/crc32-linux-x64-gnu", "the library @node-rs/crc32"],
     ["kvorum/dist/commands", "kvorum/dist/commands/"],
   ])("says in one line that %s is missing", async (part, name) => {
     const whole = join(folder, "node_modules", part);
     if (!existsSync(whole)) return console.log(`skipped: ${part} is not for this machine`);
-    renameSync(whole, `${whole}-away`);
-    try {
-      await expect(run(folder, "node_modules/.bin/kvorum", ["--version"])).rejects.toMatchObject({
-        stderr: expect.stringMatching(new RegExp(`^the package .*${name}.*npm install .*\\n$`)),
-      });
-    } finally {
-      renameSync(`${whole}-away`, whole);
-    }
+    await expect(versionWithout([part, "crc32-sse42"])).rejects.toMatchObject({
+      stderr: expect.stringMatching(new RegExp(`^the package .*${name}.*npm install .*\\n$`)),
+    });
   });
 
   test("brings no sources, no tests and no package of the workspace", () => {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { CrcGatherer } from "./revision-hasher.js";
 import { encodeRevisionKey } from "./revision-key.js";

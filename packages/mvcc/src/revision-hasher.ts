@@ -1,5 +1,5 @@
 import { asBuffer, utf8 } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import type { BatchCursor } from "./batch-cursor.js";
 
 export interface RevisionHasherOptions {

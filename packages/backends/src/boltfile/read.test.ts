@@ -1,4 +1,4 @@
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { describe, expect, test } from "vitest";
 import { checkBoltFile } from "./check.js";
 import { readBoltFile } from "./read.js";

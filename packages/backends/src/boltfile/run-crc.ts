@@ -1,4 +1,4 @@
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 
 /**
  * CRC-32C over many small pieces. Pieces that stand one after the other in memory, as the keys and

@@ -1,5 +1,5 @@
 import { assert } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import type { PackedRecords } from "../packed-forms.js";
 import { checksumOf, RunChecksum } from "./record-checksum.js";
 import { ZeroExtension } from "./zero-extension.js";

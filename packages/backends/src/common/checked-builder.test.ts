@@ -1,5 +1,5 @@
 import { createPrng } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { expect, test } from "vitest";
 import { noise } from "../conformance/model.js";
 import { CheckedBuilder } from "./checked-builder.js";

@@ -1,5 +1,5 @@
 import { asBuffer, REPLACE_MEMBER } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { compressedValue, plainLengthOf } from "../compression/compressed-value.js";
 import { loadZstd } from "../compression/load-zstd.js";
 import { BackendError, type Bucket } from "../port.js";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { messageOf, systemCode } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { toBackendError } from "../common/backend-errors.js";
 import { BackendError } from "../port.js";
 import { DirectZstd } from "./direct-zstd.js";

@@ -1,4 +1,4 @@
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { unmask } from "./masked-checksum.js";
 
 export const BLOCK_BYTES = 32_768;

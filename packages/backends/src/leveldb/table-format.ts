@@ -1,6 +1,6 @@
 import { fstatSync, readSync } from "node:fs";
 import { REPLACE_MEMBER } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { BackendError } from "../port.js";
 import { unmask } from "./masked-checksum.js";
 import { inflateSnappy } from "./snappy.js";

@@ -1,4 +1,4 @@
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 
 /** A record of a log in one fragment, for tests. */
 export function fragmentOf(data: Buffer): Buffer {

@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { engine } from "./engine.js";
 import { fragmentOf, mask } from "./test-log.js";

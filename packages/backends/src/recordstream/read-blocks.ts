@@ -1,5 +1,5 @@
 import { messageOf } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { BUCKET_NAMES } from "../common/bucket-id.js";
 import { freeMemory } from "../common/free-memory.js";
 import type { Bucket, ScanBatch } from "../port.js";

@@ -1,5 +1,5 @@
 import { asBuffer } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
 import { BUCKET_IDS } from "../common/bucket-id.js";

@@ -1,5 +1,5 @@
 import type { File } from "@kvorum/base";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import { limits } from "./limits.js";
 
 /** What a frame holds; stored as one byte. */

@@ -1,5 +1,5 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
-import { crc32c } from "@node-rs/crc32";
+import { crc32c } from "@kvorum/base/checksum";
 import type { PlainKeyValue } from "./requests.js";
 
 /** A change of one key in the model's history, which is never shortened. */

@@ -1,4 +1,4 @@
-import { crc32c as nativeCrc32c } from "@node-rs/crc32";
+import { crc32c as nativeCrc32c } from "@kvorum/base/checksum";
 import { NATIVE_CRC_BYTES_MIN } from "./limits.js";
 
 /**

@@ -1,0 +1,43 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { loadCrc32c } from "./load-crc32c.js";
+
+const require = createRequire(import.meta.url);
+const portable = require("@node-rs/crc32").crc32c;
+const folder = mkdtempSync(join(tmpdir(), "kvorum-crc-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test.each([
+  ["an old x64", "processor\t: 0\nflags\t\t: fpu sse sse2 pni popcnt sse4a\n"],
+  ["a virtual one without SSSE3", "flags\t\t: pni sse4_1 sse4_2 popcnt\n"],
+  ["Arm", "processor\t: 0\nFeatures\t: fp asimd crc32\n"],
+  ["an unknown one", undefined],
+])("%s gets the portable build", (name, cpuInfo) => {
+  const path = join(folder, name);
+  if (cpuInfo !== undefined) writeFileSync(path, cpuInfo);
+  expect(loadCrc32c(path)).toBe(portable);
+});
+
+test("a processor with SSE4.2 gets the build for it", ({ skip }) => {
+  const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+  if (!header.glibcVersionRuntime || !readFileSync("/proc/cpuinfo", "utf8").includes("sse4_2")) {
+    console.log("skipped: this machine lacks glibc or SSE4.2");
+    skip();
+  }
+  expect(loadCrc32c()).toBe(require("crc32-sse42").crc32c);
+});
+
+test("the chosen build agrees with the portable one at any length and alignment", () => {
+  const crc32c = loadCrc32c();
+  expect(crc32c(Buffer.from("123456789"))).toBe(0xe3069283);
+  const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => (at * at) % 251);
+  for (let length = 0; length < 90_000; length += 1 + (length >> 3)) {
+    for (let start = 0; start < 8; start++) {
+      const part = bytes.subarray(start, start + length);
+      expect(crc32c(part, 0xffffffff - length)).toBe(portable(part, 0xffffffff - length));
+    }
+  }
+});
