@@ -10,6 +10,11 @@ export interface File {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Cuts or extends (with zeros) the file to `sizeBytes`. */
   truncate(sizeBytes: number): Promise<void>;
+  /**
+   * Sets space aside for the first `sizeBytes` without writing it, and extends the file to that size.
+   * Resolves to false if the system can't, or the disk is too full; a part may then be reserved.
+   */
+  reserve?(sizeBytes: number): Promise<boolean>;
   /** Resolves once data and the metadata needed to read it back survive power loss. */
   sync(): Promise<void>;
   sizeBytes(): Promise<number>;

@@ -2,16 +2,21 @@
 export const SEGMENT_BYTES = 64_000_000;
 
 /**
- * How much of a new or reopened tail is filled with real zeros before it is used. The rest of the
- * first segment is a hole, whose blocks the file system allocates as they are written. Later
- * segments are filled in the background, until the log needs them. Source: measured; a batch of
- * 140 kB takes 190 us on zeros and 340 us on a hole, and filling 8 MiB about 10 ms, which a start may
- * take.
+ * How much of a new or reopened tail is filled with zeros before it is used. It is all the space that
+ * this segment is sure to have. Source: filling it takes about 10 ms, which a start may take.
  */
 export const ZERO_AT_START_BYTES = 8 * 1024 * 1024;
 
-/** Zeros are written in steps of this size, each synced, so that no large flush delays the log. */
-export const ZERO_STEP_BYTES = 1024 * 1024;
+/**
+ * Beyond that, zeros are written a step at a time, while recent writes average `writeBytesMax` or less.
+ * Source: on ext4 a write of 16 kB took 170 us with its share of the zeros, and 420 without them; one
+ * of 128 kB about the same either way. A step takes a volume of 125 MiB/s 2 ms.
+ */
+export const ZEROS_AHEAD = {
+  stepBytes: 256 * 1024,
+  writeBytesMax: 64 * 1024,
+  averagedWrites: 16,
+} as const;
 
 /** The next segment is prepared once the tail has this share filled; idle members never pay. */
 export const PREPARE_NEXT_AT_FILL = 0.25;

@@ -59,6 +59,8 @@ export interface LogEnd {
   readonly segments: readonly SegmentName[];
   readonly tail: File;
   readonly position: number;
+  /** Up to where zeros were written into the tail. */
+  readonly zeroedEnd: number;
   readonly crc: number;
   readonly lastIndex: LogIndex;
   readonly hardState: HardState;
@@ -101,7 +103,8 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   await fs.makeDirectory(temporary);
   const first = segmentName(0, 0);
   const path = join(temporary, first.name);
-  const zeroBytes = ZERO_AT_START_BYTES;
+  const zeroedEnd = zeroedEndFrom(0, options);
+  const allocate = (file: File) => fillWithZeros(file, 0, zeroedEnd);
   const metadataBytes = encodeMetadata(options.metadata);
   const encoder = new RecordEncoder(0, Buffer.alloc(256));
   encoder.crcRecord();
@@ -111,7 +114,7 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   encoder.reserve(entries);
   for (const entry of entries) encoder.entry(entry);
   if (!isEmptyHardState(hardState)) encoder.state(hardState);
-  const file = await createSegmentFile({ fs, path, segmentBytes, zeroBytes, isDurable });
+  const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
   // CIFS renames no directory with an open file. Source: etcd's renameWALUnlock.
   await file.write(encoder.buffer.subarray(0, encoder.length), 0).finally(() => file.close());
   await fs.syncDirectory(temporary);
@@ -125,6 +128,7 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
     hardState,
     lastIndex: entries.at(-1)?.index ?? 0,
     position: encoder.length,
+    zeroedEnd,
     crc: encoder.crc,
   };
 }
@@ -162,6 +166,7 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
         tail,
         lastIndex,
         position: end.offsetBytes,
+        zeroedEnd: zeroedEndFrom(end.offsetBytes, options),
         crc: end.crc,
         metadataBytes: encodeMetadata(content.metadata),
         hardState: content.hardState,
@@ -209,8 +214,7 @@ async function openTail(
     await file.truncate(endOffset);
     if (endOffset < segmentBytes) {
       await file.truncate(segmentBytes);
-      const zeroEnd = Math.min(segmentBytes, endOffset + ZERO_AT_START_BYTES);
-      await fillWithZeros(file, endOffset, zeroEnd);
+      await fillWithZeros(file, endOffset, zeroedEndFrom(endOffset, options));
     }
     if (isDurable) await file.sync();
     return file;
@@ -218,6 +222,10 @@ async function openTail(
     await file.close();
     throw error;
   }
+}
+
+function zeroedEndFrom(offset: number, { segmentBytes = SEGMENT_BYTES }: WalOptions): number {
+  return Math.min(segmentBytes, offset + ZERO_AT_START_BYTES);
 }
 
 function openToAppend(options: WalOptions, segment: SegmentName): Promise<File> {

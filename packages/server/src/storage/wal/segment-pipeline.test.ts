@@ -1,33 +1,36 @@
-import { MemoryFileSystem } from "@kvorum/base";
-import { expect, test } from "vitest";
-import { ZERO_STEP_BYTES } from "../limits.js";
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nodeFileSystem } from "@kvorum/base/node";
+import { expect, onTestFinished, test } from "vitest";
 import { SegmentPipeline } from "./segment-pipeline.js";
 
-const STEPS = 8;
+const segmentBytes = 4 << 20;
 
-test("a segment is filled ahead of time, but not while the log waits for it", async () => {
-  const fs = new MemoryFileSystem();
-  await fs.makeDirectory("/wal");
-  let writes = 0;
-  const open = fs.open.bind(fs);
-  fs.open = async (path, mode) => {
-    const file = await open(path, mode);
-    const write = file.write.bind(file);
-    file.write = async (bytes, at) => {
-      writes++;
-      await new Promise(setImmediate);
-      await write(bytes, at);
-    };
+/** What the prepared segment takes of the disk. */
+async function preparedBytes(fs = nodeFileSystem): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-segments-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const pipeline = new SegmentPipeline({ fs, directory, segmentBytes, isDurable: true });
+  const { file, path } = await pipeline.take();
+  await file.close();
+  expect(readFileSync(path).equals(Buffer.alloc(segmentBytes))).toBe(true);
+  return statSync(path).blocks * 512;
+}
+
+test("the next segment has its space on the disk", async ({ skip }) => {
+  if (process.platform !== "linux") {
+    console.log("skipped: only Linux has fallocate");
+    skip();
+  }
+  expect(await preparedBytes()).toBeGreaterThanOrEqual(segmentBytes);
+});
+
+test("a segment that gets only a part of its space gives that back", async () => {
+  const open: typeof nodeFileSystem.open = async (path, mode) => {
+    const file = await nodeFileSystem.open(path, mode);
+    file.reserve = () => file.write(Buffer.alloc(segmentBytes / 2), 0).then(() => false);
     return file;
   };
-  const segmentBytes = STEPS * ZERO_STEP_BYTES;
-  const pipeline = new SegmentPipeline({ fs, directory: "/wal", segmentBytes, isDurable: true });
-  pipeline.prepare();
-  while (writes < 2) await new Promise(setImmediate);
-  const { path } = await pipeline.take();
-  expect(writes).toBe(2);
-  expect(await fs.stat(path)).toMatchObject({ sizeBytes: segmentBytes });
-  pipeline.prepare();
-  await expect.poll(() => writes).toBe(2 + STEPS);
-  await pipeline.close();
+  expect(await preparedBytes({ ...nodeFileSystem, open })).toBeLessThan(segmentBytes / 4);
 });

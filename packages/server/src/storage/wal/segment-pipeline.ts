@@ -16,16 +16,15 @@ export interface PreparedSegment {
 }
 
 /**
- * Prepares the next segment, filled with zeros, while the current one is written. The two names
- * "0.tmp" and "1.tmp" alternate, so that a file just taken and the next one never meet.
+ * Prepares the next segment while the current one is written. Its space is reserved where the system
+ * can do that, so that the log outlasts a disk that is full for a moment. The two names "0.tmp" and
+ * "1.tmp" alternate, so that a file just taken and the next one never meet.
  */
 export class SegmentPipeline {
   readonly #options: SegmentPipelineOptions;
   #count = 0;
   #next: Promise<PreparedSegment> | undefined;
   #isClosed = false;
-  /** The log stands still until the segment is there. */
-  #isAwaited = false;
 
   constructor(options: SegmentPipelineOptions) {
     this.#options = options;
@@ -39,12 +38,8 @@ export class SegmentPipeline {
     this.#next.catch(() => undefined);
   }
 
-  /**
-   * The prepared segment, which is then the caller's. What is not filled by now stays a hole: on a
-   * disk with slow syncs the rest would take seconds. A failed preparation is tried once more.
-   */
+  /** The prepared segment, which is then the caller's. A failed preparation is tried once more. */
   async take(): Promise<PreparedSegment> {
-    this.#isAwaited = true;
     this.prepare();
     let taken: PreparedSegment | undefined;
     try {
@@ -54,7 +49,6 @@ export class SegmentPipeline {
     }
     taken ??= await this.#create();
     this.#next = undefined;
-    this.#isAwaited = false;
     this.#count++;
     return taken;
   }
@@ -73,15 +67,11 @@ export class SegmentPipeline {
     const { fs, directory, segmentBytes, isDurable } = this.#options;
     const path = join(directory, `${this.#count % 2}.tmp`);
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
-    const isCancelled = () => this.#isClosed || this.#isAwaited;
-    const file = await createSegmentFile({
-      fs,
-      path,
-      segmentBytes,
-      isDurable,
-      isCancelled,
-      zeroBytes: segmentBytes,
-    });
+    const allocate = async (file: File): Promise<void> => {
+      // A part would take the last free space from the engine.
+      if ((await file.reserve?.(segmentBytes)) === false) await file.truncate(0);
+    };
+    const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
     return { file, path };
   }
 }

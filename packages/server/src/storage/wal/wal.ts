@@ -1,14 +1,9 @@
-import { join } from "node:path";
-import { assert, type File, type LogIndex, violated } from "@kvorum/base";
+import { assert, type LogIndex, violated } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import {
-  BATCH_BUFFER_KEPT_BYTES,
-  BATCH_BUFFER_START_BYTES,
-  PREPARE_NEXT_AT_FILL,
-  SEGMENT_BYTES,
-} from "../limits.js";
+import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.js";
 import { purgeOldest } from "../purge.js";
 import { fromSystemError, StorageError } from "../storage-error.js";
+import { LogTail } from "./log-tail.js";
 import {
   type CreateWalOptions,
   createLog,
@@ -22,7 +17,6 @@ import { RecordEncoder } from "./record-encoder.js";
 import { encodeWalSnapshot, isEmptyHardState, RecordType, type WalSnapshot } from "./records.js";
 import type { Repair } from "./repair.js";
 import { parseSegmentName, type SegmentName, segmentName } from "./segment-name.js";
-import { SegmentPipeline } from "./segment-pipeline.js";
 
 export interface OpenedWal extends WalContent {
   /** Ready for appending. */
@@ -67,13 +61,11 @@ interface Batch {
 export class Wal {
   readonly #options: WalOptions;
   readonly #segmentBytes: number;
-  readonly #isDurable: boolean;
   readonly #metadataBytes: Uint8Array;
   readonly #encoder: RecordEncoder;
-  readonly #pipeline: SegmentPipeline;
+  readonly #tail: LogTail;
   /** Segments that a start may need, oldest first; the last one is (or will next be) written. */
   #held: SegmentName[];
-  #tail: File;
   /** Where the next record goes, in the segment that is being encoded for. */
   #position: number;
   #lastIndex: LogIndex;
@@ -86,8 +78,6 @@ export class Wal {
   #open: Batch | undefined;
   /** The batch under way to the disk. */
   #inFlight: Batch | undefined;
-  /** Where the records that are on the disk end, in the tail. */
-  #writtenEnd: number;
   #spareBuffer: Buffer | undefined;
   /** Settles when the queue is empty; undefined while the disk is idle. */
   #writing: Promise<void> | undefined;
@@ -101,14 +91,11 @@ export class Wal {
     const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
     this.#options = options;
     this.#segmentBytes = segmentBytes;
-    this.#isDurable = isDurable;
     this.#metadataBytes = end.metadataBytes;
     this.#encoder = new RecordEncoder(end.crc, Buffer.alloc(0));
-    this.#pipeline = new SegmentPipeline({ fs, directory, segmentBytes, isDurable });
+    this.#tail = new LogTail({ fs, directory, segmentBytes, isDurable }, end);
     this.#held = [...end.segments];
-    this.#tail = end.tail;
     this.#position = end.position;
-    this.#writtenEnd = end.position;
     this.#lastIndex = end.lastIndex;
     this.#hardState = end.hardState;
   }
@@ -248,7 +235,6 @@ export class Wal {
     await this.#writing;
     await this.#purging;
     try {
-      await this.#pipeline.close();
       await this.#tail.close();
     } catch (cause) {
       throw fromSystemError(cause, "close the log in", directory);
@@ -309,7 +295,6 @@ export class Wal {
     batch.length = this.#encoder.length;
     this.#position = batch.position + batch.length;
     if (this.#position >= this.#segmentBytes) this.#startSegment();
-    else if (this.#position >= this.#segmentBytes * PREPARE_NEXT_AT_FILL) this.#pipeline.prepare();
     this.#writing ??= this.#write();
   }
 
@@ -340,12 +325,14 @@ export class Wal {
       this.#inFlight = batch;
       try {
         await this.#writeBatch(batch);
+        batch.resolve();
+        if (batch.buffer.length <= BATCH_BUFFER_KEPT_BYTES) this.#spareBuffer = batch.buffer;
+        // Behind the batch, so that in a quiet log nobody waits for them.
+        if (this.#tail.wantsZeros) await this.#tail.writeZeros();
       } catch (cause) {
         this.#fail(fromSystemError(cause, "append to", this.#options.directory), batch);
         break;
       }
-      batch.resolve();
-      if (batch.buffer.length <= BATCH_BUFFER_KEPT_BYTES) this.#spareBuffer = batch.buffer;
     }
     this.#inFlight = undefined;
     this.#writing = undefined;
@@ -355,25 +342,9 @@ export class Wal {
     const { clock, onWritten } = this.#options;
     const startedMs = clock?.nowMs() ?? 0;
     const bytes = batch.buffer.subarray(0, batch.length);
-    if (batch.opens === undefined) await this.#tail.write(bytes, batch.position);
-    else await this.#cut(batch.opens, bytes);
-    this.#writtenEnd = batch.position + batch.length;
+    if (batch.opens === undefined) await this.#tail.append(bytes);
+    else await this.#tail.cut(batch.opens, bytes);
     onWritten?.((clock?.nowMs() ?? 0) - startedMs, batch.length);
-  }
-
-  /** Goes over to a new segment, which gets its name only when its head is on the disk. */
-  async #cut(opens: SegmentName, head: Uint8Array): Promise<void> {
-    const { fs, directory } = this.#options;
-    // The old segment is complete and durable; only its size is not final yet.
-    await this.#tail.truncate(this.#writtenEnd);
-    if (this.#isDurable) await this.#tail.sync();
-    const { file, path } = await this.#pipeline.take();
-    const old = this.#tail;
-    this.#tail = file;
-    await old.close();
-    await file.write(head, 0);
-    await fs.rename(path, join(directory, opens.name));
-    if (this.#isDurable) await fs.syncDirectory(directory);
   }
 
   #fail(error: StorageError, batch: Batch): void {
