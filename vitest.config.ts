@@ -13,7 +13,7 @@ const ALONE = [
   "packages/backends/src/common/{open-by-form,idle-check,read-ahead,unsynced-store}.test.ts",
   "packages/backends/src/directory-lock.refusal.test.ts",
   "packages/backends/src/lmdb/{environment,exit-gate,page-set,start-commits}.test.ts",
-  "packages/backends/src/sqlite/{library,journal}.test.ts",
+  "packages/backends/src/sqlite/{library,journal,checkpoints}.test.ts",
   "packages/rocksdb/src/{read-ahead,disk-pace,engine,held-files}.test.ts",
 ];
 

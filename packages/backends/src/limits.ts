@@ -222,16 +222,6 @@ export const LEVELDB_RECLAIM_PARTS = 16;
 export const LEVELDB_DELETED_BYTES = 1 << 10;
 
 /**
- * What one step of SQLite's defragmentation gives back; a commit may wait behind it. Source: some 50 ms
- * in a file of 2 GB.
- */
-export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
-
-/** The journal above which those steps wait for views to close, and how often they look. */
-export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
-export const SQLITE_VACUUM_WAIT_MS = 50;
-
-/**
  * A step of a defragmentation begins only with so many times its size free on the disk. It writes more
  * than its size: SQLite the pages that point to those it moves, LevelDB the tables that overlap a part.
  */
@@ -239,46 +229,6 @@ export const STEP_ROOM_FACTOR = 4;
 
 /** What lmdb's copy needs before its first record: its lock file, and its first pages. */
 export const LMDB_EMPTY_COPY_BYTES = 1 << 20;
-
-/**
- * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's
- * writes wait while these are synced. Source: beside a compaction the p99 of 500 changes a second was
- * 114 ms without a bound, and 16 to 20 with this one.
- */
-export const SQLITE_DELETED_BYTES_MAX = 2 << 20;
-
-/** Leaves of large values that a scan of SQLite fetches at a time: 5 MB of a cluster's objects. */
-export const SQLITE_VALUE_LEAVES_AHEAD = 512;
-
-/** Overflow pages of one value that are fetched with them. Source: the largest request, of 1.5 MiB. */
-export const SQLITE_CHAIN_PAGES_AHEAD = 384;
-
-/**
- * Pages that lie at most so far behind one another are found by the system's own reading ahead. Source:
- * Linux's default of 128 KiB.
- */
-export const SQLITE_NEAR_PAGES = 32;
-
-/** Time without a commit after which SQLite's journal, some 8 MB under load, is emptied. */
-export const SQLITE_REST_MS = 1_000;
-
-/** What SQLite's journal keeps of its space when it begins anew. Source: twice what it is under load. */
-export const SQLITE_JOURNAL_BYTES = 16 << 20;
-
-/** Above this a new view first has the journal emptied. Source: twice what the journal keeps. */
-export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
-
-/** Pages in SQLite's journal that are moved into the file after a commit. Source: SQLite's own number. */
-export const SQLITE_JOURNAL_PAGES = 1_000;
-
-/** Memory of one SQLite connection for pages, in KiB. The operating system caches the rest. */
-export const SQLITE_CACHE_KIB = 16_384;
-
-/**
- * The same for the writer, while the file has less than `belowBytes`. It would fill the cache with pages
- * that it never reads again. Source: puts took the same processor time as with 16 MiB.
- */
-export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const;
 
 /**
  * Time without work after which an engine ends a thread, which takes some 10 MB: twice this at most.
@@ -308,28 +258,12 @@ export const SPARE_MEMORY_BYTES_MAX = 10 << 20;
 export const LEVELDB_HUGE_BATCH_COMMITS = 100;
 
 /**
- * The part of a SQLite file that is read through a memory map: address space, not memory. Pages are
- * then not copied into the connection's cache, which every commit of the worker empties. Source: the
- * most that SQLite maps. To find one of a cluster's objects takes 20 us where all is mapped, and 30 in a
- * file of 9 GB.
- */
-export const SQLITE_MMAP_BYTES = 0x7fff0000;
-
-/**
  * How much of a store may be unused before an engine whose compactions writes don't wait for is
  * compacted by itself; a smaller amount never matters. Source: each compaction writes the rest anew,
  * so three bytes for one that it gives back.
  */
 export const UNUSED_SHARE_MAX = 0.25;
 export const UNUSED_BYTES_MIN = 64 << 20;
-
-/**
- * The largest value, with its checksum, that stands with its key in SQLite; longer ones stand in a
- * table of their own. Source: with small values that takes more time than it saves. The smallest of
- * Kubernetes' objects are somewhat longer, and in a tree of keys without them a compaction changes
- * fewer pages.
- */
-export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;
 
 /**
  * Time between two signs of life while a store's files are sent and their check is not over. Source:

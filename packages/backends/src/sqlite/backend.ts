@@ -17,16 +17,7 @@ import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import {
-  SQLITE_DELETED_BYTES_MAX,
-  SQLITE_MMAP_BYTES,
-  SQLITE_VACUUM_JOURNAL_BYTES_MAX,
-  SQLITE_VACUUM_STEP_BYTES,
-  SQLITE_VACUUM_WAIT_MS,
-  SQLITE_VIEW_JOURNAL_BYTES_MAX,
-  STEP_ROOM_FACTOR,
-  VIEWS_MAX,
-} from "../limits.js";
+import { STEP_ROOM_FACTOR, VIEWS_MAX } from "../limits.js";
 import {
   type BackendStat,
   BUCKETS,
@@ -38,6 +29,14 @@ import {
   type View,
 } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
+import {
+  SQLITE_DELETED_BYTES_MAX,
+  SQLITE_MMAP_BYTES,
+  SQLITE_VACUUM_JOURNAL_BYTES_MAX,
+  SQLITE_VACUUM_STEP_BYTES,
+  SQLITE_VACUUM_WAIT_MS,
+  SQLITE_VIEW_JOURNAL_BYTES_MAX,
+} from "./limits.js";
 import type { Committer, ViewParameters } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
 

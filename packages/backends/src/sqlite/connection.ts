@@ -1,6 +1,6 @@
 import type Database from "better-sqlite3";
-import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "../limits.js";
 import { loadSqlite } from "./library.js";
+import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "./limits.js";
 
 export type Connection = Database.Database;
 

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { collectNow } from "../conformance/context.js";
 import { revisionKey } from "../conformance/model.js";
-import { SQLITE_JOURNAL_BYTES, SQLITE_VACUUM_JOURNAL_BYTES_MAX } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
 import { engine } from "./engine.js";
+import { SQLITE_JOURNAL_BYTES, SQLITE_VACUUM_JOURNAL_BYTES_MAX } from "./limits.js";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-defragment-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
-import { SQLITE_JOURNAL_BYTES, SQLITE_VIEW_JOURNAL_BYTES_MAX } from "../limits.js";
 import type { Op, View } from "../port.js";
 import { openConnection } from "./connection.js";
 import { engine } from "./engine.js";
 import { keepJournal } from "./keep-journal.js";
+import { SQLITE_JOURNAL_BYTES, SQLITE_VIEW_JOURNAL_BYTES_MAX } from "./limits.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

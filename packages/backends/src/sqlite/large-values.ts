@@ -1,5 +1,5 @@
-import { SQLITE_VALUE_LEAVES_AHEAD } from "../limits.js";
 import type { KeyPlace } from "./compare-keys.js";
+import { SQLITE_VALUE_LEAVES_AHEAD } from "./limits.js";
 import { OverflowPages } from "./overflow-pages.js";
 import type { PageFile } from "./page-file.js";
 import {

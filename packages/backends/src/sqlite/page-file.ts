@@ -1,7 +1,7 @@
 import { readSync } from "node:fs";
 import { damagedPage } from "../common/damaged-page.js";
 import type { ReadAhead } from "../common/read-ahead.js";
-import { SQLITE_NEAR_PAGES } from "../limits.js";
+import { SQLITE_NEAR_PAGES } from "./limits.js";
 import { LAST_ROOT_AT, lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
 import type { WalFrames } from "./wal-frames.js";
 

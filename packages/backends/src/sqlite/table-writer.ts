@@ -1,9 +1,9 @@
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { unpackOps } from "../common/packed-ops.js";
 import type { ValueForm } from "../compression/value-form.js";
-import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "../limits.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
+import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "./limits.js";
 import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "./tables.js";
 
 /** Changes the records of one bucket; the caller holds a transaction. */

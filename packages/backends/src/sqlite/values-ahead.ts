@@ -1,5 +1,5 @@
 import { pagesFrom } from "../common/read-ahead.js";
-import { SQLITE_CHAIN_PAGES_AHEAD } from "../limits.js";
+import { SQLITE_CHAIN_PAGES_AHEAD } from "./limits.js";
 import type { PageFile } from "./page-file.js";
 import {
   CELL_COUNT_AT,

@@ -1,23 +1,21 @@
 import { statSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
-import { assert, type Timer } from "@kvorum/base";
+import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BUCKET_IDS } from "../common/bucket-id.js";
 import { deletedKeys } from "../common/packed-ops.js";
 import { openForHints, ReadAhead } from "../common/read-ahead.js";
 import { serveCommits, warnThrough } from "../common/serve-commits.js";
 import { loadZstd } from "../compression/load-zstd.js";
+import type { BackendStat } from "../port.js";
+import { Checkpoints } from "./checkpoints.js";
+import { type Connection, openConnection, type Statement } from "./connection.js";
 import {
   SQLITE_CACHE_KIB,
   SQLITE_JOURNAL_BYTES,
-  SQLITE_JOURNAL_PAGES,
-  SQLITE_REST_MS,
   SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
-} from "../limits.js";
-import type { BackendStat } from "../port.js";
-import { type Connection, openConnection, type Statement } from "./connection.js";
-import { keepJournal } from "./keep-journal.js";
+} from "./limits.js";
 import type { Work, WriterData } from "./messages.js";
 import { PagedTables } from "./paged-tables.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
@@ -33,6 +31,7 @@ if (values === "zstd") loadZstd();
 
 interface Writer {
   readonly connection: Connection;
+  readonly checkpoints: Checkpoints;
   readonly write: PackedWriter;
   readonly begin: Statement;
   readonly commit: Statement;
@@ -42,10 +41,6 @@ interface Writer {
 }
 
 let writer: Writer | undefined;
-/** Set while the journal may hold something that nobody has moved into the file. */
-let rest: Timer | undefined;
-/** Of a checkpoint. */
-let failure: { readonly error: unknown } | undefined;
 const readAhead = new ReadAhead({ warn: warnThrough(port) });
 let cacheKib = SQLITE_CACHE_KIB;
 let hintsDescriptor: number | undefined;
@@ -53,26 +48,26 @@ let pagedTables: PagedTables | undefined;
 
 serveCommits<Work, BackendStat>(port, file, {
   commit(packed) {
-    rest?.clear();
-    refuseAfterFailure();
     writer ??= openWriter();
+    writer.checkpoints.cancel();
+    writer.checkpoints.refuseAfterFailure();
     applyPacked(writer, packed);
-    afterWriting(writer.connection);
+    writer.checkpoints.afterWriting();
     const stat = statOf(writer);
     fitCache(writer.connection, stat);
     return stat;
   },
   work(work) {
-    refuseAfterFailure();
     writer ??= openWriter();
+    writer.checkpoints.refuseAfterFailure();
     maintain(writer, work);
     return statOf(writer);
   },
   close() {
-    rest?.clear();
     if (writer === undefined) return;
+    writer.checkpoints.cancel();
     // If another program reads the store, closing it would leave a journal to the next start.
-    if (failure === undefined) checkpoint(writer.connection, "TRUNCATE");
+    writer.checkpoints.empty();
     writer.connection.close();
   },
 });
@@ -84,38 +79,7 @@ function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
   cacheKib = fitting;
 }
 
-/** Keeps the journal short, and empties it once nothing more is written. */
-function afterWriting(connection: Connection): void {
-  const [journal] = connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
-  if (journal.log >= SQLITE_JOURNAL_PAGES) checkpoint(connection, "PASSIVE");
-  rest?.clear();
-  rest = nodeClock.after(SQLITE_REST_MS, () => checkpoint(connection, "TRUNCATE"));
-}
-
-/**
- * Moves what it can from the journal into the file, without waiting for readers: what they pin stays
- * until the next time. TRUNCATE gives back the space of the journal, too.
- *
- * SQLite does this by itself, but tells nobody when it fails. After a failed sync the next one may
- * succeed and the journal begin anew, though the file never got all of it. So a failure ends the store.
- * The commit before it is durable, hence it is told to whoever asks next.
- */
-function checkpoint(connection: Connection, mode: "PASSIVE" | "TRUNCATE"): void {
-  try {
-    connection.pragma("busy_timeout = 0");
-    connection.pragma(`wal_checkpoint(${mode})`);
-    connection.pragma("busy_timeout = 10000");
-  } catch (error) {
-    failure = { error };
-    keepJournal(file);
-  }
-}
-
-function refuseAfterFailure(): void {
-  if (failure !== undefined) throw failure.error;
-}
-
-function maintain({ connection, pageBytes, pageCount }: Writer, work: Work): void {
+function maintain({ connection, checkpoints, pageBytes, pageCount }: Writer, work: Work): void {
   if (work === "vacuum") {
     const stepPages = SQLITE_VACUUM_STEP_BYTES / pageBytes;
     const descriptor = readAhead.isReadingDisk() ? descriptorForHints() : undefined;
@@ -124,10 +88,10 @@ function maintain({ connection, pageBytes, pageCount }: Writer, work: Work): voi
       readVacuumAhead(readAhead, { descriptor, pageBytes }, step);
     }
     connection.exec(`PRAGMA incremental_vacuum(${stepPages})`);
-    afterWriting(connection);
+    checkpoints.afterWriting();
   } else if (work === "checkpoint") {
-    checkpoint(connection, "TRUNCATE");
-    refuseAfterFailure();
+    checkpoints.empty();
+    checkpoints.refuseAfterFailure();
   }
 }
 
@@ -167,6 +131,7 @@ function openWriter(): Writer {
   prepareTables(connection);
   return {
     connection,
+    checkpoints: new Checkpoints(connection, nodeClock),
     write: openPackedWriter(connection, values),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),

@@ -1,0 +1,70 @@
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SimulatedClock } from "@kvorum/base";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Checkpoints } from "./checkpoints.js";
+import { openConnection } from "./connection.js";
+import { SQLITE_JOURNAL_PAGES, SQLITE_LULL, SQLITE_REST_MS } from "./limits.js";
+
+function openStore() {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
+  const file = join(directory, "data.sqlite");
+  const connection = openConnection(file);
+  onTestFinished(() => {
+    connection.close();
+    rmSync(directory, { recursive: true });
+  });
+  connection.exec("PRAGMA wal_autocheckpoint = 0; CREATE TABLE t (x)");
+  const clock = new SimulatedClock();
+  const checkpoints = new Checkpoints(connection, clock);
+  const write = (pages: number) => {
+    connection.exec(`INSERT INTO t VALUES (randomblob(${pages * 4096}))`);
+    checkpoints.afterWriting();
+  };
+  const pagesIn = (ending: "" | "-wal") => statSync(file + ending).size / 4096;
+  return { connection, clock, checkpoints, write, pagesIn };
+}
+
+test("a lull moves the journal's pages, unless they are few", async () => {
+  const { clock, write, pagesIn } = openStore();
+  write(SQLITE_LULL.pagesMin / 2);
+  await clock.advance(SQLITE_LULL.ms);
+  expect(pagesIn("")).toBe(1);
+  write(SQLITE_LULL.pagesMin / 2);
+  await clock.advance(SQLITE_LULL.ms);
+  expect(pagesIn("")).toBeGreaterThan(SQLITE_LULL.pagesMin);
+  await clock.advance(SQLITE_REST_MS);
+  expect(pagesIn("-wal")).toBe(0);
+});
+
+test("commits without a lull share one checkpoint", async () => {
+  const { clock, write, pagesIn } = openStore();
+  for (let i = 0; i < 4; i++) {
+    expect(pagesIn("")).toBe(1);
+    await clock.advance(SQLITE_LULL.ms - 1);
+    write(SQLITE_JOURNAL_PAGES / 4);
+  }
+  expect(pagesIn("")).toBeGreaterThan(SQLITE_JOURNAL_PAGES);
+});
+
+test.each([
+  ["after a commit", SQLITE_JOURNAL_PAGES, false],
+  ["in a lull", SQLITE_LULL.pagesMin, false],
+  ["that was asked for", 1, true],
+])("the journal outlasts a failed checkpoint %s", async (_, pages, isAsked) => {
+  const { connection, clock, checkpoints, write, pagesIn } = openStore();
+  const pragma = connection.pragma.bind(connection);
+  const failing = vi.spyOn(connection, "pragma").mockImplementation((text) => {
+    if (!/PASSIVE|TRUNCATE/.test(text)) return pragma(text);
+    // As Linux reports a failed sync only once.
+    failing.mockRestore();
+    throw new Error("disk I/O error");
+  });
+  write(pages);
+  if (isAsked) checkpoints.empty();
+  await clock.advance(2 * SQLITE_REST_MS);
+  expect(() => checkpoints.refuseAfterFailure()).toThrow("disk I/O error");
+  connection.close();
+  expect(pagesIn("-wal")).toBeGreaterThan(pages);
+});

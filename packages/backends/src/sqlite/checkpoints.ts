@@ -1,0 +1,72 @@
+import type { Clock, Timer } from "@kvorum/base";
+import type { Connection } from "./connection.js";
+import { keepJournal } from "./keep-journal.js";
+import { SQLITE_JOURNAL_PAGES, SQLITE_LULL, SQLITE_REST_MS } from "./limits.js";
+
+/**
+ * Moves the journal's pages into the file: at once if the journal is long, and else in a lull between
+ * commits. The log's writes wait behind the scattered ones of a checkpoint, so small ones are better
+ * where there is time for them. None waits for readers: what they pin stays until the next one.
+ *
+ * SQLite can do this by itself, but tells nobody when it fails. After a failed sync the next one may
+ * succeed and the journal begin anew, though the file never got all of it. So no checkpoint follows a
+ * failed one, and the store ends. The commit before it is durable, hence whoever asks next is told.
+ */
+export class Checkpoints {
+  readonly #connection: Connection;
+  readonly #clock: Clock;
+  #timer: Timer | undefined;
+  #failure: { readonly error: unknown } | undefined;
+
+  /** @param connection the one that writes, with `wal_autocheckpoint = 0` */
+  constructor(connection: Connection, clock: Clock) {
+    this.#connection = connection;
+    this.#clock = clock;
+  }
+
+  /** Call it after each transaction. */
+  afterWriting(): void {
+    this.cancel();
+    const [{ log }] = this.#connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
+    if (log >= SQLITE_JOURNAL_PAGES) this.#move();
+    else if (log < SQLITE_LULL.pagesMin) this.#emptyAtRest();
+    else this.#timer = this.#clock.after(SQLITE_LULL.ms, () => this.#move());
+  }
+
+  /** Gives the journal's space back, too. */
+  empty(): void {
+    this.#run("TRUNCATE");
+  }
+
+  /** Drops the checkpoint that is planned, if any. */
+  cancel(): void {
+    this.#timer?.clear();
+  }
+
+  /** @throws SQLite's error of the checkpoint that has failed */
+  refuseAfterFailure(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  #move(): void {
+    this.#run("PASSIVE");
+    this.#emptyAtRest();
+  }
+
+  #emptyAtRest(): void {
+    this.#timer = this.#clock.after(SQLITE_REST_MS, () => this.empty());
+  }
+
+  #run(mode: "PASSIVE" | "TRUNCATE"): void {
+    if (this.#failure !== undefined) return;
+    const connection = this.#connection;
+    try {
+      connection.pragma("busy_timeout = 0");
+      connection.pragma(`wal_checkpoint(${mode})`);
+      connection.pragma("busy_timeout = 10000");
+    } catch (error) {
+      this.#failure = { error };
+      keepJournal(connection.name);
+    }
+  }
+}
