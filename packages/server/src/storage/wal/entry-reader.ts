@@ -72,7 +72,7 @@ export class EntryReader {
   ): Promise<{ readonly entries: Entry[]; readonly next: Place }> {
     const path = join(this.#directory, segment.name);
     try {
-      const reader = await FrameReader.open(this.#fs, path, position);
+      const reader = await FrameReader.open(this.#fs, path, { position });
       try {
         const entries: Entry[] = [];
         const end = await readEntries(reader, crc, wanted, entries);

@@ -8,16 +8,23 @@ import { READ_CHUNK_BYTES } from "../limits.js";
  */
 export type FrameStatus = "frame" | "end" | "short" | "refill";
 
+export interface FrameReaderOptions {
+  /** Where a frame begins; 0 when absent. */
+  readonly position?: number;
+  /** A refill may overwrite the piece before it. */
+  readonly reusesMemory?: boolean;
+}
+
 const LENGTH_BYTES = 8;
 
 /**
  * Reads one segment frame by frame, in large pieces, without a promise per frame: call `peek`, and
- * on "refill" await `refill` and peek again. The memory of a piece is never reused, so that views
- * of it may be kept.
+ * on "refill" await `refill` and peek again. Views of a piece may be kept, unless it `reusesMemory`.
  */
 export class FrameReader {
   readonly path: string;
   readonly #file: File;
+  readonly #reusesMemory: boolean;
   #sizeBytes: number;
   #position: number;
   #piece = Buffer.alloc(0);
@@ -25,19 +32,24 @@ export class FrameReader {
   #recordLength = 0;
   #paddingLength = 0;
 
-  private constructor(file: File, at: { readonly sizeBytes: number; readonly position: number }) {
+  private constructor(file: File, sizeBytes: number, options: FrameReaderOptions) {
+    const { position = 0, reusesMemory = false } = options;
     this.path = file.path;
     this.#file = file;
-    this.#sizeBytes = at.sizeBytes;
-    this.#position = at.position;
-    this.#pieceStart = at.position;
+    this.#reusesMemory = reusesMemory;
+    this.#sizeBytes = sizeBytes;
+    this.#position = position;
+    this.#pieceStart = position;
   }
 
-  /** @param position where a frame begins */
-  static async open(fs: FileSystem, path: string, position = 0): Promise<FrameReader> {
+  static async open(
+    fs: FileSystem,
+    path: string,
+    options: FrameReaderOptions = {},
+  ): Promise<FrameReader> {
     const file = await fs.open(path, "read");
     try {
-      return new FrameReader(file, { sizeBytes: await file.sizeBytes(), position });
+      return new FrameReader(file, await file.sizeBytes(), options);
     } catch (error) {
       await file.close();
       throw error;
@@ -77,7 +89,9 @@ export class FrameReader {
   async refill(bytesMin = 0): Promise<void> {
     const wanted = Math.max(READ_CHUNK_BYTES, bytesMin, this.#frameLength());
     const length = Math.min(wanted, this.#sizeBytes - this.#position);
-    const piece = Buffer.allocUnsafeSlow(length);
+    const { buffer } = this.#piece;
+    const isReused = this.#reusesMemory && buffer.byteLength >= length;
+    const piece = isReused ? Buffer.from(buffer, 0, length) : Buffer.allocUnsafeSlow(length);
     let done = 0;
     while (done < length) {
       const count = await this.#file.read(piece.subarray(done), this.#position + done);

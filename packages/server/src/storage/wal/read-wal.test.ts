@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { LogIndex, MemoryFileSystem } from "@kvorum/base";
 import type { HardState } from "@kvorum/raft";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { readValidSnapshots } from "./read-wal.js";
 import { createWal, makeEntries, newFileSystem, WAL_DIRECTORY } from "./test-support.js";
 
@@ -52,4 +52,43 @@ test("segments before the one with the snapshot are not read", async () => {
   expect((await found(1_000)).at(-1)).toBe(300);
   await expect(found(99)).rejects.toThrow(path);
   await expect(found()).rejects.toThrow(path);
+});
+
+test("each segment is read once, and none before the snapshot's record", async () => {
+  const open = vi.spyOn(fs, "open");
+  expect(await found(1_000)).toEqual([300]);
+  const opened = open.mock.calls.map(([path]) => path).reverse();
+  expect(opened).toEqual(segments.slice(-opened.length).map((name) => join(WAL_DIRECTORY, name)));
+  open.mockClear();
+  await found(299);
+  const all = open.mock.calls.map(([path]) => path);
+  expect(new Set(all).size).toBe(all.length);
+  await fs.remove(all.at(-1)!);
+  for (const name of segments.slice(0, -all.length)) await fs.remove(join(WAL_DIRECTORY, name));
+  expect(await found()).toEqual([300]);
+});
+
+test("a segment that ends early is damage, unless it is the last one", async () => {
+  const path = join(WAL_DIRECTORY, segments.at(-4)!);
+  const whole = await fs.readFile(path);
+  // At frames' ends, and within them.
+  for (let end = 0; end < 1_024; end += 8) {
+    for (const bytes of [whole.subarray(0, end), Buffer.from(whole).fill(0, end)]) {
+      await fs.writeFile(path, bytes);
+      await expect(found(299)).rejects.toMatchObject({ code: "CORRUPT" });
+    }
+  }
+});
+
+test("snapshots are found among records that are longer and shorter than a piece", async () => {
+  fs = await newFileSystem();
+  const wal = await createWal(fs, 16 << 20);
+  for (const [i, bytes] of [700_000, 1_500_000, 10, 700_000, 2_500_000, 900_000].entries()) {
+    await wal.append(committed(i + 1), makeEntries(i + 1, 1, { bytes }), SYNC);
+    await wal.saveSnapshot({ index: i + 1, term: 1, confState: CONF_STATE });
+  }
+  await wal.close();
+  expect((await readValidSnapshots(fs, WAL_DIRECTORY)).slice(1)).toEqual(
+    [1, 2, 3, 4, 5, 6].map((index) => ({ index, term: 1, confState: CONF_STATE })),
+  );
 });

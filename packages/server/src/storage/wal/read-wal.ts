@@ -69,32 +69,49 @@ export async function readValidSnapshots(
   index: LogIndex = 0,
 ): Promise<readonly WalSnapshot[]> {
   const segments = await listSegments(fs, directory);
-  // Every segment repeats the commit index at its head, so the newest ones know it.
-  for (let count = index === 0 ? segments.length : 1; ; count *= 2) {
-    const valid = await validSnapshotsIn(fs, directory, segments.slice(-count));
-    if (count >= segments.length || valid.some((snapshot) => snapshot.index <= index)) {
-      return valid;
-    }
+  let found: readonly WalSnapshot[] = [];
+  let commit: LogIndex | undefined;
+  const valid = () => found.filter((snapshot) => snapshot.index <= (commit ?? 0));
+  let newer: ScanEnd | undefined;
+  for (let i = segments.length - 1; i >= 0; i--) {
+    const { snapshots, hardState, end } = await summarize(fs, directory, segments.slice(i, i + 1));
+    const fits = newer === undefined || (end.torn === undefined && end.crc === newer.headCrc);
+    // A segment alone may end early like the last one. Read with the rest, its damage is named.
+    if (!fits) await summarize(fs, directory, segments.slice(i));
+    newer = end;
+    // Every segment repeats the commit index at its head, so the newest one knows it.
+    commit ??= hardState?.commit;
+    found = [...snapshots, ...found];
+    if (index > 0 && valid().some((snapshot) => snapshot.index <= index)) break;
   }
+  return valid();
 }
 
-async function validSnapshotsIn(
+interface Summary {
+  readonly snapshots: readonly WalSnapshot[];
+  /** The last one. */
+  readonly hardState: HardState | undefined;
+  readonly end: ScanEnd;
+}
+
+async function summarize(
   fs: FileSystem,
   directory: string,
   segments: readonly SegmentName[],
-): Promise<readonly WalSnapshot[]> {
-  let hardState = EMPTY_HARD_STATE;
+): Promise<Summary> {
+  let hardState: HardState | undefined;
   const snapshots: WalSnapshot[] = [];
-  await scanSegments({
+  const end = await scanSegments({
     fs,
     directory,
     segments,
+    reusesMemory: true,
     onRecord: ({ type, data }) => {
       if (type === RecordType.State) hardState = decodeHardState(data);
       else if (type === RecordType.Snapshot) snapshots.push(decodeWalSnapshot(data));
     },
   });
-  return snapshots.filter((snapshot) => snapshot.index <= hardState.commit);
+  return { snapshots, hardState, end };
 }
 
 /**

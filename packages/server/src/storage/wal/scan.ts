@@ -20,6 +20,8 @@ export interface TornTail {
 export interface ScanEnd {
   /** The checksum that the next record continues. */
   readonly crc: number;
+  /** The checksum that the last segment continues; undefined if it has no crc record. */
+  readonly headCrc: number | undefined;
   /** Where the data of the last segment end. */
   readonly offsetBytes: number;
   readonly torn: TornTail | undefined;
@@ -32,6 +34,8 @@ export interface ScanOptions {
   readonly segments: readonly SegmentName[];
   /** Gets every record but crc records; its data are a view that may be kept. May throw WireError. */
   readonly onRecord: (record: WalRecord) => void;
+  /** The data are valid only during `onRecord`. Fresh memory takes longer than the read itself. */
+  readonly reusesMemory?: boolean;
 }
 
 /**
@@ -39,12 +43,12 @@ export interface ScanOptions {
  * @throws StorageError "CORRUPT" for damage that is no torn tail, "IO"
  */
 export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
-  const { fs, directory, segments, onRecord } = options;
-  let end: ScanEnd = { crc: 0, offsetBytes: 0, torn: undefined };
+  const { fs, directory, segments, onRecord, reusesMemory = false } = options;
+  let end: ScanEnd = { crc: 0, headCrc: undefined, offsetBytes: 0, torn: undefined };
   for (const [i, segment] of segments.entries()) {
     const path = join(directory, segment.name);
     try {
-      const reader = await FrameReader.open(fs, path);
+      const reader = await FrameReader.open(fs, path, { reusesMemory });
       const scan = new SegmentScan(reader, end.crc, i === segments.length - 1, onRecord);
       try {
         end = await scan.run();
@@ -73,6 +77,7 @@ class SegmentScan {
   readonly #isLast: boolean;
   readonly #onRecord: (record: WalRecord) => void;
   #crc: number;
+  #headCrc: number | undefined;
 
   constructor(
     reader: FrameReader,
@@ -121,6 +126,7 @@ class SegmentScan {
         );
       }
       this.#crc = record.crc;
+      this.#headCrc ??= record.crc;
       return undefined;
     }
     const crc = crc32c(record.data, this.#crc);
@@ -162,7 +168,7 @@ class SegmentScan {
     const { path, position } = this.#reader;
     const torn =
       tornReason === undefined ? undefined : { path, offsetBytes: position, reason: tornReason };
-    return { crc: this.#crc, offsetBytes: position, torn };
+    return { crc: this.#crc, headCrc: this.#headCrc, offsetBytes: position, torn };
   }
 
   #corrupt(what: string, cause?: unknown): StorageError {
