@@ -18,16 +18,17 @@ test.each([
 ])("%s gets the portable build", (name, cpuInfo) => {
   const path = join(folder, name);
   if (cpuInfo !== undefined) writeFileSync(path, cpuInfo);
-  expect(loadCrc32c(path)).toBe(portable);
+  expect(loadCrc32c({ cpuInfoPath: path })).toBe(portable);
 });
 
-test("a processor with SSE4.2 gets the build for it", ({ skip }) => {
+test("a processor with SSE4.2 gets the build for it, except on musl", ({ skip }) => {
   const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
   if (!header.glibcVersionRuntime || !readFileSync("/proc/cpuinfo", "utf8").includes("sse4_2")) {
     console.log("skipped: this machine lacks glibc or SSE4.2");
     skip();
   }
-  expect(loadCrc32c()).toBe(require("crc32-sse42").crc32c);
+  expect(loadCrc32c({ muslPath: folder })).toBe(portable);
+  expect(loadCrc32c({ muslPath: join(folder, "none") })).toBe(require("crc32-sse42").crc32c);
 });
 
 test("the chosen build agrees with the portable one at any length and alignment", () => {

@@ -1,4 +1,4 @@
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { createRequire } from "node:module";
 
 const require = createRequire(import.meta.url);
@@ -19,9 +19,14 @@ interface Library {
  * Source: napi-rs/node-rs#1205.
  * @throws what the portable build throws if it can't be loaded
  */
-export function loadCrc32c(cpuInfoPath = "/proc/cpuinfo"): Crc32c {
+export function loadCrc32c({
+  cpuInfoPath = "/proc/cpuinfo",
+  muslPath = "/lib/ld-musl-x86_64.so.1",
+} = {}): Crc32c {
   try {
-    if (hasSse42(cpuInfoPath)) return (require("crc32-sse42") as Library).crc32c;
+    // Not every package manager leaves a binary for glibc out on musl.
+    const fits = hasSse42(cpuInfoPath) && !existsSync(muslPath);
+    if (fits) return (require("crc32-sse42") as Library).crc32c;
   } catch {
     // No /proc, or no such binary for this system. The portable build gives the same results.
   }
