@@ -1,7 +1,16 @@
+import { SimulatedClock } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ZEROS_AHEAD } from "../limits.js";
-import { createWal, makeEntries, newFileSystem, openWal, SYNC } from "./test-support.js";
+import {
+  METADATA,
+  makeEntries,
+  newFileSystem,
+  openWal,
+  SYNC,
+  WAL_DIRECTORY,
+} from "./test-support.js";
+import { Wal } from "./wal.js";
 
 const segmentBytes = 2 << 20;
 
@@ -24,7 +33,9 @@ async function watchedLog(seed = 1) {
     };
     return file;
   };
-  const wal = await createWal(fs, segmentBytes);
+  const [clock, onWritten] = [new SimulatedClock(), vi.fn()];
+  const place = { fs, directory: WAL_DIRECTORY, segmentBytes };
+  const wal = await Wal.create({ ...place, metadata: METADATA, clock, onWritten });
   const acknowledged: Entry[] = [];
   const append = async (count: number, bytes: number) => {
     for (const entry of makeEntries(acknowledged.length + 1, count, { bytes })) {
@@ -41,7 +52,7 @@ async function watchedLog(seed = 1) {
     expect(entries.length).toBe(acknowledged.length);
     expect(acknowledged.every(isKept)).toBe(true);
   };
-  return { fs, seen, append, expectWholeAfterCrash };
+  return { fs, clock, onWritten, seen, append, expectWholeAfterCrash };
 }
 
 test("long writes reach the disk once, even with short ones among them", async () => {
@@ -70,6 +81,14 @@ test("zeros go behind a long write that has passed them, in every segment", asyn
   }
   expect(seen.newBlockWrites).toBeLessThan(50);
   await expectWholeAfterCrash();
+});
+
+test("a disk that stalls in the zeros is reported like any slow write", async () => {
+  const { clock, onWritten, seen, append } = await watchedLog();
+  const stalledMs = clock.nowMs() + 5_000;
+  seen.onZeros = () => vi.spyOn(clock, "nowMs").mockReturnValue(stalledMs);
+  await append(50, 1_000);
+  expect(onWritten).toHaveBeenCalledWith(5_000, 0);
 });
 
 test.each([

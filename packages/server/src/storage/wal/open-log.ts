@@ -32,7 +32,7 @@ export interface WalOptions {
   readonly isDurable?: boolean;
   /** For tests; `SEGMENT_BYTES` when absent. */
   readonly segmentBytes?: number;
-  /** Told after every durable write how long it took and how long it was, for the metrics. */
+  /** Told after every durable write how long it took, and the bytes of its records, for the metrics. */
   readonly onWritten?: (durationMs: number, bytes: number) => void;
   /** Needed when `onWritten` is given, and for the rests between the steps of a removal. */
   readonly clock?: Clock;

@@ -32,9 +32,9 @@ export interface ScanOptions {
   readonly directory: string;
   /** In order and without a gap. */
   readonly segments: readonly SegmentName[];
-  /** Gets every record but crc records; its data are a view that may be kept. May throw WireError. */
+  /** Gets every record but crc records; its data are a view. May throw WireError. */
   readonly onRecord: (record: WalRecord) => void;
-  /** The data are valid only during `onRecord`. Fresh memory takes longer than the read itself. */
+  /** True if `onRecord` keeps no such view. Fresh memory takes longer than the read itself. */
   readonly reusesMemory?: boolean;
 }
 

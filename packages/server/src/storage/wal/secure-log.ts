@@ -44,7 +44,7 @@ export async function secureLog(fs: FileSystem, directory: string): Promise<void
 async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<void> {
   const path = join(directory, name);
   const temporary = join(directory, "0.tmp");
-  // The disk may be full, and a segment that was made ahead has the room that is needed.
+  // The disk may be full, and a segment that was made ahead may have the room that is needed.
   for (const each of [temporary, join(directory, "1.tmp")]) {
     if ((await fs.stat(each)) !== undefined) await fs.remove(each);
   }

@@ -53,7 +53,7 @@ export class SegmentPipeline {
     return taken;
   }
 
-  /** Stops preparing and removes what was not taken. */
+  /** Waits for a preparation under way, and removes what was not taken. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const prepared = await this.#next?.catch(() => undefined);

@@ -328,7 +328,7 @@ export class Wal {
         batch.resolve();
         if (batch.buffer.length <= BATCH_BUFFER_KEPT_BYTES) this.#spareBuffer = batch.buffer;
         // Behind the batch, so that in a quiet log nobody waits for them.
-        if (this.#tail.wantsZeros) await this.#tail.writeZeros();
+        if (this.#tail.wantsZeros) await this.#writeZeros();
       } catch (cause) {
         this.#fail(fromSystemError(cause, "append to", this.#options.directory), batch);
         break;
@@ -345,6 +345,14 @@ export class Wal {
     if (batch.opens === undefined) await this.#tail.append(bytes);
     else await this.#tail.cut(batch.opens, bytes);
     onWritten?.((clock?.nowMs() ?? 0) - startedMs, batch.length);
+  }
+
+  /** Timed like a batch, since the next one may wait for it. A failure shows at the next append. */
+  async #writeZeros(): Promise<void> {
+    const { clock, onWritten } = this.#options;
+    const startedMs = clock?.nowMs() ?? 0;
+    await this.#tail.writeZeros();
+    onWritten?.((clock?.nowMs() ?? 0) - startedMs, 0);
   }
 
   #fail(error: StorageError, batch: Batch): void {
