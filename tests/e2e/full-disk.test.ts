@@ -167,3 +167,28 @@ describe("a full disk under kvorumctl", () => {
     expect(readdirSync(disk)).toEqual(["ballast"]);
   });
 });
+
+describe("a disk that another program fills", () => {
+  const disk = useDisk();
+
+  needsRoot("leaves the log the segment that it has set aside", async () => {
+    const dataDir = join(disk, "data");
+    const node = await startKvorum("memory", { dataDir });
+    const rpc = new Rpc(node.endpoint);
+    const request = put({ key: Buffer.from("key"), value: Buffer.alloc(1_000_000, 1) });
+    const putMegabytes = async (count: number) => {
+      for (let i = 0; i < count; i++) await rpc.call(kv.put, request);
+    };
+    try {
+      await putMegabytes(66);
+      expect(() => appendFileSync(join(disk, "ballast"), Buffer.alloc(DISK_BYTES))).toThrow(
+        "ENOSPC",
+      );
+      await putMegabytes(30);
+    } finally {
+      rpc.close();
+      node.process.kill("SIGKILL");
+      await node.exited;
+    }
+  });
+});

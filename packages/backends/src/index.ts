@@ -35,3 +35,4 @@ export {
   type ScanRange,
   type View,
 } from "./port.js";
+export { reserveSpace } from "./reserve-space.js";

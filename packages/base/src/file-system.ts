@@ -10,11 +10,6 @@ export interface File {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Cuts or extends (with zeros) the file to `sizeBytes`. */
   truncate(sizeBytes: number): Promise<void>;
-  /**
-   * Sets space aside for the first `sizeBytes` without writing it, and extends the file to that size.
-   * Resolves to false if the system can't, or the disk is too full; a part may then be reserved.
-   */
-  reserve?(sizeBytes: number): Promise<boolean>;
   /** Resolves once data and the metadata needed to read it back survive power loss. */
   sync(): Promise<void>;
   sizeBytes(): Promise<number>;
@@ -83,6 +78,12 @@ export interface FileSystem {
    * @throws the system's errors; nothing stays pinned then
    */
   pinFiles?(request: PinRequest): PinnedFiles | undefined;
+  /**
+   * Sets space aside for a file's first `sizeBytes` without writing it, and extends it to that size.
+   * Resolves to false if the system can't, or the disk is too full; a part may then be reserved.
+   * Absent from `nodeFileSystem`, which the client imports: it takes a native library.
+   */
+  reserveSpace?(path: string, sizeBytes: number): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
 }

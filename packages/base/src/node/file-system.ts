@@ -16,7 +16,6 @@ import type { File, FileSystem, OpenMode } from "../file-system.js";
 import { freeBytesAt } from "./free-bytes.js";
 import { isMountPoint } from "./is-mount-point.js";
 import { pinFiles } from "./pin-files.js";
-import { reserveSpace } from "./reserve-space.js";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -57,10 +56,6 @@ class NodeFile implements File {
 
   truncate(sizeBytes: number): Promise<void> {
     return this.#handle.truncate(sizeBytes);
-  }
-
-  reserve(sizeBytes: number): Promise<boolean> {
-    return reserveSpace(this.#handle.fd, sizeBytes);
   }
 
   sync(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import { etcdserverpb, healthpb, v3electionpb, v3lockpb } from "@kvorum/api";
-import { type Engine, loadEngine, lockDirectory } from "@kvorum/backends";
+import { type Engine, loadEngine, lockDirectory, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "../config/config.js";
@@ -69,7 +69,7 @@ const PAGES_MAX_MS = 1_000;
  * @throws StartError saying what failed, with which address or file, and what to do
  */
 export async function startNode(given: NodeOptions): Promise<RunningNode> {
-  const { logger, disk = { fs: nodeFileSystem } } = given;
+  const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
   const engine = await engineOf(given.config);
   const startLog = new StartLog(given.config, logger);
   await startLog.found(disk.fs);

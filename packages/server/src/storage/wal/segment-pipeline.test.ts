@@ -1,6 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { reserveSpace } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished, test } from "vitest";
 import { SegmentPipeline } from "./segment-pipeline.js";
@@ -8,7 +9,8 @@ import { SegmentPipeline } from "./segment-pipeline.js";
 const segmentBytes = 4 << 20;
 
 /** What the prepared segment takes of the disk. */
-async function preparedBytes(fs = nodeFileSystem): Promise<number> {
+async function preparedBytes(reserve = reserveSpace): Promise<number> {
+  const fs = { ...nodeFileSystem, reserveSpace: reserve };
   const directory = mkdtempSync(join(tmpdir(), "kvorum-segments-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const pipeline = new SegmentPipeline({ fs, directory, segmentBytes, isDurable: true });
@@ -27,10 +29,9 @@ test("the next segment has its space on the disk", async ({ skip }) => {
 });
 
 test("a segment that gets only a part of its space gives that back", async () => {
-  const open: typeof nodeFileSystem.open = async (path, mode) => {
-    const file = await nodeFileSystem.open(path, mode);
-    file.reserve = () => file.write(Buffer.alloc(segmentBytes / 2), 0).then(() => false);
-    return file;
+  const reserveHalf = async (path: string) => {
+    writeFileSync(path, Buffer.alloc(segmentBytes / 2));
+    return false;
   };
-  expect(await preparedBytes({ ...nodeFileSystem, open })).toBeLessThan(segmentBytes / 4);
+  expect(await preparedBytes(reserveHalf)).toBeLessThan(segmentBytes / 4);
 });

@@ -69,7 +69,7 @@ export class SegmentPipeline {
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
     const allocate = async (file: File): Promise<void> => {
       // A part would take the last free space from the engine.
-      if ((await file.reserve?.(segmentBytes)) === false) await file.truncate(0);
+      if ((await fs.reserveSpace?.(path, segmentBytes)) === false) await file.truncate(0);
     };
     const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
     return { file, path };

@@ -1,3 +1,4 @@
+import { open } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { promisify } from "node:util";
 
@@ -6,13 +7,16 @@ type Allocate = (descriptor: number, mode: 0, offset: 0, bytes: number) => Promi
 let allocate: Allocate | undefined;
 
 /**
- * See `File.reserve`. The descriptor must stay open until this resolves.
+ * `FileSystem.reserveSpace` for the machine's file system.
  *
  * Rejected: posix_fallocate, which writes to every block where the file system has no such call.
+ * @throws Node's error if the file can't be opened
  */
-export async function reserveSpace(descriptor: number, sizeBytes: number): Promise<boolean> {
+export async function reserveSpace(path: string, sizeBytes: number): Promise<boolean> {
   allocate ??= loadAllocate();
-  return (await allocate?.(descriptor, 0, 0, sizeBytes)) === 0;
+  if (allocate === undefined) return false;
+  const file = await open(path, "r+");
+  return (await allocate(file.fd, 0, 0, sizeBytes).finally(() => file.close())) === 0;
 }
 
 /** Node has no fallocate, nor has macOS. With 32 bits it takes other arguments. */
