@@ -18,7 +18,7 @@ import { SegmentPipeline, type SegmentPipelineOptions } from "./segment-pipeline
  * little, and the disk would get every byte of the log twice.
  *
  * Rejected: filling each segment in the background, which cost a quarter of the rate on a volume of
- * 125 MiB/s, and tripled the p99. Also writing zeros and records at once: Linux reports a failed
+ * 125 MiB/s, and doubled the p99. Also writing zeros and records at once: Linux reports a failed
  * sync once for each open file, perhaps to the zeros alone.
  */
 export class LogTail {
@@ -59,6 +59,7 @@ export class LogTail {
     return Math.max(this.#end, this.#zeroedEnd) < neededEnd;
   }
 
+  /** One step, behind all records and earlier zeros. Call it only if it `wantsZeros`. */
   writeZeros(): Promise<void> {
     const start = Math.max(this.#end, this.#zeroedEnd);
     this.#zeroedEnd = Math.min(this.#options.segmentBytes, start + ZEROS_AHEAD.stepBytes);
