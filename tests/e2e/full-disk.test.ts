@@ -1,10 +1,11 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { afterAll, beforeAll, describe, expect } from "vitest";
+import { beforeAll, describe, expect } from "vitest";
 import { KillLoad } from "../support/kill-load.js";
+import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.js";
 import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.js";
 import { kv, put, Rpc } from "../support/rpc.js";
 import { sampleOf } from "../support/sample.js";
@@ -20,85 +21,84 @@ const needsRoot = testUnless(
 );
 
 const DISK_BYTES = 200 << 20;
-/** More than a whole segment of the log: its repair keeps a copy beside it. */
-const BALLAST_BYTES = 160 << 20;
+/** A ballast takes the rest: more than a segment of the log, whose repair keeps a copy beside it. */
+const FREE_BYTES = 40 << 20;
 const VALUE_BYTES = 50_000;
 const FULL_WITHIN_MS = 40_000;
 
 /** A small file system for the tests of the calling `describe`. */
-function useDisk(): string {
+function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {
   const disk = join(scratchDirectory("disk"), "mounted");
   beforeAll(() => {
-    if (!isRootOnLinux) return;
+    if (!isRootOnLinux) return undefined;
+    if (fileSystem !== "tmpfs") {
+      const loop = new LoopDisk(disk, fileSystem);
+      return () => loop.remove();
+    }
     mkdirSync(disk);
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", disk]);
-  });
-  afterAll(() => {
-    if (isRootOnLinux) execFileSync("umount", ["-l", disk]);
+    return () => void execFileSync("umount", ["-l", disk]);
   });
   return disk;
 }
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
-  "a full disk under %s",
-  (engine) => {
-    const disk = useDisk();
-
-    needsRoot(
-      "ends the node, which loses nothing acknowledged and goes on with space",
-      async () => {
-        const ballast = join(disk, "ballast");
-        execFileSync("fallocate", ["-l", String(BALLAST_BYTES), ballast]);
-        const dataDir = join(disk, "data");
-        const history = new WriteHistory();
-
-        const node = await startKvorum(engine, { dataDir });
-        const rpc = new Rpc(node.endpoint);
-        const load = new KillLoad({
-          ...{ rpc, history, round: 0, valueBytes: VALUE_BYTES },
-          prng: createPrng(1),
-        });
-        const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);
-        const code = await node.exited;
-        clearTimeout(timer);
-        rpc.close();
-        await load.stop();
-        expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
-        // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
-        const { signalCode } = node.process;
-        if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
-        expect(code === 1 || ["SIGABRT", "SIGBUS", "SIGSEGV"].includes(signalCode ?? "")).toBe(
-          true,
-        );
-        expect(history.acknowledged).toBeGreaterThan(50);
-
-        // While the disk is full a start fails as clearly, or serves what is there.
-        const again = await launchKvorum(engine, { dataDir });
-        const outcome = await Promise.race([
-          again.serving().then(() => "serves"),
-          again.exited,
-        ]).catch(() => again.exited);
-        await again.stop();
-        expect(["serves", 1]).toContain(outcome);
-
-        rmSync(ballast);
-        const healed = await startKvorum(engine, { dataDir });
-        const client = new Rpc(healed.endpoint);
-        try {
-          const checked = await checkStore(client, history, undefined);
-          const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
-          const answer = await client.call(kv.put, request);
-          expect(answer.header?.revision).toBe(checked.revision + 1);
-        } catch (error) {
-          throw new Error(`the healed node failed:\n${healed.log()}`, { cause: error });
-        } finally {
-          client.close();
-          await healed.stop();
-        }
-      },
-    );
-  },
+const fileSystems = sampleOf(["tmpfs" as const, ...usableFileSystems("full disks")], 2);
+const cases = sampleOf(["lmdb", "leveldb", "sqlite", "memory"]).flatMap((engine) =>
+  fileSystems.map((fileSystem) => [fileSystem, engine] as const),
 );
+
+describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
+  const disk = useDisk(fileSystem);
+
+  needsRoot("ends the node, which loses nothing acknowledged and goes on with space", async () => {
+    const ballast = join(disk, "ballast");
+    const { bavail, bsize } = statfsSync(disk);
+    execFileSync("fallocate", ["-l", String(bavail * bsize - FREE_BYTES), ballast]);
+    const dataDir = join(disk, "data");
+    const history = new WriteHistory();
+
+    const node = await startKvorum(engine, { dataDir });
+    const rpc = new Rpc(node.endpoint);
+    const load = new KillLoad({
+      ...{ rpc, history, round: 0, valueBytes: VALUE_BYTES },
+      prng: createPrng(1),
+    });
+    const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);
+    const code = await node.exited;
+    clearTimeout(timer);
+    rpc.close();
+    await load.stop();
+    expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
+    // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
+    const { signalCode } = node.process;
+    if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
+    expect(code === 1 || ["SIGABRT", "SIGBUS", "SIGSEGV"].includes(signalCode ?? "")).toBe(true);
+    expect(history.acknowledged).toBeGreaterThan(50);
+
+    // While the disk is full a start fails as clearly, or serves what is there.
+    const again = await launchKvorum(engine, { dataDir });
+    const outcome = await Promise.race([again.serving().then(() => "serves"), again.exited]).catch(
+      () => again.exited,
+    );
+    await again.stop();
+    expect(["serves", 1]).toContain(outcome);
+
+    rmSync(ballast);
+    const healed = await startKvorum(engine, { dataDir });
+    const client = new Rpc(healed.endpoint);
+    try {
+      const checked = await checkStore(client, history, undefined);
+      const request = put({ key: Buffer.from("after"), value: Buffer.alloc(VALUE_BYTES) });
+      const answer = await client.call(kv.put, request);
+      expect(answer.header?.revision).toBe(checked.revision + 1);
+    } catch (error) {
+      throw new Error(`the healed node failed:\n${healed.log()}`, { cause: error });
+    } finally {
+      client.close();
+      await healed.stop();
+    }
+  });
+});
 
 describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))(
   "half of a leader's snapshot that fills the disk",

@@ -7,14 +7,16 @@ import { createPrng } from "@kvorum/base";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { promoted } from "../support/cluster-faults.js";
-import { canCutPower, PowerDisk } from "../support/power-disk.js";
+import { PowerDisk, powerFileSystems } from "../support/power-disk.js";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
 import { kv, maintenance, put, Rpc } from "../support/rpc.js";
 import { sampleOf } from "../support/sample.js";
 
 /** What was reported as done is there after a power loss that comes right behind the report. */
 
-const needsPowerDisk = test.runIf(canCutPower());
+const fileSystems = sampleOf(powerFileSystems(), 2);
+const canCutPower = fileSystems.length > 0;
+const needsPowerDisk = test.runIf(canCutPower);
 const PUTS = 60;
 const VALUE_BYTES = 100_000;
 /** More engines than the usual ones: KVORUM_POWER_BACKENDS=rocksdb. */
@@ -24,12 +26,6 @@ const ENGINES =
 function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));
   return promisify(execFile)(path, args);
-}
-
-function diskAt(directory: string): PowerDisk {
-  const disk = new PowerDisk(directory);
-  onTestFinished(() => disk.remove());
-  return disk;
 }
 
 /** @returns the hash of the store */
@@ -47,7 +43,17 @@ async function hashOf(rpc: Rpc): Promise<number> {
   return (await rpc.call(maintenance.hashKV, { revision: 0 })).hash;
 }
 
-describe.each(ENGINES)("on %s a power loss", (engine) => {
+const CASES = ENGINES.flatMap((engine) =>
+  (canCutPower ? fileSystems : ["ext4" as const]).map((name) => [engine, name] as const),
+);
+
+describe.each(CASES)("with %s on %s a power loss", (engine, fileSystem) => {
+  function diskAt(directory: string): PowerDisk {
+    const disk = new PowerDisk(directory, fileSystem);
+    onTestFinished(() => disk.remove());
+    return disk;
+  }
+
   /** Starts a node, and kills it behind `use`. */
   async function withNode<Result>(
     dataDir: string,

@@ -3,7 +3,7 @@ import { eventually, kvorumOn, TestCluster } from "./cluster.js";
 import { COMPACTION_ARGS } from "./cluster-faults.js";
 import { sleep } from "./cluster-load.js";
 import type { ClusterMember } from "./cluster-member.js";
-import { canCutPower, PowerDisk } from "./power-disk.js";
+import { PowerDisk, powerFileSystems } from "./power-disk.js";
 import { deleteRange, kv, put } from "./rpc.js";
 
 const KEYS = 6_000;
@@ -77,8 +77,10 @@ export async function runInstallRounds(options: InstallRoundsOptions): Promise<I
     report.powerLosses++;
   };
   try {
-    for (const member of canCutPower() ? cluster.members : []) {
-      disks.set(member, new PowerDisk(member.spec.dataDir));
+    const fileSystems = powerFileSystems();
+    for (const member of fileSystems.length > 0 ? cluster.members : []) {
+      const fileSystem = fileSystems[prng.below(fileSystems.length)]!;
+      disks.set(member, new PowerDisk(member.spec.dataDir, fileSystem));
     }
     await cluster.launchAll();
     await load.fill();

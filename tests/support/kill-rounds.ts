@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
 import { KillLoad } from "./kill-load.js";
-import { canCutPower, PowerDisk } from "./power-disk.js";
+import { PowerDisk, powerFileSystems } from "./power-disk.js";
 import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.js";
 import { kv, maintenance, Rpc } from "./rpc.js";
 import { type CheckedStore, checkStore } from "./store-check.js";
@@ -58,10 +58,11 @@ export async function runKillRounds(options: KillRoundsOptions): Promise<KillRou
     moments: moments as Record<Moment, number>,
   };
   const prng = createPrng(options.seed);
-  const hasPowerLosses = canCutPower();
+  const fileSystems = powerFileSystems();
   for (let first = 0; first < options.rounds; first += ROUNDS_PER_DIRECTORY) {
     const path = scratchDirectory("kill");
-    const disk = hasPowerLosses ? new PowerDisk(path) : undefined;
+    const fileSystem = fileSystems[Math.floor(prng.float() * fileSystems.length)];
+    const disk = fileSystem && new PowerDisk(path, fileSystem);
     const directory = new KilledDirectory(options, prng, join(path, "data"));
     const end = Math.min(options.rounds, first + ROUNDS_PER_DIRECTORY);
     let last = "";
@@ -71,7 +72,7 @@ export async function runKillRounds(options: KillRoundsOptions): Promise<KillRou
         // Kills of starts alone would leave nothing to lose.
         const isLastChance = round === options.rounds - 1 && report.moments.start === round;
         const moment = isLastChance && drawn === "start" ? "load" : drawn;
-        last = `round ${round} (${moment})`;
+        last = `round ${round} (${moment}, ${fileSystem ?? "no power loss"})`;
         report.moments[moment]++;
         await directory.round(round, moment);
         options.onRound?.(`${options.engine} round ${round}: killed in ${moment}`);

@@ -2,14 +2,22 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { canCutPower, PowerDisk } from "./power-disk.js";
+import type { FileSystemName } from "./loop-disk.js";
+import { PowerDisk, powerFileSystems } from "./power-disk.js";
 import { scratchDirectory } from "./processes.js";
 
 const CUTS = 8;
 
-test.runIf(canCutPower())("a cut keeps what was synced, and loses much of the rest", () => {
+const fileSystems = powerFileSystems();
+
+test.runIf(fileSystems.length > 0)("a cut keeps what was synced, and loses much else", () => {
+  for (const name of fileSystems) expect(lostIn(name), name).toBeGreaterThanOrEqual(CUTS / 2);
+});
+
+/** @returns how many of the cuts lost a file that was not synced */
+function lostIn(fileSystem: FileSystemName): number {
   const directory = scratchDirectory("power");
-  const disk = new PowerDisk(directory);
+  const disk = new PowerDisk(directory, fileSystem);
   const prng = createPrng(1);
   const textOf = (path: string) => (existsSync(path) ? readFileSync(path, "utf8") : "");
   let lost = 0;
@@ -25,5 +33,5 @@ test.runIf(canCutPower())("a cut keeps what was synced, and loses much of the re
   } finally {
     disk.remove();
   }
-  expect(lost).toBeGreaterThanOrEqual(CUTS / 2);
-});
+  return lost;
+}

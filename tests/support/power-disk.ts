@@ -1,34 +1,31 @@
-import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import type { Prng } from "@kvorum/base";
 import koffi from "koffi";
-import { scratchDirectory } from "./processes.js";
+import { type FileSystemName, LoopDisk, usableFileSystems } from "./loop-disk.js";
 
-/** Sparse: it takes what is written. */
 const IMAGE_BYTES = 8 * 1024 ** 3;
 const PAGE_BYTES = 4096;
 const RANGES_OF_FILE_MAX = 8;
 
-/** Source: fs/ext4/ext4.h of Linux. The file system stops at once, and writes neither its journal nor data. */
-const EXT4_IOC_SHUTDOWN = 0x8004587d;
-const EXT4_GOING_FLAGS_NOLOGFLUSH = 2;
+/**
+ * The file system stops at once, and writes neither its journal nor data. Source: fs/ext4/ext4.h of
+ * Linux. XFS has the same numbers, and so has btrfs in recent kernels.
+ */
+const SHUTDOWN = 0x8004587d;
+const NO_LOG_FLUSH = 2;
 /** Source: linux/fs.h. Writes pages and waits for them, as the system may at any time by itself. */
 const SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
 
-/** A real ext4 in a file, whose power can be cut: engines write past any simulated file system. */
+/** A real file system whose power can be cut. */
 export class PowerDisk {
   readonly #directory: string;
-  readonly #image = join(scratchDirectory("power"), "image");
+  readonly #disk: LoopDisk;
 
   /** @param directory is made, and is the disk until `remove` */
-  constructor(directory: string) {
+  constructor(directory: string, fileSystem: FileSystemName) {
     this.#directory = directory;
-    fs.mkdirSync(directory, { recursive: true });
-    fs.writeFileSync(this.#image, "");
-    fs.truncateSync(this.#image, IMAGE_BYTES);
-    run("mkfs.ext4", "-q", "-N", "4096", "-J", "size=16", "-E", "lazy_journal_init=1", this.#image);
-    this.#mount();
+    this.#disk = new LoopDisk(directory, fileSystem, IMAGE_BYTES);
   }
 
   /**
@@ -42,35 +39,26 @@ export class PowerDisk {
       const isMounted = fs.fstatSync(fd).dev !== fs.statSync(dirname(directory)).dev;
       if (!isMounted) throw new Error(`${directory} is not the test's own file system`);
       const ioctl = libc().func("int ioctl(int, unsigned long, const uint32_t *)");
-      check(ioctl(fd, EXT4_IOC_SHUTDOWN, [EXT4_GOING_FLAGS_NOLOGFLUSH]), "ioctl");
+      check(ioctl(fd, SHUTDOWN, [NO_LOG_FLUSH]), "ioctl");
     });
-    run("umount", directory);
-    // A mount namespace of another test may hold the stopped file system: it would be mounted as it is.
-    const whileHeld = 'while [ -n "$(losetup -j "$0")" ]; do sleep 0.1; done';
-    run("timeout", "60", "sh", "-c", whileHeld, this.#image);
-    this.#mount();
+    this.#disk.mountAgain();
   }
 
   remove(): void {
-    run("umount", "-l", this.#directory);
-    fs.rmSync(this.#image);
-  }
-
-  /** Without `noauto_da_alloc` ext4 makes up for a missing sync before a rename. */
-  #mount(): void {
-    run("mount", "-o", "loop,noauto_da_alloc,noinit_itable", this.#image, this.#directory);
+    this.#disk.remove();
   }
 }
 
-/** Whether this machine has such disks; it is printed why not. */
-export function canCutPower(): boolean {
-  try {
-    new PowerDisk(scratchDirectory("power")).remove();
-    return true;
-  } catch (error) {
-    console.log(`skipped: power losses, which need root, ext4 and loop devices: ${error}`);
-    return false;
-  }
+/** Those whose power this machine can cut; it is printed why not that of the others. */
+export function powerFileSystems(): FileSystemName[] {
+  return usableFileSystems("power losses", (directory, name) => {
+    const disk = new PowerDisk(directory, name);
+    try {
+      disk.cutPower();
+    } finally {
+      disk.remove();
+    }
+  });
 }
 
 function writeSomeBack(directory: string, prng: Prng): void {
@@ -107,8 +95,4 @@ function libc() {
 
 function check(result: number, what: string): void {
   if (result !== 0) throw new Error(`${what}: errno ${koffi.errno()}`);
-}
-
-function run(program: string, ...args: string[]): void {
-  execFileSync(program, args, { stdio: "pipe" });
 }
