@@ -21,6 +21,12 @@ export const LMDB_INLINE_KEY_BYTES_MAX = 1_024;
 export const LMDB_MAP_BYTES = 2 ** 34;
 
 /**
+ * The hole behind an LMDB store of at least `fromBytes` on XFS; it is renewed when half is left.
+ * Source: that half is several times the pages of a usual commit.
+ */
+export const LMDB_SPARSE_TAIL = { bytes: 128 << 20, fromBytes: 4 << 20 } as const;
+
+/**
  * Entries of LMDB's list of free pages that one commit reads: one or two for each stretch of them.
  * It reads the newest first, and takes new pages when none has the right length: so short stretches
  * that nobody needs hide all older ones. More entries cost each commit time. Source: with 8 GB of a

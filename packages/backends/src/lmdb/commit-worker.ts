@@ -20,6 +20,7 @@ import {
 import { passGate } from "./exit-gate.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
 import { readRecordsAhead } from "./read-records-ahead.js";
+import { SparseTail } from "./sparse-tail.js";
 import { StoreCopy } from "./store-copy.js";
 import { writeOps } from "./write-ops.js";
 
@@ -39,8 +40,10 @@ class CommittingStore implements ServedStore<Work, Result> {
   readonly #open: (file: string) => Environment;
   readonly #values: ValueForm;
   #file: string;
+  #tail: SparseTail;
   #opened: Environment | undefined;
   #copy: StoreCopy | undefined;
+  #lastResult: Result | undefined;
 
   constructor(
     { file, isUnsynced, values = "plain" }: CommitThreadData,
@@ -49,12 +52,14 @@ class CommittingStore implements ServedStore<Work, Result> {
     this.#open = isUnsynced ? openUnsyncedEnvironment : openAgain;
     this.#values = values;
     this.#file = file;
+    this.#tail = new SparseTail(file);
     this.#readAhead = readAhead;
   }
 
   commit(packed: Buffer): Result {
     try {
       this.#readAheadFor(deletedKeys(packed, BUCKET_IDS.key));
+      this.#tail.keepBehind((this.#lastResult ?? this.#result()).stat.sizeBytes);
       writeOps(this.#environment(), packed, { values: this.#values, observer: this.#copy });
     } catch (error) {
       endPrintedLine(error);
@@ -69,6 +74,7 @@ class CommittingStore implements ServedStore<Work, Result> {
       void this.#opened?.root.close();
       this.#opened = undefined;
       this.#file = work.file;
+      this.#tail = new SparseTail(work.file);
       return this.#result();
     }
     try {
@@ -100,7 +106,8 @@ class CommittingStore implements ServedStore<Work, Result> {
         return;
       case "copyStep": {
         const isComplete = this.#copy!.step();
-        return { bytes: this.#copy!.copiedBytes, isComplete };
+        const { copiedBytes, pagesBytes } = this.#copy!;
+        return { bytes: copiedBytes, pagesBytes, isComplete };
       }
       case "finishCopy":
         this.#copy!.finish();
@@ -121,7 +128,8 @@ class CommittingStore implements ServedStore<Work, Result> {
   }
 
   #result(): Result {
-    return { stat: statOf(this.#environment()) };
+    this.#lastResult = { stat: statOf(this.#environment()) };
+    return this.#lastResult;
   }
 
   #explained(error: unknown): unknown {

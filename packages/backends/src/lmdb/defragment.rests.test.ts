@@ -26,7 +26,7 @@ test("a defragmentation rests after each step, unless commits have made it large
     if (kind !== "copyStep") return {};
     restsBefore.push(after.mock.calls.length);
     bytes += steps.shift()!;
-    return { copied: { bytes, isComplete: steps.length === 0 } };
+    return { copied: { bytes, pagesBytes: bytes, isComplete: steps.length === 0 } };
   };
   const host = { directory, environment, commits: { ask }, check() {}, async pause() {} };
   const copy = await defragment(host as unknown as DefragmentHost, () => {});

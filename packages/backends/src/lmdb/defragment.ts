@@ -124,7 +124,7 @@ async function copyInSteps(
     }
     const tookMs = performance.now() - startMs;
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
-    doneBytes = Math.min(totalBytes, (await file.stat()).size);
+    doneBytes = Math.min(totalBytes, copied!.pagesBytes);
     if (!isComplete && !isHurried) {
       await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_REST_RATIO, resolve));
     }

@@ -20,8 +20,12 @@ export type Work =
 
 export interface Result {
   readonly stat: BackendStat;
-  /** Of a step. */
-  readonly copied?: { readonly bytes: number; readonly isComplete: boolean };
+  /** After a step: the bytes of all copied records, and of their pages. */
+  readonly copied?: {
+    readonly bytes: number;
+    readonly pagesBytes: number;
+    readonly isComplete: boolean;
+  };
   /** Of work on a copy, which leaves the store as it is. */
   readonly error?: SentError;
 }

@@ -4,7 +4,8 @@ import type { ReadAhead } from "../common/read-ahead.js";
 import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../port.js";
 import { ChangedKeys } from "./changed-keys.js";
-import { type Environment, entriesOf, openUnsyncedEnvironment } from "./environment.js";
+import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "./environment.js";
+import { SparseTail } from "./sparse-tail.js";
 import { leavesBytes, TreeScan } from "./tree-scan.js";
 import { readTables } from "./verify.js";
 
@@ -30,6 +31,7 @@ export class StoreCopy {
   readonly #source: Environment;
   readonly #descriptor: number;
   readonly #copy: Environment;
+  readonly #tail: SparseTail;
   readonly #stepBytes: number;
   readonly #readAhead: ReadAhead | undefined;
   readonly #changed = new ChangedKeys();
@@ -38,10 +40,12 @@ export class StoreCopy {
   /** Bytes of the commits since the last step. */
   #committedBytes = 0;
   #copiedBytes = 0;
+  #pagesBytes = 0;
 
   /** @param source the store that this thread writes; stays open as long as the copy */
   constructor(source: Environment, path: string, options: StoreCopyOptions = {}) {
     this.#source = source;
+    this.#tail = new SparseTail(path);
     this.#stepBytes = options.stepBytes ?? LMDB_COPY_STEP_BYTES;
     this.#readAhead = options.readAhead;
     this.#descriptor = openSync(source.file, "r");
@@ -56,6 +60,11 @@ export class StoreCopy {
   /** Bytes of all records copied so far. */
   get copiedBytes(): number {
     return this.#copiedBytes;
+  }
+
+  /** Bytes of the pages that hold them. */
+  get pagesBytes(): number {
+    return this.#pagesBytes;
   }
 
   /** To be told each key, as it is stored, that a commit changes. */
@@ -73,11 +82,13 @@ export class StoreCopy {
     const owedBytes = LMDB_COPY_PER_COMMITTED_BYTE * this.#committedBytes;
     const enough = this.#copiedBytes + owedBytes + this.#stepBytes;
     this.#committedBytes = 0;
+    this.#tail.keepBehind(this.#pagesBytes);
     let isComplete = false;
     this.#copy.root.transactionSync(() => {
       this.#bringOver();
       isComplete = this.#copyUntil(enough);
     });
+    this.#pagesBytes = statOf(this.#copy).sizeBytes;
     return isComplete;
   }
 

@@ -1,6 +1,6 @@
 import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
-import { type File, type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
+import { type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { Logger } from "../observe/logger.js";
 import type { DataDir } from "../storage/data-dir.js";
@@ -8,6 +8,7 @@ import { readPosition } from "../storage/position.js";
 import { readReceivedMarks, removeMark } from "../storage/received-marks.js";
 import { removeLargeFile } from "../storage/remove-large-file.js";
 import { fillStore, withCheckpoint } from "../storage/snapshot/fill-store.js";
+import { GrowingFile } from "../storage/snapshot/growing-file.js";
 import { type ImportBoltOptions, importBolt } from "../storage/snapshot/import-bolt.js";
 import { StorageError } from "../storage/storage-error.js";
 import { removeStore } from "./remove-store.js";
@@ -65,13 +66,13 @@ export async function saveReceivedDatabase(
   { fs, dataDir }: Pick<InstallPlace, "fs" | "dataDir">,
   { index, arrival }: { readonly index: LogIndex; readonly arrival: number },
   bytes: AsyncIterable<Buffer>,
-  sync: (file: File) => Promise<void> = (file) => file.sync(),
+  sync: (file: GrowingFile) => Promise<void> = (file) => file.sync(),
 ): Promise<void> {
   const path = receivedDatabasePath(dataDir, index);
   const temporary = join(dataDir.snapDirectory, `tmp-${hex16(index)}-${arrival}`);
   if ((await fs.stat(temporary)) !== undefined) await fs.remove(temporary);
   try {
-    await writeArriving(await fs.open(temporary, "create"), bytes, sync);
+    await writeArriving(new GrowingFile(await fs.open(temporary, "create")), bytes, sync);
   } catch (error) {
     // A leader tries again, perhaps for hours: halves that stayed would fill the disk.
     await removeLargeFile(fs, temporary).catch(() => undefined);
@@ -84,9 +85,9 @@ export async function saveReceivedDatabase(
 
 /** Closes the file, too. */
 async function writeArriving(
-  file: File,
+  file: GrowingFile,
   bytes: AsyncIterable<Buffer>,
-  sync: (file: File) => Promise<void>,
+  sync: (file: GrowingFile) => Promise<void>,
 ): Promise<void> {
   try {
     await writeGathered(file, bytes);

@@ -51,3 +51,5 @@ export const SNAPSHOT_BUSY_MS = 100;
 export const ARRIVAL_RESERVE = { share: 0.1, bytesMax: 128 * 1024 * 1024 } as const;
 /** Bytes that arrive between two looks at the free space. Few, since they may be compressed. */
 export const ARRIVAL_STEP_BYTES = 256 * 1024;
+/** An arriving file above this length grows in such steps. Source: small beside the reserve. */
+export const ARRIVAL_GROWTH_BYTES = 16 * 1024 * 1024;

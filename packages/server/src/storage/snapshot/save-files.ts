@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { type FilePiece, readPieces } from "@kvorum/backends/filestream";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import type { File, FileSystem } from "@kvorum/base";
+import type { FileSystem } from "@kvorum/base";
 import { checkpointPath } from "../data-dir-paths.js";
 import { asStorageError } from "./as-storage-error.js";
+import { GrowingFile } from "./growing-file.js";
 
 export interface SaveFilesPlace {
   readonly fs: FileSystem;
@@ -22,12 +23,12 @@ export interface SaveFilesPlace {
  */
 export async function saveFiles(source: ByteSource, place: SaveFilesPlace): Promise<void> {
   const { fs, directory } = place;
-  let file: File | undefined;
+  let file: GrowingFile | undefined;
   let syncing = Promise.resolve();
   let writing = settledLater(fs.makeDirectory(directory));
 
   async function write(piece: FilePiece): Promise<void> {
-    file ??= await fs.open(pathOf(piece, directory), "create");
+    file ??= new GrowingFile(await fs.open(pathOf(piece, directory), "create"));
     await file.write(piece.payload, piece.position);
     if (!piece.isLast) return;
     await syncing;

@@ -1,0 +1,37 @@
+import { statfsSync, statSync, truncateSync } from "node:fs";
+import { LMDB_SPARSE_TAIL } from "../limits.js";
+
+/** Source: statfs(2). */
+const XFS = 0x5846_5342;
+
+/**
+ * Keeps a hole behind the pages of a file on XFS, so that no write extends it.
+ *
+ * For a write that does, XFS sets aside as much again as the file has, up to 8 GiB. `df` counts that
+ * as used, so a defragmentation or a leader's snapshot would be ended for want of room that is there.
+ * LMDB takes its size from the meta page, and the next start cuts the hole off. Source:
+ * xfs_buffered_write_iomap_begin in Linux.
+ */
+export class SparseTail {
+  readonly #file: string;
+  /** Pages may take so much before the hole is made longer. */
+  #usedBytesMax: number = LMDB_SPARSE_TAIL.fromBytes;
+
+  constructor(file: string) {
+    this.#file = file;
+  }
+
+  /** For the only thread that writes the file, between its transactions. */
+  keepBehind(usedBytes: number): void {
+    if (usedBytes <= this.#usedBytesMax) return;
+    this.#usedBytesMax = usedBytes + LMDB_SPARSE_TAIL.bytes / 2;
+    const file = this.#file;
+    const sizeBytes = usedBytes + LMDB_SPARSE_TAIL.bytes;
+    try {
+      const isNeeded = statfsSync(file).type === XFS && statSync(file).size < sizeBytes;
+      if (isNeeded) truncateSync(file, sizeBytes);
+    } catch {
+      // As for want of a descriptor. The store works without the hole, and a later call tries again.
+    }
+  }
+}

@@ -1,0 +1,37 @@
+import type { File } from "@kvorum/base";
+import { ARRIVAL_GROWTH_BYTES } from "./limits.js";
+
+/**
+ * Writes an arriving file from its start to its end, and makes a large one longer ahead of the writes.
+ * For a write that extends a file XFS sets aside as much again as it has, which `DiskReserve` would
+ * take for a full disk. Calls go one at a time, and throw the file's errors.
+ */
+export class GrowingFile {
+  readonly #file: File;
+  #writtenEnd = 0;
+  #holeEnd = 0;
+
+  /** Owns the file, which is empty. */
+  constructor(file: File) {
+    this.#file = file;
+  }
+
+  async write(bytes: Uint8Array, position: number): Promise<void> {
+    this.#writtenEnd = position + bytes.length;
+    if (this.#writtenEnd > Math.max(this.#holeEnd, ARRIVAL_GROWTH_BYTES)) {
+      this.#holeEnd = this.#writtenEnd + ARRIVAL_GROWTH_BYTES;
+      await this.#file.truncate(this.#holeEnd);
+    }
+    await this.#file.write(bytes, position);
+  }
+
+  /** Makes the file durable, with the length of what was written. No write may follow. */
+  async sync(): Promise<void> {
+    if (this.#holeEnd > this.#writtenEnd) await this.#file.truncate(this.#writtenEnd);
+    await this.#file.sync();
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
