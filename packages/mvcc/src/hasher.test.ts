@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { crc32c } from "@kvorum/base/checksum";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { BatchCursor } from "./batch-cursor.js";
 import { CrcGatherer } from "./revision-hasher.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
@@ -26,6 +27,14 @@ test("a caller is told how far the hash has come, and may end it", async () => {
   };
   await expect(opened.store.hashKv(0, { cancelled: false, onProgress })).rejects.toThrow("enough");
   expect([shares[0], shares.at(-1)! < 1]).toEqual([0, true]);
+});
+
+test.each(["hashKv", "hash"] as const)("%s gives the memory of its batches back", async (name) => {
+  for (let i = 0; i < 500; i++) opened.store.put(putOf(`k${i}`, "v".repeat(10_000)));
+  const recycle = vi.spyOn(BatchCursor.prototype, "recycle");
+  onTestFinished(() => recycle.mockRestore());
+  await (name === "hashKv" ? opened.store.hashKv(0) : opened.store.hash());
+  expect(recycle.mock.calls.length).toBeGreaterThanOrEqual(4);
 });
 
 test("a store that closes does not wait for the rest of a hash", async () => {

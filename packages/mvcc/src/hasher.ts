@@ -102,6 +102,7 @@ export class Hasher {
             gather.addRecord(cursor);
           }
           gather.endBatch();
+          cursor.recycle();
           await turn(clock);
         }
       }
@@ -146,6 +147,7 @@ export class Hasher {
             if (i % limits.hashChunkRecords === limits.hashChunkRecords - 1) await turn(clock);
           }
           hasher.endBatch();
+          cursor.recycle();
         }
         return hasher.digest();
       } finally {
