@@ -50,6 +50,12 @@ export const LMDB_DELETED_BYTES_MAX = 6 << 20;
 export const READ_AHEAD_KEYS_MIN = 32;
 export const READ_AHEAD_KEYS_MAX = 10_000;
 
+/**
+ * A compaction reads across gaps of up to `bytes`, within one request of `requestBytesMax`. Source:
+ * on a volume of 3,000 IOPS and 125 MiB/s a request costs as much as 43 KiB.
+ */
+export const READ_AHEAD_GAP = { bytes: 32 << 10, requestBytesMax: 128 << 10 } as const;
+
 /** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
 export const READ_AHEAD_PAGES_MAX = 8_192;
 

@@ -14,7 +14,7 @@ import type { Op } from "../port.js";
 import { openConnection } from "../sqlite/connection.js";
 import { PagedTables } from "../sqlite/paged-tables.js";
 import { ColdReads } from "./cold-reads.js";
-import { type PagedTree, type Purpose, ReadAhead } from "./read-ahead.js";
+import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const parent = mkdtempSync(join(tmpdir(), "kvorum-ahead-"));
@@ -64,7 +64,9 @@ test.each(ENGINES)("%s: the records' pages are asked for, and few others", async
     const parts: Buffer[] = [];
     const advise = (_: number, at: number, bytes: number) =>
       parts.push(file.subarray(at, at + bytes));
-    READ_AHEAD[engine]!(path, purpose, new ReadAhead({ warn: expect.fail, advise }));
+    // So that the gaps between them are left out.
+    const isUrgent = true;
+    READ_AHEAD[engine]!(path, purpose, new ReadAhead({ warn: expect.fail, advise, isUrgent }));
     return Buffer.concat(parts);
   };
   const [deleting, reading] = [advisedFor("delete"), advisedFor("read")];
@@ -106,6 +108,30 @@ test("a way that goes round in a circle ends", () => {
   new ReadAhead({ warn: expect.fail, advise() {} }).walk({ ...tree, isLeaf: () => false }, ["key"]);
   closeSync(descriptor);
   expect(steps).toBe(20);
+});
+
+test.each([
+  { isUrgent: false, pages: [10, 12, 21, 31], hints: "10+12 31+1" },
+  { isUrgent: false, pages: [10, 18, 26, 34, 41, 43], hints: "10+32 43+1" },
+  { isUrgent: false, pages: pagesFrom(10, 50), hints: "10+50" },
+  { isUrgent: true, pages: [10, 11, 13], hints: "10+2 13+1" },
+])("in the background near pages share a request: $hints", ({ isUrgent, pages, hints }) => {
+  const descriptor = openSync(process.execPath, "r");
+  const given: string[] = [];
+  const advise = (_: number, at: number, bytes: number) =>
+    given.push(`${at / PAGE_BYTES}+${bytes / PAGE_BYTES}`);
+  const tree = {
+    descriptor,
+    pageBytes: PAGE_BYTES,
+    root: 0,
+    next: (_: Buffer, at: number) => [at],
+  };
+  new ReadAhead({ warn: expect.fail, advise, isUrgent }).walk(
+    { ...tree, isLeaf: () => true },
+    pages,
+  );
+  closeSync(descriptor);
+  expect(given.join(" ")).toBe(hints);
 });
 
 test("without a free descriptor lmdb does without", async () => {

@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import {
+  READ_AHEAD_GAP,
   READ_AHEAD_KEYS_MAX,
   READ_AHEAD_KEYS_MIN,
   READ_AHEAD_LEVELS_MAX,
@@ -96,6 +97,7 @@ export class ReadAhead {
   walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
     const { descriptor, pageBytes } = tree;
     const page = Buffer.allocUnsafe(pageBytes);
+    const gapBytes = this.#options.isUrgent ? 0 : READ_AHEAD_GAP.bytes;
     let ways = new Map([[tree.root, keys.slice(0, READ_AHEAD_KEYS_MAX)]]);
     for (let level = 0; level < READ_AHEAD_LEVELS_MAX && ways.size > 0; level++) {
       const below = new Map<number, Key[]>();
@@ -112,7 +114,7 @@ export class ReadAhead {
           else others.push(key);
         }
       }
-      this.advisePages(tree, Float64Array.from(advised).sort());
+      this.advisePages(tree, Float64Array.from(advised).sort(), gapBytes);
       ways = below;
     }
   }
@@ -125,14 +127,10 @@ export class ReadAhead {
   /**
    * In their order; neighbours with one hint, which is one request of the disk. Unless it is urgent, it
    * waits for the disk in between. Needs `isPossible`.
+   * @param gapBytes pages with no more between them count as neighbours
    */
-  advisePages({ descriptor, pageBytes }: HintedFile, pages: ArrayLike<number>): void {
-    const hints: Hint[] = [];
-    for (let from = 0, to = 1; from < pages.length; from = to++) {
-      while (pages[to] === pages[to - 1]! + 1) to++;
-      const position = pages[from]! * pageBytes;
-      if (isPosition(position)) hints.push({ position, bytes: (to - from) * pageBytes });
-    }
+  advisePages({ descriptor, pageBytes }: HintedFile, pages: ArrayLike<number>, gapBytes = 0): void {
+    const hints = hintsFor(pages, { pageBytes, gapBytes });
     const given = this.#options.isUrgent ? hints : this.#window.paced(descriptor, hints);
     for (const { position, bytes } of given) this.advise(descriptor, position, bytes);
   }
@@ -155,6 +153,26 @@ export function openForHints(path: string): number | undefined {
 /** So many pages from `first` on, as far as `ReadAhead` would take them. */
 export function pagesFrom(first: number, count: number): number[] {
   return Array.from({ length: Math.min(count, READ_AHEAD_PAGES_MAX) }, (_, i) => first + i);
+}
+
+function hintsFor(
+  pages: ArrayLike<number>,
+  { pageBytes, gapBytes }: { readonly pageBytes: number; readonly gapBytes: number },
+): Hint[] {
+  const hints: Hint[] = [];
+  for (let i = 0; i < pages.length; ) {
+    const position = pages[i++]! * pageBytes;
+    let bytes = pageBytes;
+    for (; i < pages.length; i++) {
+      const gap = pages[i]! * pageBytes - (position + bytes);
+      const longer = bytes + gap + pageBytes;
+      const isNear = gap > 0 && gap <= gapBytes && longer <= READ_AHEAD_GAP.requestBytesMax;
+      if (gap !== 0 && !isNear) break;
+      bytes = longer;
+    }
+    if (isPosition(position)) hints.push({ position, bytes });
+  }
+  return hints;
 }
 
 function isPosition(position: number): boolean {
