@@ -5,7 +5,12 @@ import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Checkpoints } from "./checkpoints.js";
 import { openConnection } from "./connection.js";
-import { SQLITE_JOURNAL_PAGES, SQLITE_LULL, SQLITE_REST_MS } from "./limits.js";
+import {
+  SQLITE_JOURNAL_PAGES,
+  SQLITE_LULL,
+  SQLITE_REST_MS,
+  SQLITE_SLOW_CHECKPOINT,
+} from "./limits.js";
 
 function openStore() {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
@@ -18,9 +23,9 @@ function openStore() {
   connection.exec("PRAGMA wal_autocheckpoint = 0; CREATE TABLE t (x)");
   const clock = new SimulatedClock();
   const checkpoints = new Checkpoints(connection, clock);
-  const write = (pages: number) => {
+  const write = (pages: number, putBytes = 0) => {
     connection.exec(`INSERT INTO t VALUES (randomblob(${pages * 4096}))`);
-    checkpoints.afterWriting();
+    checkpoints.afterWriting(putBytes);
   };
   const pagesIn = (ending: "" | "-wal") => statSync(file + ending).size / 4096;
   return { connection, clock, checkpoints, write, pagesIn };
@@ -46,6 +51,23 @@ test("commits without a lull share one checkpoint", async () => {
     write(SQLITE_JOURNAL_PAGES / 4);
   }
   expect(pagesIn("")).toBeGreaterThan(SQLITE_JOURNAL_PAGES);
+});
+
+test("slow checkpoints become smaller, except under heavy load, and grow back", () => {
+  const { clock, checkpoints, write, pagesIn } = openStore();
+  const { ms, pagesMin, heavyCommitBytes } = SQLITE_SLOW_CHECKPOINT;
+  let nowMs = 0;
+  const slow = vi.spyOn(clock, "nowMs").mockImplementation(() => (nowMs += ms + 1));
+  for (let i = 0; i < 10; i++) write(checkpoints.pagesMax);
+  expect(checkpoints.pagesMax).toBe(pagesMin);
+  const before = pagesIn("");
+  write(2 * pagesMin, heavyCommitBytes);
+  expect(pagesIn("")).toBe(before);
+  write(1);
+  expect(pagesIn("")).toBeGreaterThan(before);
+  slow.mockRestore();
+  for (let i = 0; i < 20; i++) write(checkpoints.pagesMax);
+  expect(checkpoints.pagesMax).toBeGreaterThan(2 * pagesMin);
 });
 
 test.each([

@@ -1,7 +1,12 @@
 import type { Clock, Timer } from "@kvorum/base";
 import type { Connection } from "./connection.js";
 import { keepJournal } from "./keep-journal.js";
-import { SQLITE_JOURNAL_PAGES, SQLITE_LULL, SQLITE_REST_MS } from "./limits.js";
+import {
+  SQLITE_JOURNAL_PAGES,
+  SQLITE_LULL,
+  SQLITE_REST_MS,
+  SQLITE_SLOW_CHECKPOINT,
+} from "./limits.js";
 
 /**
  * Moves the journal's pages into the file: at once if the journal is long, and else in a lull between
@@ -15,6 +20,7 @@ import { SQLITE_JOURNAL_PAGES, SQLITE_LULL, SQLITE_REST_MS } from "./limits.js";
 export class Checkpoints {
   readonly #connection: Connection;
   readonly #clock: Clock;
+  #pagesMax = SQLITE_JOURNAL_PAGES;
   #timer: Timer | undefined;
   #failure: { readonly error: unknown } | undefined;
 
@@ -24,11 +30,20 @@ export class Checkpoints {
     this.#clock = clock;
   }
 
-  /** Call it after each transaction. */
-  afterWriting(): void {
+  /** The journal's pages from which on they are moved at once: fewer on a disk that is slow at it. */
+  get pagesMax(): number {
+    return this.#pagesMax;
+  }
+
+  /**
+   * Call it after each transaction.
+   * @param commitBytes of its keys and values; many mean heavy load
+   */
+  afterWriting(commitBytes = 0): void {
     this.cancel();
     const [{ log }] = this.#connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
-    if (log >= SQLITE_JOURNAL_PAGES) this.#move();
+    const isHeavy = commitBytes >= SQLITE_SLOW_CHECKPOINT.heavyCommitBytes;
+    if (log >= (isHeavy ? SQLITE_JOURNAL_PAGES : this.#pagesMax)) this.#move();
     else if (log < SQLITE_LULL.pagesMin) this.#emptyAtRest();
     else this.#timer = this.#clock.after(SQLITE_LULL.ms, () => this.#move());
   }
@@ -49,7 +64,11 @@ export class Checkpoints {
   }
 
   #move(): void {
+    const { ms, shrinking, growth, pagesMin } = SQLITE_SLOW_CHECKPOINT;
+    const startMs = this.#clock.nowMs();
     this.#run("PASSIVE");
+    const pages = this.#pagesMax * (this.#clock.nowMs() - startMs > ms ? shrinking : growth);
+    this.#pagesMax = Math.max(pagesMin, Math.min(SQLITE_JOURNAL_PAGES, Math.round(pages)));
     this.#emptyAtRest();
   }
 

@@ -40,6 +40,19 @@ export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_JOURNAL_PAGES = 1_000;
 
 /**
+ * That number shrinks with each checkpoint that takes longer than `ms`, and grows back with each other
+ * one. After a commit of `heavyCommitBytes` the whole number counts: small checkpoints cost full load a
+ * tenth of its rate. Source: tried on a volume of 3,000 IOPS.
+ */
+export const SQLITE_SLOW_CHECKPOINT = {
+  ms: 20,
+  shrinking: 0.7,
+  growth: 1.05,
+  pagesMin: 64,
+  heavyCommitBytes: 512 << 10,
+} as const;
+
+/**
  * Fewer pages are moved once no commit has come for so long. Source: a volume of 3,000 writes a second
  * takes up to a third of a second for 1,000 scattered pages.
  */

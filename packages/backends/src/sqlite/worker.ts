@@ -52,7 +52,7 @@ serveCommits<Work, BackendStat>(port, file, {
     writer.checkpoints.cancel();
     writer.checkpoints.refuseAfterFailure();
     applyPacked(writer, packed);
-    writer.checkpoints.afterWriting();
+    writer.checkpoints.afterWriting(packed.length);
     const stat = statOf(writer);
     fitCache(writer.connection, stat);
     return stat;
@@ -87,8 +87,13 @@ function maintain({ connection, checkpoints, pageBytes, pageCount }: Writer, wor
       const step = { pageCount: pageCount.get() as number, stepPages };
       readVacuumAhead(readAhead, { descriptor, pageBytes }, step);
     }
-    connection.exec(`PRAGMA incremental_vacuum(${stepPages})`);
-    checkpoints.afterWriting();
+    for (let left = stepPages; left > 0; ) {
+      const pages = Math.min(left, checkpoints.pagesMax);
+      checkpoints.refuseAfterFailure();
+      connection.exec(`PRAGMA incremental_vacuum(${pages})`);
+      checkpoints.afterWriting();
+      left -= pages;
+    }
   } else if (work === "checkpoint") {
     checkpoints.empty();
     checkpoints.refuseAfterFailure();
