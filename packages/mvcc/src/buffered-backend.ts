@@ -3,6 +3,7 @@ import type { Clock, Timer } from "@kvorum/base";
 import type { BufferedBackendOptions } from "./buffered-backend-options.js";
 import { CommitBounds } from "./commit-bounds.js";
 import { CommitFeeder } from "./commit-feeder.js";
+import { CommitShare } from "./commit-share.js";
 import { emptyView } from "./empty-view.js";
 import { entriesOf } from "./entries-of.js";
 import { MvccError } from "./error.js";
@@ -58,6 +59,8 @@ export class BufferedBackend implements RecordStore {
   readonly #copiesReads: boolean;
   readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
+  /** Its owner tells it of the log's writes. */
+  readonly share: CommitShare;
   readonly #feeder: CommitFeeder;
   readonly #pace: WritePace;
   #settledBytes = 0;
@@ -87,6 +90,7 @@ export class BufferedBackend implements RecordStore {
     this.#pace = new WritePace(options.clock, bufferedBytesPressure);
     const { capabilities } = options.backend;
     this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure);
+    this.share = new CommitShare(options.clock);
     this.#copiesReads = capabilities.zeroCopyReads ?? false;
   }
 
@@ -231,6 +235,10 @@ export class BufferedBackend implements RecordStore {
     });
   }
 
+  get deletionStep(): number {
+    return this.#bounds.deletionStep;
+  }
+
   roomForDeletions({ isHurried = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
     if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();
@@ -303,8 +311,7 @@ export class BufferedBackend implements RecordStore {
   #gather(waitedMs: number): void {
     const opsBefore = this.#active.ops;
     this.#timer = this.#clock.after(this.#commitIntervalMs, () => {
-      const { ops, bytes, deletedBytes } = this.#active;
-      const isTrickle = ops > opsBefore && bytes + deletedBytes < limits.commitTrickleBytes;
+      const isTrickle = this.#active.ops > opsBefore && this.#bounds.isTrickle(this.#active);
       const nextMs = waitedMs + this.#commitIntervalMs;
       if (isTrickle && nextMs <= (this.#options.commitDelayMsMax ?? 0)) this.#gather(nextMs);
       else this.#seal();
@@ -343,6 +350,7 @@ export class BufferedBackend implements RecordStore {
     const { ops } = sealed.generation;
     this.#feeder.feed(sealed.generation, (committed, startMs) => {
       this.#isNew = false;
+      this.share.commitBegins();
       committed.then(
         () => {
           this.#feeder.clear();
@@ -357,6 +365,8 @@ export class BufferedBackend implements RecordStore {
 
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
+    this.share.commitEnds();
+    this.#bounds.scale(this.share.value, generation);
     this.#settledBytes += generation.bytes;
     const leftBytes = this.sizes.heldBytes;
     this.#backend.noteDeleted?.({ bytes: generation.deletedBytes, leftBytes });

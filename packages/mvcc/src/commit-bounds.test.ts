@@ -39,3 +39,30 @@ test.each([
   } while (bounds.takesDeletions(unsettled));
   expect(active.deletions).toBe(each.steps * limits.compactionStepRecords);
 });
+
+test.each([
+  { puts: 0, putBytes: 0, share: 0.1 },
+  { puts: 100, putBytes: 1, share: 0.4 },
+  { puts: 1, putBytes: 1.5 * MIB, share: 0.5 },
+  { puts: 1_000, putBytes: 1, share: 1 },
+])("with a small share deletions still outrun the writes: %j", ({ puts, putBytes, share }) => {
+  const bounds = boundsOf(true);
+  const settled = generation();
+  for (let i = 1; i <= puts; i++) settled.addRecord(i, 0, putBytes, false);
+  for (let i = 0; i < 200; i++) bounds.scale(0.1, settled);
+  expect(bounds.deletionStep / limits.compactionStepRecords).toBeCloseTo(share);
+  const active = generation();
+  while (!bounds.isFull(active)) active.deletedBytes += 1_000;
+  expect(active.deletedBytes / (6 * MIB)).toBeCloseTo(share);
+});
+
+test.each([
+  [{ deletedBytesMax: MIB }, false],
+  [{}, true],
+])("a small share ends a trickle sooner where writes scatter: %j", (capabilities, isTrickle) => {
+  const bounds = new CommitBounds(capabilities as Capabilities, 64 * MIB);
+  const active = generation();
+  active.addRecord(1, 0, limits.commitTrickleBytes / 2, false);
+  bounds.scale(0.25, generation());
+  expect(bounds.isTrickle(active)).toBe(isTrickle);
+});

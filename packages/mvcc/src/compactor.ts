@@ -225,7 +225,8 @@ export class Compactor {
         await records.roomForDeletions(pace);
         this.#checkRunning();
         const startMs = clock.nowMs();
-        const to = Math.min(end, from + limits.compactionStepRecords);
+        const step = pace.isHurried ? limits.compactionStepRecords : records.deletionStep;
+        const to = Math.min(end, from + step);
         dead.take(to - from, forget);
         counters.compactedRecords += to - from;
         const sliceMs = clock.nowMs() - startMs;

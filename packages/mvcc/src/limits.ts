@@ -25,6 +25,19 @@ export const limits = {
    * 125 MB a second keeps the log waiting for 8 ms while it writes them.
    */
   commitTrickleBytes: 1024 ** 2,
+  /** See `CommitShare`. Source: tried on a volume of 3,000 IOPS. */
+  commitShare: {
+    /** A write of the log is late above this many times a quick one, plus `lateMs`. */
+    lateFactor: 2,
+    /** With 6 a compaction took half as long again, and the p99 beside it fell by a third. */
+    lateMs: 20,
+    /** The share by which each write moves the estimate of a quick one. */
+    quickStep: 0.002,
+    /** With these at most one commit in eight makes the log late. */
+    ...{ shrinking: 0.7, growth: 1.05, least: 1 / 32 },
+    /** A commit may always delete this many times what the last few wrote on average. */
+    ...{ perWritten: 2, averagedCommits: 16 },
+  },
   /**
    * Operations of one commit that are gathered in one synchronous stretch, of about 20 ms; a request
    * may change a million keys.

@@ -47,6 +47,32 @@ test.each([
   expect(commitsMax).toBe(queued);
 });
 
+test.each([
+  { logMs: 1, isHurried: false, isSmall: false },
+  { logMs: 100, isHurried: false, isSmall: true },
+  { logMs: 100, isHurried: true, isSmall: false },
+])("a compaction's commits shrink while they delay the log: %j", async (each) => {
+  vi.spyOn(CompactionPace.prototype, "isHurried", "get").mockReturnValue(each.isHurried);
+  const manual = await ManualBackend.open();
+  const capabilities = { ...manual.backend.capabilities, deletedBytesMax: STEP_BYTES };
+  const { store, buffered, close } = await openStore({
+    buffer: { backend: { ...manual.backend, capabilities } },
+  });
+  buffered.share.logWritten(1);
+  for (let i = 0; i <= DEAD; i++) store.put(putOf("a", VALUE));
+  const done = vi.fn();
+  void store.compact(store.currentRevision).done.then(close).then(done);
+  let commits = 0;
+  for (; done.mock.calls.length === 0; await turns()) {
+    if (manual.underWay === 0) continue;
+    buffered.share.logWritten(each.logMs);
+    commits++;
+    await manual.settle();
+  }
+  expect(store.counters.compactedRecords).toBe(DEAD);
+  expect(commits > 4 * STEPS).toBe(each.isSmall);
+});
+
 test("deletions have a part in each commit, however many writes keep waiting", async () => {
   const manual = await ManualBackend.open();
   const { store, buffered, close } = await openStore({ buffer: { backend: manual.backend } });

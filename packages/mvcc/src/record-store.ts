@@ -33,6 +33,8 @@ export interface RecordStore extends BufferedStore {
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
+  /** How many records a compaction deletes before it asks for room again. */
+  readonly deletionStep: number;
   /**
    * Resolves when the commit under way has settled; at once if `CommitBounds` allows more deletions.
    * It does not wait for all commits: where writes keep many waiting, a compaction would get nowhere.

@@ -8,6 +8,7 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
+import type { LogWrites } from "../consensus/log-writes.js";
 import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { newFileSystem, openWal, START, WAL_DIRECTORY } from "../storage/wal/test-support.js";
@@ -36,7 +37,7 @@ async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRa
   const wal = await Wal.create({ fs, ...PLACE, initial: { hardState, entries } });
   return {
     ...{ wal, ...METADATA, hardState, entries, confState: undefined },
-    ...{ compacted: START, writtenBytes: () => 0 },
+    ...{ compacted: START, writes: {} as LogWrites },
   };
 }
 

@@ -1,6 +1,6 @@
 import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { MemberOptions } from "../member-options.js";
 import { closeMember, openMember } from "./open-member.js";
 import { bootOptions } from "./testing/boot-options.js";
@@ -61,6 +61,14 @@ test("a new member makes no commit and no view of its engine before it serves", 
   await closeMember(parts);
   await closeMember(await openMember(place.options()));
   expect(place.views).toBeGreaterThan(0);
+});
+
+test("the committer hears of the log's writes", async () => {
+  const parts = await openMember(new Place().options());
+  const logWritten = vi.spyOn(parts.opened.buffered.share, "logWritten");
+  await parts.disk.log.wal.saveSnapshot({ index: 0, term: 0, confState: undefined });
+  await closeMember(parts);
+  expect(logWritten).toHaveBeenCalled();
 });
 
 test("a member whose content can't be read leaves nothing open, and can be opened once it can", async () => {

@@ -1,7 +1,6 @@
 import {
   assert,
   type ClusterId,
-  goDuration,
   type LogIndex,
   type MemberId,
   type Term,
@@ -21,6 +20,7 @@ import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { Wal } from "../storage/wal/wal.js";
+import { LogWrites } from "./log-writes.js";
 
 /** The Raft log as it was found or begun. */
 export interface OpenedRaftLog {
@@ -36,8 +36,7 @@ export interface OpenedRaftLog {
   readonly entries: Entry[];
   /** Normal entries up to here have no data: they are committed, and there are many. */
   readonly unloadedTo?: LogIndex;
-  /** Since the start. */
-  readonly writtenBytes: () => number;
+  readonly writes: LogWrites;
 }
 
 /**
@@ -60,9 +59,9 @@ export async function openRaftLog(
 ): Promise<OpenedRaftLog> {
   const { logger } = options;
   const compacted = { index: start?.index ?? 0, term: start?.term ?? 0 };
-  const writes = observeWrites(options);
+  const writes = new LogWrites(options);
   const opened = await Wal.open({
-    ...{ ...writes.options, directory: walDir, snapshot: compacted },
+    ...{ ...walOptions(options, writes), directory: walDir, snapshot: compacted },
     loading: {
       applied,
       bytesMax: serverLimits.logMemoryBytesMax,
@@ -81,7 +80,7 @@ export async function openRaftLog(
     confState: start?.confState,
     entries: opened.entries,
     unloadedTo: opened.unloadedTo,
-    writtenBytes: writes.writtenBytes,
+    writes,
   };
 }
 
@@ -91,9 +90,9 @@ export async function createJoiningRaftLog(
   walDir: string,
   { clusterId: cluster, self }: { readonly clusterId: ClusterId; readonly self: ClusterMember },
 ): Promise<OpenedRaftLog> {
-  const writes = observeWrites(options);
+  const writes = new LogWrites(options);
   const metadata = { memberId: self.id, clusterId: cluster };
-  const wal = await Wal.create({ ...writes.options, directory: walDir, metadata });
+  const wal = await Wal.create({ ...walOptions(options, writes), directory: walDir, metadata });
   return {
     wal,
     memberId: self.id,
@@ -102,7 +101,7 @@ export async function createJoiningRaftLog(
     compacted: { index: 0, term: 0 },
     confState: undefined,
     entries: [],
-    writtenBytes: writes.writtenBytes,
+    writes,
   };
 }
 
@@ -134,9 +133,9 @@ export async function createRaftLog(
     }),
   );
   const hardState: HardState = { term: 1, vote: 0n, commit: entries.length };
-  const writes = observeWrites(options);
+  const writes = new LogWrites(options);
   const wal = await Wal.create({
-    ...writes.options,
+    ...walOptions(options, writes),
     directory: walDir,
     metadata: { memberId: self.id, clusterId: cluster },
     // Together with the creation, so that no start ever finds a log without members.
@@ -150,27 +149,10 @@ export async function createRaftLog(
     compacted: { index: 0, term: 0 },
     confState: undefined,
     entries,
-    writtenBytes: writes.writtenBytes,
+    writes,
   };
 }
 
-/** Source: etcd warnSyncDuration. */
-const SLOW_WRITE_MS = 1_000;
-
-/** The log's options, with its writes counted and timed for the metrics page. */
-function observeWrites({ fs, clock, unsafeNoSync, metrics, logger }: MemberOptions) {
-  let written = 0;
-  const { walSync, walWrite } = metrics.histograms;
-  const onWritten = (durationMs: number, bytes: number) => {
-    written += bytes;
-    walSync.observe(durationMs / 1000);
-    walWrite.observe(durationMs / 1000);
-    if (durationMs <= SLOW_WRITE_MS) return;
-    const expected = goDuration(SLOW_WRITE_MS);
-    logger.warn("slow fdatasync", { took: goDuration(durationMs), "expected-duration": expected });
-  };
-  return {
-    options: { fs, clock, isDurable: !unsafeNoSync, onWritten },
-    writtenBytes: () => written,
-  };
+function walOptions({ fs, clock, unsafeNoSync }: MemberOptions, writes: LogWrites) {
+  return { fs, clock, isDurable: !unsafeNoSync, onWritten: writes.note.bind(writes) };
 }

@@ -202,7 +202,7 @@ export class Member {
       lateHeartbeats: this.consensus.lateHeartbeats,
       learnerPromotions: this.#membership.membership.promotions,
       snapshotsInstalling: this.#snapshots.taker.isInstalling ? 1 : 0,
-      walWriteBytes: this.#parts.disk.log.writtenBytes(),
+      walWriteBytes: this.#parts.disk.log.writes.bytes,
     };
   }
 
