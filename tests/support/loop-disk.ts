@@ -8,6 +8,7 @@ export class LoopDisk {
   readonly #directory: string;
   readonly #fileSystem: FileSystemName;
   readonly #image = join(scratchDirectory("image"), "image");
+  #isMounted = false;
 
   /**
    * @param directory is made, and is the disk until `remove`
@@ -26,6 +27,7 @@ export class LoopDisk {
   /** No process may use the disk. */
   mountAgain(): void {
     run("umount", this.#directory);
+    this.#isMounted = false;
     // A mount namespace of another test may hold the old file system: it would be mounted as it is.
     const whileHeld = 'while [ -n "$(losetup -j "$0")" ]; do sleep 0.1; done';
     run("timeout", "60", "sh", "-c", whileHeld, this.#image);
@@ -33,12 +35,13 @@ export class LoopDisk {
   }
 
   remove(): void {
-    run("umount", "-l", this.#directory);
+    if (this.#isMounted) run("umount", "-l", this.#directory);
     rmSync(this.#image);
   }
 
   #mount(): void {
     run("mount", "-o", OPTIONS[this.#fileSystem].mount, this.#image, this.#directory);
+    this.#isMounted = true;
   }
 }
 

@@ -35,12 +35,7 @@ export class PowerDisk {
   cutPower(prng?: Prng): void {
     const directory = this.#directory;
     if (prng?.below(2) === 0) writeSomeBack(directory, prng);
-    withOpened(directory, (fd) => {
-      const isMounted = fs.fstatSync(fd).dev !== fs.statSync(dirname(directory)).dev;
-      if (!isMounted) throw new Error(`${directory} is not the test's own file system`);
-      const ioctl = libc().func("int ioctl(int, unsigned long, const uint32_t *)");
-      check(ioctl(fd, SHUTDOWN, [NO_LOG_FLUSH]), "ioctl");
-    });
+    shutDown(directory);
     this.#disk.mountAgain();
   }
 
@@ -52,12 +47,22 @@ export class PowerDisk {
 /** Those whose power this machine can cut; it is printed why not that of the others. */
 export function powerFileSystems(): FileSystemName[] {
   return usableFileSystems("power losses", (directory, name) => {
-    const disk = new PowerDisk(directory, name);
+    const disk = new LoopDisk(directory, name);
     try {
-      disk.cutPower();
+      // Only there is the call recent. Elsewhere its failure has to fail the tests.
+      if (name === "btrfs") shutDown(directory);
     } finally {
       disk.remove();
     }
+  });
+}
+
+function shutDown(directory: string): void {
+  withOpened(directory, (fd) => {
+    const isMounted = fs.fstatSync(fd).dev !== fs.statSync(dirname(directory)).dev;
+    if (!isMounted) throw new Error(`${directory} is not the test's own file system`);
+    const ioctl = libc().func("int ioctl(int, unsigned long, const uint32_t *)");
+    check(ioctl(fd, SHUTDOWN, [NO_LOG_FLUSH]), "ioctl");
   });
 }
 
