@@ -56,7 +56,7 @@ export const READ_AHEAD_KEYS_MAX = 10_000;
  */
 export const READ_AHEAD_GAP = { bytes: 32 << 10, requestBytesMax: 128 << 10 } as const;
 
-/** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page. */
+/** Pages of one level that are asked for at a time: 32 MiB at 4 KiB a page, without the gaps. */
 export const READ_AHEAD_PAGES_MAX = 8_192;
 
 /**

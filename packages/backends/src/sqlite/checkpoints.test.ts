@@ -24,8 +24,8 @@ function openStore() {
   const clock = new SimulatedClock();
   const checkpoints = new Checkpoints(connection, clock);
   const write = (pages: number, putBytes = 0) => {
-    connection.exec(`INSERT INTO t VALUES (randomblob(${pages * 4096}))`);
-    checkpoints.afterWriting(putBytes);
+    const insert = `INSERT INTO t VALUES (randomblob(${pages * 4096}))`;
+    checkpoints.around(() => connection.exec(insert), putBytes);
   };
   const pagesIn = (ending: "" | "-wal") => statSync(file + ending).size / 4096;
   return { connection, clock, checkpoints, write, pagesIn };
@@ -53,19 +53,32 @@ test("commits without a lull share one checkpoint", async () => {
   expect(pagesIn("")).toBeGreaterThan(SQLITE_JOURNAL_PAGES);
 });
 
+/** Each of the next writes must end with a checkpoint. */
+function slowDown(clock: SimulatedClock, took: { transactionMs: number; checkpointMs: number }) {
+  const readings = [0, took.transactionMs, 0, took.checkpointMs];
+  let count = 0;
+  return vi.spyOn(clock, "nowMs").mockImplementation(() => readings[count++ % readings.length]!);
+}
+
+test("checkpoints that are slow only for their syncs keep their size", () => {
+  const { clock, checkpoints, write } = openStore();
+  slowDown(clock, { transactionMs: 50, checkpointMs: 120 });
+  write(SQLITE_JOURNAL_PAGES);
+  expect(checkpoints.pagesMax).toBe(SQLITE_JOURNAL_PAGES);
+});
+
 test("slow checkpoints become smaller, except under heavy load, and grow back", () => {
   const { clock, checkpoints, write, pagesIn } = openStore();
-  const { ms, pagesMin, heavyCommitBytes } = SQLITE_SLOW_CHECKPOINT;
-  let nowMs = 0;
-  const slow = vi.spyOn(clock, "nowMs").mockImplementation(() => (nowMs += ms + 1));
+  const { pagesMin, heavyCommitBytes } = SQLITE_SLOW_CHECKPOINT;
+  const slow = slowDown(clock, { transactionMs: 2, checkpointMs: 120 });
   for (let i = 0; i < 10; i++) write(checkpoints.pagesMax);
   expect(checkpoints.pagesMax).toBe(pagesMin);
+  slow.mockRestore();
   const before = pagesIn("");
   write(2 * pagesMin, heavyCommitBytes);
   expect(pagesIn("")).toBe(before);
   write(1);
   expect(pagesIn("")).toBeGreaterThan(before);
-  slow.mockRestore();
   for (let i = 0; i < 20; i++) write(checkpoints.pagesMax);
   expect(checkpoints.pagesMax).toBeGreaterThan(2 * pagesMin);
 });

@@ -21,6 +21,8 @@ export class Checkpoints {
   readonly #connection: Connection;
   readonly #clock: Clock;
   #pagesMax = SQLITE_JOURNAL_PAGES;
+  /** The quickest of the recent transactions, which is little more than its sync. */
+  #syncMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   #failure: { readonly error: unknown } | undefined;
 
@@ -36,11 +38,17 @@ export class Checkpoints {
   }
 
   /**
-   * Call it after each transaction.
+   * Makes a transaction, and then a checkpoint or a plan for one.
    * @param commitBytes of its keys and values; many mean heavy load
+   * @throws what it throws; as `refuseAfterFailure`
    */
-  afterWriting(commitBytes = 0): void {
+  around(transaction: () => void, commitBytes = 0): void {
     this.cancel();
+    this.refuseAfterFailure();
+    const startMs = this.#clock.nowMs();
+    transaction();
+    const tookMs = this.#clock.nowMs() - startMs;
+    this.#syncMs = Math.min(Math.max(1, tookMs), this.#syncMs * SQLITE_SLOW_CHECKPOINT.growth);
     const [{ log }] = this.#connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
     const isHeavy = commitBytes >= SQLITE_SLOW_CHECKPOINT.heavyCommitBytes;
     if (log >= (isHeavy ? SQLITE_JOURNAL_PAGES : this.#pagesMax)) this.#move();
@@ -64,10 +72,11 @@ export class Checkpoints {
   }
 
   #move(): void {
-    const { ms, shrinking, growth, pagesMin } = SQLITE_SLOW_CHECKPOINT;
+    const { ms, syncs, shrinking, growth, pagesMin } = SQLITE_SLOW_CHECKPOINT;
     const startMs = this.#clock.nowMs();
     this.#run("PASSIVE");
-    const pages = this.#pagesMax * (this.#clock.nowMs() - startMs > ms ? shrinking : growth);
+    const isSlow = this.#clock.nowMs() - startMs > ms + syncs * this.#syncMs;
+    const pages = this.#pagesMax * (isSlow ? shrinking : growth);
     this.#pagesMax = Math.max(pagesMin, Math.min(SQLITE_JOURNAL_PAGES, Math.round(pages)));
     this.#emptyAtRest();
   }

@@ -40,12 +40,13 @@ export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_JOURNAL_PAGES = 1_000;
 
 /**
- * That number shrinks with each checkpoint that takes longer than `ms`, and grows back with each other
- * one. After a commit of `heavyCommitBytes` the whole number counts: small checkpoints cost full load a
- * tenth of its rate. Source: tried on a volume of 3,000 IOPS.
+ * That number shrinks with each checkpoint that takes `ms` longer than so many `syncs`, and grows back
+ * with each other one. After a commit of `heavyCommitBytes` the whole number counts: small checkpoints
+ * cost full load a tenth of its rate. Source: tried on a volume of 3,000 IOPS.
  */
 export const SQLITE_SLOW_CHECKPOINT = {
-  ms: 20,
+  ms: 15,
+  syncs: 3,
   shrinking: 0.7,
   growth: 1.05,
   pagesMin: 64,

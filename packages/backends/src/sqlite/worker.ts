@@ -49,10 +49,7 @@ let pagedTables: PagedTables | undefined;
 serveCommits<Work, BackendStat>(port, file, {
   commit(packed) {
     writer ??= openWriter();
-    writer.checkpoints.cancel();
-    writer.checkpoints.refuseAfterFailure();
-    applyPacked(writer, packed);
-    writer.checkpoints.afterWriting(packed.length);
+    writer.checkpoints.around(() => applyPacked(writer!, packed), packed.length);
     const stat = statOf(writer);
     fitCache(writer.connection, stat);
     return stat;
@@ -89,9 +86,7 @@ function maintain({ connection, checkpoints, pageBytes, pageCount }: Writer, wor
     }
     for (let left = stepPages; left > 0; ) {
       const pages = Math.min(left, checkpoints.pagesMax);
-      checkpoints.refuseAfterFailure();
-      connection.exec(`PRAGMA incremental_vacuum(${pages})`);
-      checkpoints.afterWriting();
+      checkpoints.around(() => connection.exec(`PRAGMA incremental_vacuum(${pages})`));
       left -= pages;
     }
   } else if (work === "checkpoint") {
