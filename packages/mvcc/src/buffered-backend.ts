@@ -89,8 +89,8 @@ export class BufferedBackend implements RecordStore {
     const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
     this.#pace = new WritePace(options.clock, bufferedBytesPressure);
     const { capabilities } = options.backend;
-    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure);
     this.share = new CommitShare(options.clock);
+    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.share);
     this.#copiesReads = capabilities.zeroCopyReads ?? false;
   }
 
@@ -241,6 +241,7 @@ export class BufferedBackend implements RecordStore {
 
   roomForDeletions({ isHurried = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
+    if (isHurried) this.share.lift();
     if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
@@ -366,7 +367,7 @@ export class BufferedBackend implements RecordStore {
   #settled({ generation, waiters }: Sealed): void {
     this.#sealed.shift();
     this.share.commitEnds();
-    this.#bounds.scale(this.share.value, generation);
+    this.#bounds.noteCommit(generation);
     this.#settledBytes += generation.bytes;
     const leftBytes = this.sizes.heldBytes;
     this.#backend.noteDeleted?.({ bytes: generation.deletedBytes, leftBytes });

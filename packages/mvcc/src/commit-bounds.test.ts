@@ -8,8 +8,10 @@ import { WriteGeneration } from "./write-generation.js";
 const MIB = 2 ** 20;
 
 const generation = () => new WriteGeneration(new SlabPool());
-const boundsOf = (costlyCommits: boolean, bufferMib = 64) =>
-  new CommitBounds({ costlyCommits, deletedBytesMax: 6 * MIB } as Capabilities, bufferMib * MIB);
+const boundsOf = (costlyCommits: boolean, bufferMib = 64, share = 1) =>
+  new CommitBounds({ costlyCommits, deletedBytesMax: 6 * MIB } as Capabilities, bufferMib * MIB, {
+    value: share,
+  });
 
 test.each([
   { isCostly: false, bufferMib: 64, commitMib: 4 },
@@ -46,10 +48,10 @@ test.each([
   { puts: 1, putBytes: 1.5 * MIB, share: 0.5 },
   { puts: 1_000, putBytes: 1, share: 1 },
 ])("with a small share deletions still outrun the writes: %j", ({ puts, putBytes, share }) => {
-  const bounds = boundsOf(true);
+  const bounds = boundsOf(true, 64, 0.1);
   const settled = generation();
   for (let i = 1; i <= puts; i++) settled.addRecord(i, 0, putBytes, false);
-  for (let i = 0; i < 200; i++) bounds.scale(0.1, settled);
+  for (let i = 0; i < 200; i++) bounds.noteCommit(settled);
   expect(bounds.deletionStep / limits.compactionStepRecords).toBeCloseTo(share);
   const active = generation();
   while (!bounds.isFull(active)) active.deletedBytes += 1_000;
@@ -60,9 +62,8 @@ test.each([
   [{ deletedBytesMax: MIB }, false],
   [{}, true],
 ])("a small share ends a trickle sooner where writes scatter: %j", (capabilities, isTrickle) => {
-  const bounds = new CommitBounds(capabilities as Capabilities, 64 * MIB);
+  const bounds = new CommitBounds(capabilities as Capabilities, 64 * MIB, { value: 0.25 });
   const active = generation();
   active.addRecord(1, 0, limits.commitTrickleBytes / 2, false);
-  bounds.scale(0.25, generation());
   expect(bounds.isTrickle(active)).toBe(isTrickle);
 });

@@ -1,4 +1,5 @@
 import type { Capabilities } from "@kvorum/backends";
+import type { CommitShare } from "./commit-share.js";
 import { limits } from "./limits.js";
 import type { WriteGeneration } from "./write-generation.js";
 
@@ -7,18 +8,25 @@ export class CommitBounds {
   readonly #capabilities: Capabilities;
   readonly #bytesMax: number;
   readonly #wholeDeletedBytes: number;
-  /** Of the usual bounds, for a trickle of writes and for deletions. */
-  #trickleShare = 1;
-  #deletionShare = 1;
+  readonly #share: Pick<CommitShare, "value">;
   /** What commits write, on a moving average, measured by the usual bounds for deletions. */
   #writeShare = 0;
 
-  /** @param bufferBytesMax what the whole write buffer may hold */
-  constructor(capabilities: Capabilities, bufferBytesMax: number) {
+  /**
+   * @param bufferBytesMax what the whole write buffer may hold
+   * @param share scales the bounds of deletions and trickles, on an engine that bounds its deletions:
+   *   the others don't scatter their writes
+   */
+  constructor(
+    capabilities: Capabilities,
+    bufferBytesMax: number,
+    share: Pick<CommitShare, "value">,
+  ) {
     const { costlyCommits, deletedBytesMax = Number.POSITIVE_INFINITY } = capabilities;
     const { bytes, bufferShare } = limits.costlyCommit;
     const largerBytes = costlyCommits ? Math.min(bytes, bufferShare * bufferBytesMax) : 0;
     this.#capabilities = capabilities;
+    this.#share = Number.isFinite(deletedBytesMax) ? share : { value: 1 };
     this.#bytesMax = Math.max(limits.commitBytesMax, largerBytes);
     this.#wholeDeletedBytes = deletedBytesMax;
   }
@@ -32,25 +40,21 @@ export class CommitBounds {
     return this.#deletionShare * this.#wholeDeletedBytes;
   }
 
-  /**
-   * Makes the next commits smaller, on an engine that bounds its deletions: the others don't scatter
-   * their writes. Deletions still outrun the writes, so under heavy load they keep their usual bounds.
-   * @param settled the last commit
-   */
-  scale(share: number, settled: WriteGeneration): void {
-    if (this.#capabilities.deletedBytesMax === undefined) return;
-    const byCount = settled.recordCount / limits.compactionStepRecords;
-    const byBytes = settled.bytes / this.#wholeDeletedBytes;
-    const { perWritten, averagedCommits } = limits.commitShare;
-    this.#writeShare +=
-      (Math.min(1, Math.max(byCount, byBytes)) - this.#writeShare) / averagedCommits;
-    this.#trickleShare = share;
-    this.#deletionShare = Math.min(1, Math.max(share, perWritten * this.#writeShare));
+  /** Deletions still outrun the writes, so under heavy load they keep their usual bounds. */
+  get #deletionShare(): number {
+    const outrunning = limits.commitShare.perWritten * this.#writeShare;
+    return Math.min(1, Math.max(this.#share.value, outrunning));
+  }
+
+  noteCommit({ recordCount, bytes }: WriteGeneration): void {
+    const byCount = recordCount / limits.compactionStepRecords;
+    const written = Math.min(1, Math.max(byCount, bytes / this.#wholeDeletedBytes));
+    this.#writeShare += (written - this.#writeShare) / limits.commitShare.averagedCommits;
   }
 
   /** Whether this commit is so small that it may wait for more. */
   isTrickle({ bytes, deletedBytes }: WriteGeneration): boolean {
-    return bytes + deletedBytes < this.#trickleShare * limits.commitTrickleBytes;
+    return bytes + deletedBytes < this.#share.value * limits.commitTrickleBytes;
   }
 
   /** Whether no more should go into this commit. */
@@ -69,7 +73,7 @@ export class CommitBounds {
     const queued = sealed.reduce((sum, { deletedBytes }) => sum + deletedBytes, 0);
     const buffered = unsettled.reduce((sum, { bytes }) => sum + bytes, 0);
     const { commits, perWrittenByte } = limits.hurriedDeletions;
-    return queued <= Math.max(commits * this.#wholeDeletedBytes, perWrittenByte * buffered);
+    return queued <= Math.max(commits * this.#deletedBytesMax, perWrittenByte * buffered);
   }
 
   /** Only if that is unlikely to fill the commit, which would then go without its writes. */

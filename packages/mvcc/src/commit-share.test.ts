@@ -35,9 +35,19 @@ test("a disk that is slow without commits, too, makes them no smaller for long",
   const { share, run } = openDisk();
   run(10, { quickMs: 1 });
   run(50, { quickMs: 50 });
-  expect(share.value).toBeCloseTo(limits.commitShare.least);
+  expect(share.value).toBeLessThan(0.1);
   run(400, { quickMs: 50, wholeCommitMs: 50 });
   expect(share.value).toBe(1);
+});
+
+test.each([
+  { quickMs: 0.2, least: 1 / 32 },
+  { quickMs: 8, least: 1 / 4 },
+  { quickMs: 40, least: 1 },
+])("the slower each sync, the less commits shrink: %j", ({ quickMs, least }) => {
+  const { share, run } = openDisk();
+  run(50, { quickMs, wholeCommitMs: 10_000 });
+  expect(Math.abs(share.value / least - 1)).toBeLessThan(0.1);
 });
 
 test("a late write counts if it began before a commit's end, once for that commit", () => {

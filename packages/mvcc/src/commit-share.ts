@@ -17,8 +17,8 @@ export class CommitShare {
   #value = 1;
   /** About the tenth percentile of the log's writes. */
   #quickMs: number | undefined;
-  /** A late write was put down to the latest commit already. */
-  #isBlamed = false;
+  /** The latest commit shrinks the share no further. */
+  #isJudged = false;
   /** The end of the last commit; unbounded while one is under way. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
@@ -31,8 +31,14 @@ export class CommitShare {
     return this.#value;
   }
 
+  /** For a compaction that has no time to lose: the usual size, whatever the current commit does. */
+  lift(): void {
+    this.#value = 1;
+    this.#isJudged = true;
+  }
+
   commitBegins(): void {
-    this.#isBlamed = false;
+    this.#isJudged = false;
     this.#untilMs = Number.POSITIVE_INFINITY;
   }
 
@@ -50,10 +56,12 @@ export class CommitShare {
     this.#quickMs = tookMs < quickMs ? Math.max(tookMs, quickMs - 9 * stepMs) : quickMs + stepMs;
     const timelyMs = lateFactor * quickMs + lateMs;
     if (tookMs <= timelyMs) return;
-    if (this.#isBlamed || this.#clock.nowMs() - tookMs > this.#untilMs) return;
-    this.#isBlamed = true;
+    if (this.#isJudged || this.#clock.nowMs() - tookMs > this.#untilMs) return;
+    this.#isJudged = true;
     // Bounded, since a disk may pause for a reason of its own.
     const factor = shrinking * Math.max(1 / 2, timelyMs / tookMs);
-    this.#value = Math.max(least, this.#value * factor);
+    // Where each sync is slow, small commits would get next to nothing done.
+    const floor = Math.min(1, least * Math.max(1, quickMs));
+    this.#value = Math.max(floor, this.#value * factor);
   }
 }

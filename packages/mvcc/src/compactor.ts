@@ -225,8 +225,7 @@ export class Compactor {
         await records.roomForDeletions(pace);
         this.#checkRunning();
         const startMs = clock.nowMs();
-        const step = pace.isHurried ? limits.compactionStepRecords : records.deletionStep;
-        const to = Math.min(end, from + step);
+        const to = Math.min(end, from + records.deletionStep);
         dead.take(to - from, forget);
         counters.compactedRecords += to - from;
         const sliceMs = clock.nowMs() - startMs;

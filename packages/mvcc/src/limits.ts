@@ -33,8 +33,10 @@ export const limits = {
     lateMs: 20,
     /** The share by which each write moves the estimate of a quick one. */
     quickStep: 0.002,
-    /** With these at most one commit in eight makes the log late. */
-    ...{ shrinking: 0.7, growth: 1.05, least: 1 / 32 },
+    /** With these at most one commit in seven makes the log late. */
+    ...{ shrinking: 0.7, growth: 1.05 },
+    /** The least share, for each millisecond of a quick write. */
+    least: 1 / 32,
     /** A commit may always delete this many times what the last few wrote on average. */
     ...{ perWritten: 2, averagedCommits: 16 },
   },

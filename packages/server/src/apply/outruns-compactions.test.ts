@@ -10,9 +10,11 @@ test.each([
   ["nothing waits without a quota", { queued: 20, quota: -1 }, false],
 ])("%s", (_, given, waits) => {
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
-  const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1 };
+  const lift: () => void = vi.fn();
+  const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1, share: { lift } };
   const hurryCompaction: () => void = vi.fn();
   const opened = { store: { isCompacting, hurryCompaction }, buffered } as OpenedStore;
   expect(outrunsCompactions(opened, quota, queued)).toBe(waits);
   expect(hurryCompaction).toHaveBeenCalledTimes(waits ? 1 : 0);
+  expect(lift).toHaveBeenCalledTimes(waits ? 1 : 0);
 });

@@ -20,6 +20,8 @@ export function outrunsCompactions(
   const roomBytes = quotaBytes - buffered.stat().sizeInUseBytes;
   const waits =
     roomBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= roomBytes;
-  if (waits) store.hurryCompaction();
-  return waits;
+  if (!waits) return false;
+  store.hurryCompaction();
+  buffered.share.lift();
+  return true;
 }
