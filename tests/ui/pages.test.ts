@@ -72,7 +72,7 @@ describe.each([
     const refuse = 'get() { throw new DOMException("insecure", "SecurityError"); }';
     await strict.addInitScript(`Object.defineProperty(window, "sessionStorage", { ${refuse} })`);
     await cluster.open(strict, "/keys");
-    await strict.getByRole("treeitem").first().waitFor();
+    await strict.getByRole("treeitem").nth(1).waitFor();
     expect(await strict.getByRole("treeitem").count()).toBeGreaterThan(1);
     await strict.context().close();
   });
