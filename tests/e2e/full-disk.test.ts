@@ -42,16 +42,14 @@ function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {
   return disk;
 }
 
-const fileSystems = sampleOf(["tmpfs" as const, ...usableFileSystems("full disks")], 2);
+const usable = usableFileSystems("full disks");
+const fileSystems = sampleOf(["tmpfs" as const, ...usable], 2);
 const cases = sampleOf(["lmdb", "leveldb", "sqlite", "memory"]).flatMap((engine) =>
   fileSystems.map((fileSystem) => [fileSystem, engine] as const),
 );
 
 describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
   const disk = useDisk(fileSystem);
-  // A documented limit: btrfs needs space to change a mapped page, and these keep locks in such pages.
-  const diedOfMappedFile = ({ signalCode }: { signalCode: string | null }) =>
-    fileSystem === "btrfs" && ["lmdb", "sqlite"].includes(engine) && signalCode === "SIGBUS";
 
   needsRoot("ends the node, which loses nothing acknowledged and goes on with space", async () => {
     const ballast = join(disk, "ballast");
@@ -71,9 +69,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     clearTimeout(timer);
     rpc.close();
     await load.stop();
-    if (!diedOfMappedFile(node.process)) {
-      expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
-    }
+    expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
     // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
     const { signalCode } = node.process;
     if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);
@@ -86,7 +82,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
       () => again.exited,
     );
     await again.stop();
-    if (!diedOfMappedFile(again.process)) expect(["serves", 1]).toContain(outcome);
+    expect(["serves", 1]).toContain(outcome);
 
     rmSync(ballast);
     const healed = await startKvorum(engine, { dataDir });
@@ -144,6 +140,34 @@ describe("a disk without a byte left", () => {
     expect(node.log()).toContain("Write error: No space left on device");
     expect(node.log()).toMatch(/^\{"level":"fatal".*no space is left.*\}$/m);
   });
+});
+
+const copyingOnWrite = usable.filter((name) => name === "btrfs");
+
+describe.each(copyingOnWrite)("a %s without a byte left", (fileSystem) => {
+  const disk = useDisk(fileSystem);
+
+  for (const engine of ["lmdb", "sqlite"]) {
+    needsRoot(`lets ${engine} write to its mapped locks`, () => {
+      const backends = new URL("../../packages/backends/dist/index.js", import.meta.url);
+      // The view keeps SQLite's checkpoint back until the disk is full.
+      const script = `(async () => {
+        const engine = await (await import("${backends}")).loadEngine("${engine}");
+        const store = await engine.open({ directory: "${engine}" });
+        const view = await store.view();
+        const key = Buffer.from("key");
+        await store.commit([{ bucket: "meta", key, value: Buffer.from("value") }]);
+        child_process.execSync("for i in 1 2 3; do dd if=/dev/zero bs=4k >>ballast; sync -f .; done");
+        console.log(String(store.get("meta", key)));
+        await view.close();
+        await store.close();
+      })()`;
+      const { signal, stdout, stderr } = spawnSync(process.execPath, ["-e", script], { cwd: disk });
+      rmSync(join(disk, "ballast"), { force: true });
+      execFileSync("sync", ["-f", disk]);
+      expect([signal, String(stdout)], String(stderr)).toEqual([null, "value\n"]);
+    });
+  }
 });
 
 function fillUp(file: string): void {

@@ -121,7 +121,10 @@ export const VIEWS_MAX = 1_000;
  */
 export const LMDB_READERS_MAX = VIEWS_MAX + 126;
 
-/** Room for LMDB's lock, 64 bytes a reader, and for the first pages of a store. */
+/** LMDB's lock: those places, behind a header as long as two. Source: MDB_txninfo in its mdb.c. */
+export const LMDB_LOCK_BYTES = 64 * (LMDB_READERS_MAX + 2);
+
+/** Room for that lock and for the first pages of a store. */
 export const LMDB_NEW_FILES_BYTES = 128 * 1024;
 
 /**

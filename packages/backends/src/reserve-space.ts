@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { promisify } from "node:util";
+import { linuxFunction } from "./common/linux-function.js";
 
 type Allocate = (descriptor: number, mode: 0, offset: 0, bytes: number) => Promise<number>;
 
@@ -19,13 +19,10 @@ export async function reserveSpace(path: string, sizeBytes: number): Promise<boo
   return (await allocate(file.fd, 0, 0, sizeBytes).finally(() => file.close())) === 0;
 }
 
-/** Node has no fallocate, nor has macOS. With 32 bits it takes other arguments. */
 function loadAllocate(): Allocate | undefined {
-  if (process.platform !== "linux" || !process.arch.endsWith("64")) return undefined;
   try {
-    const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
-    const fallocate = koffi.load(null).func("int fallocate(int, int, int64_t, int64_t)");
-    return promisify(fallocate.async) as Allocate;
+    const fallocate = linuxFunction("int fallocate(int, int, int64_t, int64_t)");
+    return fallocate && (promisify(fallocate.async) as Allocate);
   } catch {
     // The library is optional; the caller learns that nothing is reserved.
     return undefined;

@@ -1,5 +1,4 @@
 import { openSync, readSync } from "node:fs";
-import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import {
@@ -10,6 +9,7 @@ import {
   READ_AHEAD_PAGES_MAX,
 } from "../limits.js";
 import { type Hint, HintWindow } from "./hint-window.js";
+import { linuxFunction } from "./linux-function.js";
 
 /** A file of pages, which are counted from 0. */
 export interface HintedFile {
@@ -182,12 +182,10 @@ function isPosition(position: number): boolean {
 /** Source: fcntl.h of Linux. */
 const POSIX_FADV_WILLNEED = 3;
 
-/** Node has no posix_fadvise, nor has macOS. With 32 bits its arguments are others. */
 function loadAdvise(warn: Warn): Advise | "missing" {
-  if (process.platform !== "linux" || !process.arch.endsWith("64")) return "missing";
   try {
-    const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
-    const fadvise = koffi.load(null).func("int posix_fadvise(int, int64_t, int64_t, int)");
+    const fadvise = linuxFunction("int posix_fadvise(int, int64_t, int64_t, int)");
+    if (fadvise === undefined) return "missing";
     // A hint that is refused changes nothing.
     return (descriptor, position, bytes) =>
       fadvise(descriptor, position, bytes, POSIX_FADV_WILLNEED);

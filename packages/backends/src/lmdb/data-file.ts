@@ -51,8 +51,7 @@ async function dataFiles(directory: string): Promise<string[]> {
 }
 
 /**
- * LMDB maps a new lock without writing it, so a full disk would end the process with SIGBUS, or leave
- * half a new store.
+ * A store without a lock may be a new one, of which a full disk would leave half.
  * @throws BackendError "NO_SPACE"
  */
 export async function requireRoomForLock(file: string): Promise<void> {

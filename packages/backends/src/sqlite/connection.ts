@@ -1,4 +1,5 @@
 import type Database from "better-sqlite3";
+import { createMappedFile } from "../common/mapped-file.js";
 import { loadSqlite } from "./library.js";
 import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "./limits.js";
 
@@ -23,6 +24,7 @@ export function openConnection(
   library ??= loadSqlite();
   const connection = new library(file, { timeout: 10_000, fileMustExist: !mayCreate });
   try {
+    if (isDurable) createMappedFile(`${file}-shm`, 0);
     // Free pages can then be given back step by step. Set again, it would be a commit each time.
     if (connection.pragma("auto_vacuum", { simple: true }) !== INCREMENTAL) {
       connection.pragma("auto_vacuum = INCREMENTAL");

@@ -1,0 +1,52 @@
+import { closeSync, openSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { systemCode } from "@kvorum/base";
+import { linuxFunction } from "./linux-function.js";
+
+/** Source: statfs(2). */
+const BTRFS = 0x9123683e;
+
+/** Source: linux/fs.h. PowerPC numbers its calls otherwise, and refuses this one. */
+const FS_IOC_SETFLAGS = 0x40086602;
+const FS_NOCOW_FL = 0x800000;
+
+/**
+ * Creates a file of locks that a library will write through a memory map, so that such a write needs
+ * no space. Where one finds no space, Linux ends the process with SIGBUS. The file gets its blocks at
+ * once, and btrfs is told to change them in place.
+ *
+ * An existing file is not even opened: closing it would take the library's locks from the process.
+ * Not for data, since btrfs keeps no checksums of such a file and can't repair it from a mirror.
+ * @param sizeBytes 0 if the library writes each page before it maps it
+ * @throws Node's error; no file is left then
+ */
+export function createMappedFile(path: string, sizeBytes: number): void {
+  const isOnBtrfs = statfsSync(dirname(path)).type === BTRFS;
+  if (sizeBytes === 0 && !isOnBtrfs) return;
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, "wx", 0o664);
+  } catch (error) {
+    if (systemCode(error) === "EEXIST") return;
+    throw error;
+  }
+  try {
+    if (isOnBtrfs) forbidCopyOnWrite(descriptor);
+    writeFileSync(descriptor, Buffer.alloc(sizeBytes));
+  } catch (error) {
+    rmSync(path, { force: true });
+    throw error;
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** As `chattr +C`, which works on an empty file only. */
+function forbidCopyOnWrite(descriptor: number): void {
+  try {
+    const ioctl = linuxFunction("int ioctl(int, unsigned long, const int *)");
+    ioctl?.(descriptor, FS_IOC_SETFLAGS, Int32Array.of(FS_NOCOW_FL));
+  } catch {
+    // koffi is optional, and the file works without the flag for as long as the disk has space.
+  }
+}
