@@ -19,7 +19,7 @@ const SCRIPT = `
     else if (kind === "more") {
       for (const { byteLength } of memory) returned += byteLength;
       for (let i = 0; i < batches; i++) make(scan);
-    } else parentPort.postMessage({ kind: "made", made, returned });
+    } else if (kind === "tell") parentPort.postMessage({ kind: "made", made, returned });
   });
 `;
 
@@ -103,6 +103,17 @@ test("memory that comes back after a scan was left reaches the thread with the n
   await next.next();
   expect((await tell()).returned).toBe(6);
   await next.return(undefined);
+});
+
+test("so does that of the batches which were made ahead in vain", async () => {
+  const { thread, tell } = start(100);
+  for (const returned of [0, 2 * SCAN_AHEAD_BATCHES]) {
+    const scan = thread.scan(1, "key", {});
+    await scan.next();
+    await scan.next();
+    expect(await tell()).toMatchObject({ returned });
+    await scan.return(undefined);
+  }
 });
 
 test("memory that comes back after a scan has ended is freed, where Node can", async () => {

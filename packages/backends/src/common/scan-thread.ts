@@ -93,7 +93,12 @@ export class ScanThread {
     const running = new RunningScan<PackedBatch>(view);
     const { start, end } = range;
     this.#send({ kind: "scan", scan, view, bucket, start, end });
-    yield* this.#run(scan, running);
+    try {
+      yield* this.#run(scan, running);
+    } finally {
+      // Those that have waited for a slow reader would be freed only by a full collection.
+      for (const unread of running.takeUnread()) unread.packed.recycle?.();
+    }
   }
 
   /** Makes pages in the thread, ahead of their reader as batches are. */
@@ -253,6 +258,10 @@ class RunningScan<Part> {
   giveBack(memory: ArrayBuffer): void {
     if (this.ended) freeMemory(Buffer.from(memory));
     else this.#spare.push(memory);
+  }
+
+  takeUnread(): Part[] {
+    return this.#ready.splice(0);
   }
 
   takeSpare(): ArrayBuffer[] {
