@@ -18,4 +18,13 @@ export interface Clock {
   every(periodMs: number, callback: () => void): Timer;
   /** Runs `callback` after the IO events at hand, before any timer. */
   soon(callback: () => void): void;
+  /** Undefined unless the process has a CPU limit. */
+  processorUse?(): ProcessorUse | undefined;
+}
+
+export interface ProcessorUse {
+  /** Processor time of all threads, since an arbitrary start. */
+  readonly usedMs: number;
+  /** The limit; it may be a fraction. */
+  readonly coresMax: number;
 }

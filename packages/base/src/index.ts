@@ -41,6 +41,7 @@ export { isPeerUrl } from "./is-peer-url.js";
 export { isError, messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
 export { createPrng, type Prng } from "./prng.js";
+export { ProcessorPace } from "./processor-pace.js";
 export {
   FREE_STEP_BYTES,
   freeInSteps,

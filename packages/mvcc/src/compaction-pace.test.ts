@@ -19,6 +19,7 @@ interface Load {
   /** Records that come once it has begun, and those that the store has before. */
   readonly put?: number;
   readonly held?: number;
+  readonly coresMax?: number;
 }
 
 /** Work of 500 ms beside a load, on a clock that only the two of them move. */
@@ -29,6 +30,7 @@ async function workBeside({
   covered = 0,
   put = 0,
   held = 0,
+  coresMax,
 }: Load) {
   let nowMs = 0;
   const counters = { puts: 0, deletes: 0, ranges: 0, txns: 0 };
@@ -39,8 +41,9 @@ async function workBeside({
     queueMicrotask(callback);
   };
   const clock = { nowMs: () => nowMs, after, soon: (callback: () => void) => after(0, callback) };
+  const processorUse = () => (coresMax ? { usedMs: steps * STEP_MS, coresMax } : undefined);
   const state = {
-    clock: clock as Clock,
+    clock: { ...clock, processorUse } as Clock,
     counters,
     currentRevision: covered + revisions,
     records: { sizes: { totalPut: { count: held }, heldCount: held } },
@@ -63,6 +66,13 @@ test("beside few requests a compaction works all the time, in short slices", asy
   const { longestMs, share } = await workBeside({ turnMs: 0.05, requestsOfMs: 1 });
   expect(longestMs).toBeCloseTo(limits.compactionSliceMs);
   expect(share).toBeGreaterThan(0.9);
+});
+
+test("it stays below a CPU limit, unless it has no time to lose", async () => {
+  const load = { turnMs: 0.05, requestsOfMs: 1, coresMax: 0.5 };
+  expect((await workBeside(load)).share).toBeCloseTo(0.325);
+  const revisions = 3 * limits.compactionPatienceMin;
+  expect((await workBeside({ ...load, revisions })).share).toBeGreaterThan(0.9);
 });
 
 test.each([1, 5, 20])(

@@ -1,3 +1,4 @@
+import { ProcessorPace } from "@kvorum/base";
 import { limits } from "./limits.js";
 import type { StoreState } from "./store-state.js";
 import { pause, turn } from "./turn.js";
@@ -24,6 +25,7 @@ interface Asked {
 export class CompactionPace {
   readonly #state: StoreState;
   readonly #job: Asked;
+  readonly #processor: ProcessorPace;
   /** Records that were ever put, and those that no key's newest value needs, when it began. */
   readonly #putBefore: number;
   readonly #olderRecords: number;
@@ -36,6 +38,7 @@ export class CompactionPace {
   constructor(state: StoreState, job: Asked) {
     this.#state = state;
     this.#job = job;
+    this.#processor = new ProcessorPace(state.clock);
     this.#putBefore = state.records.sizes.totalPut.count;
     this.#olderRecords = state.records.sizes.heldCount - state.index.liveKeys;
     this.#operationsSeen = this.#operations();
@@ -71,6 +74,13 @@ export class CompactionPace {
     const calm = this.#calm();
     const pauseMs = this.#isBusy ? workMs * limits.compactionPauseFactor * calm : 0;
     await this.#wait(calm > 0 ? Math.max(shortestMs, pauseMs) : 0);
+    await this.keepWithinLimit(workMs);
+  }
+
+  /** Under a CPU limit, rests after `workMs` of work in all threads; less as it falls behind. */
+  async keepWithinLimit(workMs: number): Promise<void> {
+    const restMs = this.#processor.restMs(workMs * this.#calm());
+    if (restMs > 0) await pause(this.#state.clock, restMs);
   }
 
   /** Lets others work once; that counts towards the next pause. */

@@ -348,3 +348,22 @@ describe("beside other work", () => {
 
 /** Of the memory engine, as every engine's at most. */
 const SCAN_BATCH_RECORDS = 4_096;
+
+test("under a CPU limit it rests for what its deletions cost in other threads", async () => {
+  await opened.close();
+  let nowMs = 0;
+  const usedMs = () => opened.store.counters.compactedRecords * limits.compactionDeletionMsMax;
+  const clock: Clock = {
+    ...nodeClock,
+    nowMs: () => nowMs,
+    processorUse: () => ({ usedMs: usedMs(), coresMax: 0.5 }),
+    after(delayMs, callback) {
+      nowMs += delayMs;
+      return nodeClock.after(0, callback);
+    },
+  };
+  opened = await openStore({ store: { clock } });
+  for (let i = 0; i < 5_000; i++) opened.store.put(putOf("a", "v"));
+  await opened.store.compact(opened.store.currentRevision).done;
+  expect(usedMs() / nowMs).toBeCloseTo(0.325, 1);
+});

@@ -231,6 +231,7 @@ export class Compactor {
         const sliceMs = clock.nowMs() - startMs;
         timings?.compactionSlice(sliceMs);
         workMs += sliceMs;
+        await pace.keepWithinLimit((to - from) * limits.compactionDeletionMsMax);
         from = to;
         if (from < end) await pace.turn();
       }

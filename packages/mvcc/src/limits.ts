@@ -230,6 +230,8 @@ export const limits = {
    * 0.3 us (leveldb) to 3 us (sqlite).
    */
   compactionDeletionMs: 0.002,
+  /** The same for one of a cluster's objects, which lie all over the file. Source: sqlite at 1 GB. */
+  compactionDeletionMsMax: 0.04,
   /**
    * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up once
    * the store is that far past its revision, but not before it is requested. After as many revisions

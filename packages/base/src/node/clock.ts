@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "../clock.js";
+import type { Clock, ProcessorUse, Timer } from "../clock.js";
+import { readProcessorLimit } from "./processor-limit.js";
 
 /**
  * The longest delay that Node's timers support, 24.8 days; a longer one becomes 1 ms. The clock's
@@ -28,7 +29,23 @@ export const nodeClock: Clock = {
   soon: (callback) => {
     setImmediate(callback);
   },
+  processorUse,
 };
+
+/** A limit may change while the process runs, as when Kubernetes resizes a pod. */
+const LIMIT_VALID_MS = 10_000;
+
+let limit: { readonly coresMax: number; readonly untilMs: number } | undefined;
+
+function processorUse(): ProcessorUse | undefined {
+  const nowMs = performance.now();
+  if (limit === undefined || nowMs > limit.untilMs) {
+    limit = { coresMax: readProcessorLimit(), untilMs: nowMs + LIMIT_VALID_MS };
+  }
+  if (!Number.isFinite(limit.coresMax)) return undefined;
+  const { user, system } = process.cpuUsage();
+  return { usedMs: (user + system) / 1000, coresMax: limit.coresMax };
+}
 
 /** @param onSet is given each of the timers that make up the delay, one after the other */
 function afterLong(

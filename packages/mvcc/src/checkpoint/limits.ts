@@ -83,6 +83,8 @@ export const limits = {
   sliceSizeBlocks: 4,
   /** Pause time per unit of work: a checkpoint is never urgent. */
   pauseFactor: 9,
+  /** The processor time of a scanned batch, in all threads. Source: 1 (lmdb) to 2 (leveldb). */
+  batchWorkMs: 1.5,
   /**
    * How many compactions may begin while a checkpoint is due. The next compaction waits for the
    * checkpoint, which then pauses by `firstPauseFactor`. Source: an estimate that, with a

@@ -1,4 +1,4 @@
-import { SimulatedClock } from "@kvorum/base";
+import { type Clock, SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { turns } from "../testing/manual-backend.js";
 import { openStore } from "../testing/open-store.js";
@@ -34,5 +34,28 @@ test("a paced scan leaves an engine without a view most of the time, however slo
   await checked;
   expect(startsMs).toHaveLength(2);
   expect(startsMs[1]! - startsMs[0]!).toBeGreaterThanOrEqual(10_000);
+  await opened.close();
+});
+
+test.each([
+  ["rests between batches", 9, true],
+  ["does not rest for a stop", 0, false],
+])("under a CPU limit it %s", async (_, factor, rests) => {
+  const opened = await openStore();
+  const { store, buffered: records } = opened;
+  for (let i = 0; i < 8; i++) store.put(putOf("a", "v".repeat(2 ** 20)));
+  await records.flush();
+  let [nowMs, usedMs] = [0, 0];
+  const clock = {
+    nowMs: () => nowMs,
+    processorUse: () => ({ usedMs, coresMax: 0.5 }),
+    after(delayMs: number, callback: () => void) {
+      nowMs += delayMs;
+      queueMicrotask(callback);
+    },
+  } as Clock;
+  const pace = { pauseFactor: () => factor, isStopped: () => false };
+  for await (const _ of pacedScan({ records, clock, from: 0, upTo: 100, ...pace })) usedMs += 2;
+  expect(usedMs < 0.5 * nowMs).toBe(rests);
   await opened.close();
 });

@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, ProcessorPace } from "@kvorum/base";
 import { BatchCursor } from "../batch-cursor.js";
 import { checkedView } from "../checked-view.js";
 import type { RecordStore } from "../record-store.js";
@@ -24,16 +24,23 @@ export interface PacedScanOptions {
  *
  * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
  * view pins, and its own checks wait for scans. So a compaction may delete records in between.
+ * Under a CPU limit a part of the pause is taken earlier, between the batches.
  * @throws (while iterating) BackendError "CORRUPT" naming the file; MvccError "LOST"
  */
 export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
   const { clock, pauseFactor, isStopped } = options;
   for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
     const startMs = clock.nowMs();
-    const next = yield* scanSome(options, start);
+    const pace = new ProcessorPace(clock);
+    let restedMs = 0;
+    const next = yield* scanSome(options, start, async () => {
+      const restMs = pauseFactor() > 0 ? pace.restMs(limits.batchWorkMs) : 0;
+      restedMs += restMs;
+      if (restMs > 0) await pause(clock, restMs);
+    });
     if (next === undefined) return;
     start = next;
-    let leftMs = (clock.nowMs() - startMs) * pauseFactor();
+    let leftMs = (clock.nowMs() - startMs - restedMs) * pauseFactor() - restedMs;
     for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
       await pause(clock, Math.min(leftMs, limits.pauseMsMax));
     }
@@ -44,6 +51,7 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
 async function* scanSome(
   { records, upTo, isStopped }: PacedScanOptions,
   start: Buffer,
+  betweenBatches: () => Promise<void>,
 ): AsyncGenerator<BatchCursor, Buffer | undefined> {
   let batches = 0;
   const view = await checkedView(records.sizes, () => records.engineView(), upTo + 1);
@@ -55,6 +63,7 @@ async function* scanSome(
       const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
       cursor.recycle();
       if (isStopped() || ++batches === limits.viewBatches) return next;
+      await betweenBatches();
     }
     return undefined;
   } finally {

@@ -1,14 +1,17 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { giveWay } from "./give-way.js";
-import { SNAPSHOT_BUSY_MS, SNAPSHOT_REST_BYTES, SNAPSHOT_REST_MS } from "./limits.js";
+import {
+  SNAPSHOT_BUSY_MS,
+  SNAPSHOT_BYTES_PER_MS_MIN,
+  SNAPSHOT_REST_BYTES,
+  SNAPSHOT_REST_MS,
+} from "./limits.js";
 
-test.each([
-  ["never in a store that nobody uses", 0, 0],
-  ["for a while after one request", 1, Math.ceil(SNAPSHOT_BUSY_MS / SNAPSHOT_REST_MS)],
-  ["all along beside requests", 100, 100],
-])("a snapshot rests %s", async (_, requestsMax, rests) => {
-  const clock = new SimulatedClock();
+/** Of 100 chunks, each of which takes 3 ms of a processor. */
+async function restsOf(requestsMax: number, coresMax?: number): Promise<number[]> {
+  const processorUse = () => (coresMax ? { usedMs: 3 * taken, coresMax } : undefined);
+  const clock = Object.assign(new SimulatedClock(), { processorUse });
   const after = clock.after.bind(clock);
   const rested = vi.spyOn(clock, "after").mockImplementation((delayMs, callback) => {
     queueMicrotask(() => clock.advance(delayMs));
@@ -21,5 +24,20 @@ test.each([
   const requests = () => Math.min(taken, requestsMax);
   for await (const _ of giveWay(chunks(), { clock, requests })) taken++;
   expect(taken).toBe(100);
-  expect(rested).toHaveBeenCalledTimes(rests);
+  return rested.mock.calls.map(([delayMs]) => delayMs);
+}
+
+test.each([
+  ["never in a store that nobody uses", 0, 0],
+  ["for a while after one request", 1, Math.ceil(SNAPSHOT_BUSY_MS / SNAPSHOT_REST_MS)],
+  ["all along beside requests", 100, 100],
+])("a snapshot rests %s", async (_, requestsMax, rests) => {
+  expect(await restsOf(requestsMax)).toEqual(new Array(rests).fill(SNAPSHOT_REST_MS));
+});
+
+test("under a CPU limit it rests longer for requests, but not so long that it is spooled", async () => {
+  expect(await restsOf(0, 0.5)).toEqual([]);
+  expect((await restsOf(100, 0.5)).at(-1)).toBeGreaterThan(3 / 0.5);
+  const longestMs = Math.max(...(await restsOf(100, 0.01)));
+  expect(SNAPSHOT_REST_BYTES / longestMs).toBeGreaterThan(SNAPSHOT_BYTES_PER_MS_MIN);
 });

@@ -1,5 +1,11 @@
-import type { Clock } from "@kvorum/base";
-import { SNAPSHOT_BUSY_MS, SNAPSHOT_REST_BYTES, SNAPSHOT_REST_MS } from "./limits.js";
+import { type Clock, ProcessorPace } from "@kvorum/base";
+import {
+  SNAPSHOT_BUSY_MS,
+  SNAPSHOT_REST_BYTES,
+  SNAPSHOT_REST_MS,
+  SNAPSHOT_REST_MS_MAX,
+  SNAPSHOT_WORK_MS,
+} from "./limits.js";
 
 export interface GiveWayOptions {
   readonly clock: Clock;
@@ -15,6 +21,7 @@ export async function* giveWay(
   chunks: AsyncIterable<Buffer>,
   { clock, requests }: GiveWayOptions,
 ): AsyncGenerator<Buffer, void, undefined> {
+  const pace = new ProcessorPace(clock);
   let seen = requests();
   let busyUntilMs = Number.NEGATIVE_INFINITY;
   let bytes = 0;
@@ -26,6 +33,8 @@ export async function* giveWay(
     if (bytes < SNAPSHOT_REST_BYTES) continue;
     bytes %= SNAPSHOT_REST_BYTES;
     if (clock.nowMs() >= busyUntilMs) continue;
-    await new Promise<void>((resolve) => clock.after(SNAPSHOT_REST_MS, resolve));
+    const limitedMs = Math.min(SNAPSHOT_REST_MS_MAX, pace.restMs(SNAPSHOT_WORK_MS));
+    const restMs = Math.max(SNAPSHOT_REST_MS, limitedMs);
+    await new Promise<void>((resolve) => clock.after(restMs, resolve));
   }
 }
