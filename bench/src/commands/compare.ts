@@ -14,7 +14,7 @@ import {
   WORKLOADS,
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
-import { loadOptions, type OpenEnded, roundsOf, targetsOf } from "./flag-values.js";
+import { loadOptions, type OpenEnded, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { warnOfIgnoredFlags } from "./ignored-flags.js";
 import { catchInterruption } from "./interruption.js";
@@ -31,6 +31,7 @@ export async function compare({ flags, text }: CommandLine): Promise<number> {
   warnOfIgnoredFlags(flags, members.flatMap(chosen));
   const comparison = await withProgress(runComparison, {
     ...{ kind: "compare", command: text, load, settings },
+    roundTripMs: roundTripOf(flags, members),
     targets: await targetsOf(flags),
     rounds: roundsOf(flags, flags.quick ? 1 : 3),
     isSecure: flags.tls ?? false,

@@ -108,6 +108,20 @@ export function roundsOf(flags: Flags, fallback: number): number {
   throw new BenchError("USAGE", `--rounds ${rounds}: must be a whole number from 1`);
 }
 
+/** Source: an election time-out, 1 s by default, should be several round trips. */
+const ROUND_TRIP_MS_MAX = 200;
+
+/** @param members the sizes of the clusters. @throws BenchError "USAGE" */
+export function roundTripOf(flags: Flags, members: readonly number[]): number {
+  const text = flags["round-trip"];
+  const ms = numberOf("round-trip", text?.replace(/(?<=\d) ?ms$/i, ""), 0);
+  if (ms < 0 || ms > ROUND_TRIP_MS_MAX) {
+    throw new BenchError("USAGE", `--round-trip ${text}: must be 0 to ${ROUND_TRIP_MS_MAX} ms`);
+  }
+  if (ms === 0 || members.some((count) => count > 1)) return ms;
+  throw new BenchError("USAGE", `--round-trip ${text} is between members: add --members 3`);
+}
+
 /** How `load` proves servers that somebody else runs. */
 export function tlsOptions(flags: Flags): TlsOptions | undefined {
   const { cacert, cert, key } = flags;

@@ -35,6 +35,7 @@ const FLAGS = {
   "no-kvorum": { type: "boolean", verbs: STARTING },
   engines: { type: "string", verbs: [...STARTING, "guard", "micro"] },
   members: { type: "string", verbs: ["compare", "kubernetes"] },
+  "round-trip": { type: "string", verbs: ["compare", "kubernetes"] },
   workloads: { type: "string", verbs: ["compare", "kubernetes", "load", "guard"] },
   quick: { type: "boolean", verbs: ["compare", "load"] },
   rounds: { type: "string", verbs: STARTING },
@@ -102,7 +103,7 @@ const MODES: readonly Mode[] = [
   },
   {
     holds: (_, flags) => flags.endpoint !== undefined,
-    ignores: ["engines", "etcd", "no-etcd", "no-kvorum", "scratch-dir"],
+    ignores: ["engines", "etcd", "no-etcd", "no-kvorum", "scratch-dir", "round-trip"],
     where: "with --endpoint, which starts no server",
   },
   {

@@ -62,6 +62,8 @@ const REPORT = `Report
   --json FILE         everything measured (default NAME.json)
   --html FILE         one page with plots (default NAME.html)`;
 
+const ROUND_TRIP = `  --round-trip MS     a distance between the members, as between regions (default 0)`;
+
 const COMPARE_MEMBERS = `  --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1); with 3 every workload
                       runs at the leader and again at a follower, without those that restart
                       or restore a server; the default is then put, range, txn, watch, leases`;
@@ -94,7 +96,7 @@ const PERSISTENT = "default: those that store on disk";
 const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   compare: [
     CHOICE,
-    `${servers(ALL_ENGINES)}\n${COMPARE_MEMBERS}`,
+    `${servers(ALL_ENGINES)}\n${COMPARE_MEMBERS}\n${ROUND_TRIP}`,
     `${load("3", "100000")}\n${OPEN_LOOP}`,
     report("bench-report"),
     workloadList(WORKLOADS),
@@ -146,7 +148,8 @@ once. It needs \`go\` on PATH, and the network the first time.`,
   --workloads LIST    which ones, by the names below (default: all)
   --rounds N          interleaved repetitions, of which medians are shown (default 1)`,
     `${servers(PERSISTENT)}
-  --members N         processes of one cluster, 1 or 3 (default 1); the client goes round them`,
+  --members N         processes of one cluster, 1 or 3 (default 1); the client goes round them
+${ROUND_TRIP}`,
     `Servers that run already, in place of those
   --endpoint [NAME=]HOST:PORT[,HOST:PORT...]
                       the members of a cluster; may be repeated, and the first is the reference.

@@ -10,7 +10,7 @@ import { checkProfile, findProfile, type Profile } from "../kubernetes/profile.j
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { formatNumber } from "../report/format.js";
 import { QUOTA_ARGS, report, withProgress } from "./compare.js";
-import { numberOf, roundsOf, targetsOf, tlsOptions } from "./flag-values.js";
+import { numberOf, roundsOf, roundTripOf, targetsOf, tlsOptions } from "./flag-values.js";
 import type { CommandLine, Flags } from "./flags.js";
 import { reportPaths } from "./output-paths.js";
 
@@ -26,6 +26,7 @@ export async function kubernetes({ flags, text }: CommandLine): Promise<number> 
   const rounds = roundsOf(flags, 1);
   const [members = 1, ...more] = parseMembers(flags.members ?? "1");
   if (more.length > 0) throw new BenchError("USAGE", `--members ${flags.members}: must be 1 or 3`);
+  const roundTripMs = roundTripOf(flags, [members]);
   const program = await buildClient(() => {
     console.error("Building etcd's Go client, once; it may take a minute or two");
   });
@@ -49,7 +50,7 @@ export async function kubernetes({ flags, text }: CommandLine): Promise<number> 
               targets: await targetsOf(flags, "persistent"),
               isSecure: flags.tls ?? false,
             },
-            ...{ moreArgs: QUOTA_ARGS, scratchDir: flags["scratch-dir"] },
+            ...{ moreArgs: QUOTA_ARGS, roundTripMs, scratchDir: flags["scratch-dir"] },
           })
         : await compareEndpoints(flags.endpoint);
     return report(comparison, paths);

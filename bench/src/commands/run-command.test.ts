@@ -52,6 +52,7 @@ it.each([
   ["large --data kubernetes", "--processes=2"],
   ["large", "--size=1GB --phases=list --updates=1 --time-lapse"],
   ["kubernetes --endpoint a:1", "--engines=lmdb --etcd=a --no-etcd --no-kvorum --scratch-dir=a"],
+  ["kubernetes --endpoint a:1", "--round-trip=2"],
   ["kubernetes", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
   ["compare --no-kvorum", "--engines=lmdb"],
 ])("refuses what %s would ignore: %s", async (mode, flags) => {
@@ -86,6 +87,14 @@ it.each([
 
 /** A command with these flags is refused just before it would start servers. */
 const NO_SERVERS = "--no-etcd --no-kvorum";
+
+it.each([
+  ["compare --round-trip 30ms", "--round-trip 30ms is between members: add --members 3"],
+  ["kubernetes --members 3 --round-trip 1000", "--round-trip 1000: must be 0 to 200 ms"],
+  ["compare --members 3 --round-trip far", '--round-trip "far" is no number'],
+])("refuses %s", async (line, refusal) => {
+  expect(await run(line)).toMatchObject({ refusal });
+});
 
 it("names the workloads of a comparison that ignore --rate", async () => {
   const { stderr } = await run(`compare ${NO_SERVERS} --rate 9 --members 1,3`);

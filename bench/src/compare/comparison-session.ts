@@ -16,6 +16,8 @@ export interface ComparisonOptions {
   readonly load: Omit<LoadOptions, "endpoints">;
   /** Clients and peers speak TLS, with an authority made for this comparison. */
   readonly isSecure: boolean;
+  /** Added between the members of a cluster. */
+  readonly roundTripMs?: number;
   /** Of every server, behind its defaults. */
   readonly moreArgs?: readonly string[];
   /** Where the servers keep their data; removed afterwards. */

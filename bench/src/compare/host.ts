@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
+import { type Proxies, startProxies } from "../distance/start-proxies.js";
 import { ClientConnection } from "../wire/connection.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import { freePorts, whilePortsAreTaken } from "./free-ports.js";
@@ -15,6 +16,8 @@ export interface HostOptions {
   /** Its members' data directories are made in it. */
   readonly directory: string;
   readonly members: number;
+  /** Added between the members. Default: none. */
+  readonly roundTripMs?: number | undefined;
   readonly identity: Identity | undefined;
   readonly moreArgs?: readonly string[];
   /** Sees how much memory its processes take. */
@@ -27,6 +30,7 @@ export interface Host {
   /** A restart puts another process in a place. */
   readonly members: ServerProcess[];
   readonly options: HostOptions;
+  readonly proxies?: Proxies | undefined;
 }
 
 /** Who leads, as that member says itself. */
@@ -52,19 +56,22 @@ export function startHost(target: Target, options: HostOptions): Promise<Host> {
 
 /** Starts all members at a time, since none serves before most of them run. */
 async function startCluster(target: Target, options: HostOptions, dataDir: string): Promise<Host> {
-  const { identity, memory, moreArgs = [] } = options;
-  const ports = await freePorts(2 * options.members);
+  const { identity, memory, moreArgs = [], roundTripMs = 0 } = options;
+  const ports = await freePorts(3 * options.members);
   const members = Array.from({ length: options.members }, (_, i) => ({
     name: `m${i}`,
-    peerPort: ports[2 * i]!,
-    port: ports[2 * i + 1]!,
+    peerPort: ports[3 * i]!,
+    port: ports[3 * i + 1]!,
+    proxyPort: ports[roundTripMs > 0 ? 3 * i + 2 : 3 * i]!,
   }));
   for (const { name } of members) rmSync(`${dataDir}-${name}`, { recursive: true, force: true });
+  const proxies =
+    roundTripMs > 0 ? await startProxies({ routes: members, roundTripMs }) : undefined;
   const started = await Promise.allSettled(
-    members.map(({ name, peerPort, port }) =>
+    members.map(({ name, peerPort, proxyPort, port }) =>
       startServer(target, {
         ...{ port, identity, memory, moreArgs, dataDir: `${dataDir}-${name}` },
-        place: { name, peerPort, members },
+        place: { name, peerPort, proxyPort, members },
       }),
     ),
   );
@@ -72,14 +79,16 @@ async function startCluster(target: Target, options: HostOptions, dataDir: strin
   const failed = started.find((one) => one.status === "rejected");
   if (failed !== undefined) {
     for (const member of running) await member.kill();
+    await proxies?.stop();
     throw failed.reason;
   }
-  return { target, options, members: running };
+  return { target, options, members: running, proxies };
 }
 
 /** Ends every member. @throws BenchError "SERVER" when one had ended by itself, the last such */
-export async function stopHost({ members }: Host): Promise<void> {
+export async function stopHost({ members, proxies }: Host): Promise<void> {
   const ended = await Promise.allSettled(members.map((member) => member.stop()));
+  await proxies?.stop();
   const failed = ended.find((one) => one.status === "rejected");
   if (failed !== undefined) throw failed.reason;
 }

@@ -37,6 +37,16 @@ it("measures three members behind TLS, at the leader and at a follower", async (
   expect(line).toContain("--peer-client-cert-auth");
 });
 
+it("puts a distance between members, which no write can shorten, and reports it", async () => {
+  const settings = settingsOf([3], findWorkloads(["put"]));
+  const comparison = await runComparison(await options({ settings, roundTripMs: 40 }));
+  expect(comparison).toMatchObject({ failures: [], options: { roundTripMs: 40 } });
+  const measured = comparison.runs.filter(({ result }) => result.total > 0);
+  expect(measured).not.toEqual([]);
+  // A slow machine can't break this bound.
+  for (const { result } of measured) expect(result.latency.p50Us).toBeGreaterThan(39_000);
+});
+
 it("lets stores grow, and measures each stage", async () => {
   const axes = { keys: [100, 300], connections: [1, 4], streams: 1 };
   const stages = growthStages({ ...axes, workloads: findWorkloads(["range"]) });

@@ -51,6 +51,7 @@ export async function inSession(
         machine: describeMachine(),
         options: {
           ...(options.described ?? describeLoad(options)),
+          ...(options.roundTripMs ? { roundTripMs: options.roundTripMs } : {}),
           tookSeconds: secondsSince(startMs),
         },
         targets: await describeTargets(session),
@@ -115,8 +116,9 @@ export async function withHosts(
       if (options.isInterrupted()) break;
       session.step(`${target.name}: start`);
       await attempt("start", target, async () => {
-        const moreArgs = options.moreArgs ?? [];
-        const host = await startHost(target, { directory, members, identity, memory, moreArgs });
+        const { moreArgs = [], roundTripMs } = options;
+        const shared = { identity, moreArgs, roundTripMs };
+        const host = await startHost(target, { directory, members, memory, ...shared });
         hosts.push(host);
         noteCommandLine(session, host);
         if (prepare === undefined || (await prepare(host))) ready.push(host);

@@ -46,11 +46,15 @@ export interface StartOptions {
   readonly memory?: MemoryWatch | undefined;
 }
 
-export interface Place {
+interface Peer {
   readonly name: string;
   readonly peerPort: number;
-  /** Name and peer port of every member. */
-  readonly members: readonly { readonly name: string; readonly peerPort: number }[];
+  /** What the others dial, if not `peerPort`. */
+  readonly proxyPort?: number;
+}
+
+export interface Place extends Peer {
+  readonly members: readonly Peer[];
 }
 
 /**
@@ -150,11 +154,12 @@ async function placeAlone(): Promise<Place> {
 function serverArgs(port: number, place: Place, { dataDir, identity }: StartOptions): string[] {
   const url = (number: number): string => urlOf(number, identity);
   const { name, peerPort, members } = place;
-  const cluster = members.map((member) => `${member.name}=${url(member.peerPort)}`).join(",");
+  const advertised = (peer: Peer) => url(peer.proxyPort ?? peer.peerPort);
+  const cluster = members.map((member) => `${member.name}=${advertised(member)}`).join(",");
   return [
     ...["--name", name, "--data-dir", dataDir],
     ...["--listen-client-urls", url(port), "--advertise-client-urls", url(port)],
-    ...["--listen-peer-urls", url(peerPort), "--initial-advertise-peer-urls", url(peerPort)],
+    ...["--listen-peer-urls", url(peerPort), "--initial-advertise-peer-urls", advertised(place)],
     ...["--initial-cluster", cluster, "--log-level", "error"],
     ...(identity?.serverArgs ?? []),
   ];
