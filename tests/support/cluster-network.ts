@@ -1,4 +1,6 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { nodeClock } from "@kvorum/base/node";
+import { DelayLine } from "../../bench/src/distance/delay-line.js";
 import { lastingPort } from "./cluster-ports.js";
 
 /** A member as the network tells it apart. */
@@ -42,6 +44,8 @@ export class PeerNetwork {
   /** Connections that began during the cut, and lead nowhere. */
   readonly #lost = new Set<Socket>();
   #lostPaths: readonly LostPath[] = [];
+  /** Of each direction, from now on. */
+  delayMs = 0;
 
   /** @returns the port of a new proxy before `peerPort` */
   async expose(peerPort: number): Promise<number> {
@@ -62,8 +66,8 @@ export class PeerNetwork {
     this.#lostPaths = paths;
     for (const link of this.#links) {
       const lost = this.#lostOn(link);
-      if (lost.request) link.outer.unpipe(link.inner).resume();
-      if (lost.response) link.inner.unpipe(link.outer).resume();
+      if (lost.request) link.outer.unpipe().resume();
+      if (lost.response) link.inner.unpipe().resume();
     }
   }
 
@@ -130,11 +134,16 @@ export class PeerNetwork {
       inner.destroy();
     };
     inner.on("error", end);
-    inner.once("close", end);
-    outer.once("close", end);
     inner.write(head);
-    outer.pipe(inner);
-    if (this.#lostOn(link).response) inner.resume();
-    else inner.pipe(outer);
+    const carry = (from: Socket, to: Socket) => {
+      const line = new DelayLine(nodeClock, () => this.delayMs);
+      // What is on its way arrives before the link ends.
+      from.once("close", () => line.end());
+      from.pipe(line).pipe(to);
+      to.once("close", () => (from.destroyed ? end() : from.unpipe().resume()));
+    };
+    carry(outer, inner);
+    carry(inner, outer);
+    if (this.#lostOn(link).response) inner.unpipe().resume();
   }
 }

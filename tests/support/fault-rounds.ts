@@ -12,6 +12,8 @@ const HEARTBEAT_MS = 50;
 const ELECTION_TIMEOUT_MS = 500;
 /** Elections may be split, and the machine may be busy. */
 const LEADER_WITHIN_ELECTION_TIMEOUTS = 20;
+/** Between members, each way, in every other round: reads and appends overlap then. */
+const DELAY_MS_MAX = 10;
 const BEFORE_FAULT_MS_MAX = 400;
 const AFTER_FAULT_WRITES = 20;
 const AFTER_FAULT_WITHIN_MS = 60_000;
@@ -102,6 +104,7 @@ interface Rounds {
 async function oneRound(rounds: Rounds, round: number, fault: FaultName): Promise<void> {
   const { cluster, network, prng, earlier } = rounds;
   const leaderWithinMs = ELECTION_TIMEOUT_MS * LEADER_WITHIN_ELECTION_TIMEOUTS;
+  network.delayMs = round % 2 === 0 ? 0 : 1 + prng.below(DELAY_MS_MAX);
   const load = new RecordedLoad({ cluster, prng, prefix: `r${round}/` });
   let leaderMs: number | undefined;
   try {

@@ -110,6 +110,79 @@ test.each([0, 1])("a round is asked again with a new context, and answer %i serv
   expect(outcomes).toEqual(["a ready"]);
 });
 
+describe("between distant members", () => {
+  /** Each in a round of its own. */
+  function readApart(...names: string[]): void {
+    for (const name of names) {
+      read(name);
+      reads.flush();
+      clock.advance(1);
+    }
+  }
+
+  test("an answer serves its round and earlier ones at its index, but no later round", () => {
+    readApart("a", "b", "c");
+    confirm(1, 5);
+    confirm(0, 4);
+    reads.applied(4);
+    expect(outcomes).toEqual([]);
+    reads.applied(9);
+    expect(outcomes).toEqual(["a ready", "b ready"]);
+    confirm(2, 9);
+    reads.applied(9);
+    expect(outcomes).toEqual(["a ready", "b ready", "c ready"]);
+  });
+
+  test("a read that comes right behind a round is not left waiting for its answer", () => {
+    for (const name of ["a", "b"]) {
+      read(name);
+      reads.flush();
+    }
+    const before = wakes;
+    clock.advance(1);
+    expect(wakes).toBe(before + 1);
+    reads.flush();
+    expect(node.reads.length).toBe(2);
+  });
+
+  test("a read takes little more than a round trip, in which some eight rounds begin", () => {
+    const [tripMs, trips] = [40, 100];
+    const tookMs: number[] = [];
+    for (let ms = 0; ms < trips * tripMs; ms++) {
+      const [startMs, round] = [clock.nowMs(), node.reads.length];
+      reads.wait({
+        ready: () => tookMs.push(clock.nowMs() - startMs),
+        failed: () => expect.unreachable(),
+      });
+      reads.flush();
+      if (node.reads.length > round) clock.after(tripMs, () => confirm(round, 0));
+      clock.advance(1);
+      reads.applied(0);
+    }
+    expect(Math.max(...tookMs.slice(10 * tripMs))).toBe(44);
+    expect(node.reads.length / trips).toBeCloseTo(8, 0);
+  });
+
+  test("without answers the rounds are bounded, and one retry serves them all", () => {
+    readApart(...Array.from({ length: 100 }, (_, i) => String(i)));
+    expect(node.reads.length).toBe(12);
+    reads.leaderChanged();
+    expect(node.reads.length).toBe(13);
+    confirm(12, 1);
+    reads.applied(1);
+    expect(outcomes.length).toBe(12);
+  });
+
+  test("each round has its own time-out, and a stop fails the rest", () => {
+    readApart("a", "b", "c", "d");
+    clock.advance(TIMEOUT_MS - 3);
+    reads.expire();
+    expect(outcomes).toEqual(["a", "b"].map((name) => `${name}: 14 etcdserver: request timed out`));
+    reads.stop();
+    expect(outcomes.length).toBe(4);
+  });
+});
+
 describe("time-outs", () => {
   test("a round that nobody answers fails, and its late answer serves nobody", () => {
     read("a");

@@ -1,5 +1,5 @@
 import { type ApiError, apiError } from "@kvorum/api";
-import { bigintToBytes, type Clock, type LogIndex } from "@kvorum/base";
+import { bigintToBytes, type Clock, type LogIndex, type Timer } from "@kvorum/base";
 import type { RawNode, ReadState } from "@kvorum/raft";
 import type { ProposalIds } from "./proposal-ids.js";
 
@@ -26,8 +26,19 @@ interface Round {
 const RETRY_MS = 500;
 
 /**
- * Linearizable reads: one confirmation round serves every read that queued meanwhile, and only one
- * round is under way at a time. A read is served once `appliedIndex` reaches the confirmed index.
+ * Rounds that overlap begin `perTrip` times in a quick round trip, but `gapMsMin` apart. After
+ * slower answers the gap widens by `growth` each. Source: members on one switch make as many rounds
+ * without overlapping.
+ */
+const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as const;
+
+/**
+ * Linearizable reads: one confirmation round serves every read that queued before it began. A read
+ * is served once `appliedIndex` reaches the confirmed index.
+ *
+ * Between distant members rounds overlap, since a read that waits for the round under way takes up
+ * to two round trips. An answer confirms its own round and all earlier ones, whose reads had begun
+ * when it was asked for; never a later one. So only the newest round is asked again.
  *
  * The only voter needs no round while it leads and has applied all that is committed. No other
  * member can be elected without its vote, so it alone accepts writes; and it answers a write only
@@ -40,7 +51,10 @@ export class ReadIndexQueue {
   readonly #timeoutMs: number;
   readonly #wake: () => void;
   #waiting: ReadOwner[] = [];
-  #round: Round | undefined;
+  /** Under way, oldest first. */
+  readonly #rounds: Round[] = [];
+  #gapMs: number = OVERLAP.gapMsMin;
+  #gapTimer: Timer | undefined;
   #confirmed: Round[] = [];
   #stopped = false;
   /** Rounds that timed out, for the metrics. */
@@ -79,29 +93,33 @@ export class ReadIndexQueue {
 
   /** Starts a round for the reads that wait; called by the Ready loop once a turn. */
   flush(): void {
-    if (this.#round !== undefined || this.#waiting.length === 0) return;
+    if (this.#waiting.length === 0 || this.#rounds.length === OVERLAP.roundsMax) return;
     const nowMs = this.#clock.nowMs();
-    this.#round = {
-      contexts: [],
-      readers: this.#waiting,
-      startMs: nowMs,
-      sentMs: nowMs,
-      index: undefined,
-    };
+    const newest = this.#rounds.at(-1);
+    const leftMs = newest === undefined ? 0 : newest.startMs + this.#gapMs - nowMs;
+    if (leftMs > 0) {
+      this.#wakeAfter(leftMs);
+      return;
+    }
+    const readers = this.#waiting;
+    const round = { contexts: [], readers, startMs: nowMs, sentMs: nowMs, index: undefined };
+    this.#rounds.push(round);
     this.#waiting = [];
-    this.#ask(this.#round);
+    this.#ask(round);
   }
 
-  /** Read states of a Ready. Answers of rounds that were given up are ignored. */
+  /** Read states of a Ready. Answers of rounds that were given up or confirmed are ignored. */
   confirm(readStates: readonly ReadState[]): void {
     for (const state of readStates) {
-      const round = this.#round;
-      if (round === undefined) continue;
       const context = Buffer.from(state.context).latin1Slice(0, state.context.length);
-      if (!round.contexts.includes(context)) continue;
-      round.index = state.index;
-      this.#round = undefined;
-      this.#confirmed.push(round);
+      const at = this.#rounds.findIndex(({ contexts }) => contexts.includes(context));
+      if (at === -1) continue;
+      const gapMs = (this.#clock.nowMs() - this.#rounds[at]!.startMs) / OVERLAP.perTrip;
+      this.#gapMs = Math.max(OVERLAP.gapMsMin, Math.min(gapMs, this.#gapMs * OVERLAP.growth));
+      for (const round of this.#rounds.splice(0, at + 1)) {
+        round.index = state.index;
+        this.#confirmed.push(round);
+      }
     }
     if (readStates.length > 0 && this.#waiting.length > 0) this.#wake();
   }
@@ -119,36 +137,42 @@ export class ReadIndexQueue {
   /** Asks an unanswered round again and fails one that took too long. */
   expire(): void {
     const nowMs = this.#clock.nowMs();
-    const round = this.#round;
-    if (round !== undefined) {
-      if (nowMs - round.startMs >= this.#timeoutMs) {
-        this.#round = undefined;
-        this.failedRounds++;
-        for (const reader of round.readers) reader.failed(apiError("timeout"));
-        if (this.#waiting.length > 0) this.#wake();
-      } else if (nowMs - round.sentMs >= RETRY_MS) {
-        this.slowRounds++;
-        this.#askAgain(round);
-      }
+    while (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.startMs >= this.#timeoutMs) {
+      this.failedRounds++;
+      for (const reader of this.#rounds.shift()!.readers) reader.failed(apiError("timeout"));
+      if (this.#waiting.length > 0) this.#wake();
+    }
+    const newest = this.#rounds.at(-1);
+    if (newest !== undefined && nowMs - newest.sentMs >= RETRY_MS) {
+      this.slowRounds++;
+      this.#askAgain(newest);
     }
     while (this.#confirmed.length > 0 && nowMs - this.#confirmed[0]!.startMs >= this.#timeoutMs) {
       for (const reader of this.#confirmed.shift()!.readers) reader.failed(apiError("timeout"));
     }
   }
 
-  /** Retries the current round, which was sent to a former leader or to nobody. */
+  /** Retries the newest round, which was sent to a former leader or to nobody. */
   leaderChanged(): void {
-    if (this.#round !== undefined) this.#askAgain(this.#round);
+    const newest = this.#rounds.at(-1);
+    if (newest !== undefined) this.#askAgain(newest);
   }
 
   stop(): void {
     this.#stopped = true;
-    const rounds = this.#round === undefined ? this.#confirmed : [this.#round, ...this.#confirmed];
+    this.#gapTimer?.clear();
+    const rounds = [...this.#rounds.splice(0), ...this.#confirmed];
     const readers = [...rounds.flatMap((round) => round.readers), ...this.#waiting];
-    this.#round = undefined;
     this.#confirmed = [];
     this.#waiting = [];
     for (const reader of readers) reader.failed(apiError("stopped"));
+  }
+
+  #wakeAfter(delayMs: number): void {
+    this.#gapTimer ??= this.#clock.after(Math.ceil(delayMs), () => {
+      this.#gapTimer = undefined;
+      if (this.#waiting.length > 0) this.#wake();
+    });
   }
 
   #askAgain(round: Round): void {
