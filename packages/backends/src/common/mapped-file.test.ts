@@ -1,10 +1,17 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createMappedFile } from "./mapped-file.js";
 
-test("a new file is written whole, and one that is there keeps its locks", () => {
+vi.mock("node:fs", async (original) => ({
+  ...(await original()),
+  statfsSync() {
+    throw Object.assign(new Error("function not implemented"), { code: "ENOSYS" });
+  },
+}));
+
+test("a new file is written whole and an old one is kept, on a file system of unknown type", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-mapped-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, "lock");

@@ -21,7 +21,7 @@ const FS_NOCOW_FL = 0x800000;
  * @throws Node's error; no file is left then
  */
 export function createMappedFile(path: string, sizeBytes: number): void {
-  const isOnBtrfs = statfsSync(dirname(path)).type === BTRFS;
+  const isOnBtrfs = isBtrfs(dirname(path));
   if (sizeBytes === 0 && !isOnBtrfs) return;
   let descriptor: number;
   try {
@@ -38,6 +38,15 @@ export function createMappedFile(path: string, sizeBytes: number): void {
     throw error;
   } finally {
     closeSync(descriptor);
+  }
+}
+
+function isBtrfs(directory: string): boolean {
+  try {
+    return statfsSync(directory).type === BTRFS;
+  } catch {
+    // Some file systems don't tell, but btrfs does. Any other cause shows when the file is opened.
+    return false;
   }
 }
 

@@ -24,7 +24,7 @@ export function openConnection(
   library ??= loadSqlite();
   const connection = new library(file, { timeout: 10_000, fileMustExist: !mayCreate });
   try {
-    if (isDurable) createMappedFile(`${file}-shm`, 0);
+    if (isDurable && !connection.memory) createMappedFile(`${file}-shm`, 0);
     // Free pages can then be given back step by step. Set again, it would be a commit each time.
     if (connection.pragma("auto_vacuum", { simple: true }) !== INCREMENTAL) {
       connection.pragma("auto_vacuum = INCREMENTAL");
