@@ -19,6 +19,7 @@ interface Load {
   /** Records that come once it has begun, and those that the store has before. */
   readonly put?: number;
   readonly held?: number;
+  readonly putBytes?: number;
   readonly coresMax?: number;
 }
 
@@ -30,6 +31,7 @@ async function workBeside({
   covered = 0,
   put = 0,
   held = 0,
+  putBytes = 0,
   coresMax,
 }: Load) {
   let nowMs = 0;
@@ -46,7 +48,7 @@ async function workBeside({
     clock: { ...clock, processorUse } as Clock,
     counters,
     currentRevision: covered + revisions,
-    records: { sizes: { totalPut: { count: held }, heldCount: held } },
+    records: { sizes: { totalPut: { count: held, bytes: 0 }, heldCount: held, heldBytes: 0 } },
     index: { liveKeys: 1 },
   };
   const slices: number[] = [];
@@ -58,6 +60,7 @@ async function workBeside({
   const job = { revision: covered, previousRevision: 0, askedAt: covered };
   const pace = new CompactionPace(state as StoreState, job);
   state.records.sizes.totalPut.count += put;
+  state.records.sizes.totalPut.bytes += putBytes;
   await pace.repeat(step, (ms) => slices.push(ms));
   return { longestMs: Math.max(...slices), share: (STEPS * STEP_MS) / nowMs };
 }
@@ -73,6 +76,7 @@ test("it stays below a CPU limit, unless it has no time to lose", async () => {
   expect((await workBeside(load)).share).toBeCloseTo(0.325);
   const revisions = 3 * limits.compactionPatienceMin;
   expect((await workBeside({ ...load, revisions })).share).toBeGreaterThan(0.9);
+  expect((await workBeside({ ...load, putBytes: 100e6 })).share).toBeGreaterThan(0.9);
 });
 
 test.each([1, 5, 20])(

@@ -26,6 +26,8 @@ export class CompactionPace {
   readonly #state: StoreState;
   readonly #job: Asked;
   readonly #processor: ProcessorPace;
+  /** The bytes ever put from which on it no longer rests for a CPU limit. */
+  readonly #restsUpToBytes: number;
   /** Records that were ever put, and those that no key's newest value needs, when it began. */
   readonly #putBefore: number;
   readonly #olderRecords: number;
@@ -39,7 +41,10 @@ export class CompactionPace {
     this.#state = state;
     this.#job = job;
     this.#processor = new ProcessorPace(state.clock);
-    this.#putBefore = state.records.sizes.totalPut.count;
+    const { totalPut, heldBytes } = state.records.sizes;
+    const { bytes, storeShare } = limits.limitedCompaction;
+    this.#restsUpToBytes = totalPut.bytes + Math.max(bytes, storeShare * heldBytes);
+    this.#putBefore = totalPut.count;
     this.#olderRecords = state.records.sizes.heldCount - state.index.liveKeys;
     this.#operationsSeen = this.#operations();
     this.#seenMs = state.clock.nowMs();
@@ -79,6 +84,7 @@ export class CompactionPace {
 
   /** Under a CPU limit, rests after `workMs` of work in all threads; less as it falls behind. */
   async keepWithinLimit(workMs: number): Promise<void> {
+    if (this.#state.records.sizes.totalPut.bytes > this.#restsUpToBytes) return;
     const restMs = this.#processor.restMs(workMs * this.#calm());
     if (restMs > 0) await pause(this.#state.clock, restMs);
   }

@@ -352,7 +352,7 @@ const SCAN_BATCH_RECORDS = 4_096;
 test("under a CPU limit it rests for what its deletions cost in other threads", async () => {
   await opened.close();
   let nowMs = 0;
-  const usedMs = () => opened.store.counters.compactedRecords * limits.compactionDeletionMsMax;
+  const usedMs = () => opened.store.counters.compactedRecords * 0.04;
   const clock: Clock = {
     ...nodeClock,
     nowMs: () => nowMs,
@@ -363,7 +363,7 @@ test("under a CPU limit it rests for what its deletions cost in other threads", 
     },
   };
   opened = await openStore({ store: { clock } });
-  for (let i = 0; i < 5_000; i++) opened.store.put(putOf("a", "v"));
+  for (let i = 0; i < 5_000; i++) opened.store.put(putOf("a", "v".repeat(4_000)));
   await opened.store.compact(opened.store.currentRevision).done;
   expect(usedMs() / nowMs).toBeCloseTo(0.325, 1);
 });

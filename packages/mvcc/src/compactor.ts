@@ -226,12 +226,14 @@ export class Compactor {
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + records.deletionStep);
+        const { heldBytes } = records.sizes;
         dead.take(to - from, forget);
         counters.compactedRecords += to - from;
         const sliceMs = clock.nowMs() - startMs;
         timings?.compactionSlice(sliceMs);
         workMs += sliceMs;
-        await pace.keepWithinLimit((to - from) * limits.compactionDeletionMsMax);
+        const deletedBytes = heldBytes - records.sizes.heldBytes;
+        await pace.keepWithinLimit(deletedBytes / limits.compactionBytesPerMs);
         from = to;
         if (from < end) await pace.turn();
       }

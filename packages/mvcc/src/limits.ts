@@ -230,8 +230,13 @@ export const limits = {
    * 0.3 us (leveldb) to 3 us (sqlite).
    */
   compactionDeletionMs: 0.002,
-  /** The same for one of a cluster's objects, which lie all over the file. Source: sqlite at 1 GB. */
-  compactionDeletionMsMax: 0.04,
+  /** Deleted bytes that cost it a millisecond more. Source: a cluster's objects on sqlite, at 1 GB. */
+  compactionBytesPerMs: 100_000,
+  /**
+   * What may be written before a compaction stops resting for a CPU limit: so many bytes, or this
+   * share of the store if larger. The history that waits meanwhile counts against the quota.
+   */
+  limitedCompaction: { bytes: 64 * 1024 ** 2, storeShare: 0.02 },
   /**
    * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up once
    * the store is that far past its revision, but not before it is requested. After as many revisions

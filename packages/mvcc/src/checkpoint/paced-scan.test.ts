@@ -37,25 +37,36 @@ test("a paced scan leaves an engine without a view most of the time, however slo
   await opened.close();
 });
 
-test.each([
-  ["rests between batches", 9, true],
-  ["does not rest for a stop", 0, false],
-])("under a CPU limit it %s", async (_, factor, rests) => {
+/** The pauses of a scan of 8 MiB with a tenth of a core, each with the views open meanwhile. */
+async function pausesUnderLimit(factor: number) {
   const opened = await openStore();
   const { store, buffered: records } = opened;
   for (let i = 0; i < 8; i++) store.put(putOf("a", "v".repeat(2 ** 20)));
   await records.flush();
-  let [nowMs, usedMs] = [0, 0];
+  let [nowMs, usedMs, views] = [0, 0, 0];
+  vi.spyOn(records, "engineView").mockImplementation(async () => {
+    const view = await opened.backend.view();
+    views++;
+    return { scan: view.scan.bind(view), close: () => view.close().finally(() => views--) };
+  });
+  const pauses: string[] = [];
   const clock = {
     nowMs: () => nowMs,
-    processorUse: () => ({ usedMs, coresMax: 0.5 }),
+    processorUse: () => ({ usedMs, coresMax: 0.1 }),
     after(delayMs: number, callback: () => void) {
+      pauses.push(`${Math.round(delayMs)} ms, ${views} open`);
       nowMs += delayMs;
       queueMicrotask(callback);
     },
   } as Clock;
   const pace = { pauseFactor: () => factor, isStopped: () => false };
-  for await (const _ of pacedScan({ records, clock, from: 0, upTo: 100, ...pace })) usedMs += 2;
-  expect(usedMs < 0.5 * nowMs).toBe(rests);
+  for await (const _ of pacedScan({ records, clock, from: 0, upTo: 100, ...pace })) usedMs += 10;
   await opened.close();
+  return pauses;
+}
+
+test("under a CPU limit it rests between batches, soon without a view, and never for a stop", async () => {
+  const pauses = await pausesUnderLimit(9);
+  expect(pauses.slice(0, 3)).toEqual(["100 ms, 1 open", "100 ms, 1 open", "200 ms, 0 open"]);
+  expect(await pausesUnderLimit(0)).toEqual([]);
 });

@@ -24,7 +24,7 @@ export interface PacedScanOptions {
  *
  * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
  * view pins, and its own checks wait for scans. So a compaction may delete records in between.
- * Under a CPU limit a part of the pause is taken earlier, between the batches.
+ * Under a CPU limit it also rests briefly between batches, and at least as long without a view.
  * @throws (while iterating) BackendError "CORRUPT" naming the file; MvccError "LOST"
  */
 export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
@@ -37,21 +37,25 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
       const restMs = pauseFactor() > 0 ? pace.restMs(limits.batchWorkMs) : 0;
       restedMs += restMs;
       if (restMs > 0) await pause(clock, restMs);
+      return restedMs < limits.pauseMsMax;
     });
     if (next === undefined) return;
     start = next;
-    let leftMs = (clock.nowMs() - startMs - restedMs) * pauseFactor() - restedMs;
+    let leftMs = Math.max(restedMs, (clock.nowMs() - startMs - restedMs) * pauseFactor());
     for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
       await pause(clock, Math.min(leftMs, limits.pauseMsMax));
     }
   }
 }
 
-/** @returns where to go on; undefined at the end */
+/**
+ * @param betweenBatches answers whether this view may serve another
+ * @returns where to go on; undefined at the end
+ */
 async function* scanSome(
   { records, upTo, isStopped }: PacedScanOptions,
   start: Buffer,
-  betweenBatches: () => Promise<void>,
+  betweenBatches: () => Promise<boolean>,
 ): AsyncGenerator<BatchCursor, Buffer | undefined> {
   let batches = 0;
   const view = await checkedView(records.sizes, () => records.engineView(), upTo + 1);
@@ -63,7 +67,7 @@ async function* scanSome(
       const next = encodeRevisionKey(cursor.main, cursor.sub + 1);
       cursor.recycle();
       if (isStopped() || ++batches === limits.viewBatches) return next;
-      await betweenBatches();
+      if (!(await betweenBatches())) return next;
     }
     return undefined;
   } finally {
