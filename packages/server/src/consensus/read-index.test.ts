@@ -173,6 +173,18 @@ describe("between distant members", () => {
     expect(outcomes.length).toBe(12);
   });
 
+  test("a slow round is counted and asked again, though newer ones have begun", () => {
+    readApart("a");
+    clock.advance(RETRY_MS);
+    readApart("b");
+    reads.expire();
+    reads.expire();
+    expect([reads.slowRounds, node.reads.length]).toEqual([1, 3]);
+    confirm(2, 1);
+    reads.applied(1);
+    expect(outcomes).toEqual(["a ready", "b ready"]);
+  });
+
   test("each round has its own time-out, and a stop fails the rest", () => {
     readApart("a", "b", "c", "d");
     clock.advance(TIMEOUT_MS - 3);

@@ -36,7 +36,7 @@ const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as con
  * Linearizable reads: one confirmation round serves every read that queued before it began. A read
  * is served once `appliedIndex` reaches the confirmed index.
  *
- * Between distant members rounds overlap, since a read that waits for the round under way takes up
+ * While answers are slow, rounds overlap, since a read that waits for the round under way takes up
  * to two round trips. An answer confirms its own round and all earlier ones, whose reads had begun
  * when it was asked for; never a later one. So only the newest round is asked again.
  *
@@ -142,20 +142,18 @@ export class ReadIndexQueue {
       for (const reader of this.#rounds.shift()!.readers) reader.failed(apiError("timeout"));
       if (this.#waiting.length > 0) this.#wake();
     }
-    const newest = this.#rounds.at(-1);
-    if (newest !== undefined && nowMs - newest.sentMs >= RETRY_MS) {
+    if (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.sentMs >= RETRY_MS) {
       this.slowRounds++;
-      this.#askAgain(newest);
+      this.#askAgain();
     }
     while (this.#confirmed.length > 0 && nowMs - this.#confirmed[0]!.startMs >= this.#timeoutMs) {
       for (const reader of this.#confirmed.shift()!.readers) reader.failed(apiError("timeout"));
     }
   }
 
-  /** Retries the newest round, which was sent to a former leader or to nobody. */
+  /** Retries the rounds under way, which were sent to a former leader or to nobody. */
   leaderChanged(): void {
-    const newest = this.#rounds.at(-1);
-    if (newest !== undefined) this.#askAgain(newest);
+    if (this.#rounds.length > 0) this.#askAgain();
   }
 
   stop(): void {
@@ -175,9 +173,9 @@ export class ReadIndexQueue {
     });
   }
 
-  #askAgain(round: Round): void {
-    round.sentMs = this.#clock.nowMs();
-    this.#ask(round);
+  #askAgain(): void {
+    for (const round of this.#rounds) round.sentMs = this.#clock.nowMs();
+    this.#ask(this.#rounds.at(-1)!);
     this.#wake();
   }
 
