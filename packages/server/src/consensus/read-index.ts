@@ -27,7 +27,7 @@ const RETRY_MS = 500;
 
 /**
  * Rounds that overlap begin `perTrip` times in a quick round trip, but `gapMsMin` apart. After
- * slower answers the gap widens by `growth` each. Source: members on one switch make as many rounds
+ * slower answers the gap widens by `growth` each. Source: members on loopback make as many rounds
  * without overlapping.
  */
 const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as const;
