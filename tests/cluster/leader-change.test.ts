@@ -2,53 +2,14 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { describe, expect, test } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
+import type { Program } from "../support/cluster-member.js";
 import { whyNotMixed } from "../support/etcd-release.js";
 import { findEtcd } from "../support/processes.js";
-import { kv, maintenance, put, range } from "../support/rpc.js";
+import { maintenance } from "../support/rpc.js";
 import { testUnless } from "../support/skip.js";
+import { writeThrough } from "../support/write-through.js";
 
 /** Calls that are under way while the leader changes: each is answered, and a write happens once. */
-
-const KEY = Buffer.from("counted");
-const WRITERS = 16;
-/** Before a change and after it, at each member. */
-const WRITES = 200;
-
-/** Puts one key at each of the members during `change`; its version must count the answers. */
-async function writeThrough(members: readonly ClusterMember[], change: () => Promise<unknown>) {
-  const version = async () =>
-    (await members[0]!.rpc.call(kv.range, range({ key: KEY }))).kvs[0]?.version ?? 0;
-  const before = await version();
-  const answered = members.map(() => 0);
-  const failures: unknown[] = [];
-  let goesOn = true;
-  const write = async (at: number) => {
-    for (; goesOn; answered[at]!++) await members[at]!.rpc.call(kv.put, put({ key: KEY }));
-  };
-  const clients = Array.from({ length: WRITERS }, (_, i) =>
-    write(i % members.length).catch((error: unknown) => failures.push(error)),
-  );
-  const read = async () => {
-    while (goesOn) await version();
-  };
-  clients.push(read().catch((error: unknown) => failures.push(error)));
-  const progress = () => {
-    const goal = Math.max(...answered) + WRITES;
-    const isThere = () => failures.length > 0 || Math.min(...answered) > goal;
-    return expect.poll(isThere, { timeout: 60_000 }).toBe(true);
-  };
-  try {
-    await progress();
-    await change();
-    await progress();
-  } finally {
-    goesOn = false;
-    await Promise.all(clients);
-  }
-  expect(failures).toEqual([]);
-  expect((await version()) - before).toBe(answered.reduce((sum, count) => sum + count));
-}
 
 const lmdb = kvorumOn("lmdb");
 const etcd: Program = { kind: "etcd", path: findEtcd() ?? "" };

@@ -30,6 +30,8 @@ export const COMPACTION_ARGS = [
 /** Enough entries that the log a member would need is gone. */
 const WRITES_BEYOND_LOG = 250;
 const LASTS_MS_MAX = 1_500;
+const RESETS = 10;
+const RESETS_APART_MS_MAX = 200;
 const PROGRESS_WRITES = 30;
 const PROGRESS_WITHIN_MS = 60_000;
 const WRITES_WITHIN_MS = 120_000;
@@ -50,6 +52,7 @@ export const FAULTS = {
   "follower hears nobody": (context) => loseOneWay(context, "follower", "to"),
   "follower does not hear the leader": loseFromLeader,
   "all cut off from each other": splitAll,
+  "connections reset again and again": resetOften,
   "return after the log was compacted": returnAfterCompaction,
   "disk wiped, removed and added again": wipe,
   "learner added, promoted, a voter removed": replaceByLearner,
@@ -154,6 +157,13 @@ async function splitAll({ cluster, network, prng, leaderWithinMs }: FaultContext
   const start = Date.now();
   await cluster.leader(leaderWithinMs);
   return Date.now() - start;
+}
+
+async function resetOften({ network, prng }: FaultContext): Promise<undefined> {
+  for (let resets = 0; resets < RESETS; resets++) {
+    network.reset();
+    await sleep(prng.below(RESETS_APART_MS_MAX));
+  }
 }
 
 async function returnAfterCompaction(context: FaultContext): Promise<undefined> {

@@ -87,6 +87,11 @@ export class PeerNetwork {
 
   close(): void {
     for (const server of this.#servers) server.close();
+    this.reset();
+  }
+
+  /** Ends every connection, as a proxy does that restarts; delayed bytes are lost. */
+  reset(): void {
     for (const { outer, inner } of this.#links) {
       outer.destroy();
       inner.destroy();

@@ -68,6 +68,21 @@ test("what was given up while there was no leader is not proposed when one comes
   expect([outcomes, proposer.queuedBytes, proposer.stat().pending]).toEqual([["told"], 0, 2]);
 });
 
+test("forwarded entries are awaited until they are applied or given up", () => {
+  const owners = [0, 1, 2].map(() => ({ isOver: false, applied() {}, failed() {} }));
+  const entries = owners.map(() => ({ type: 0, term: 0, index: 0, data: Buffer.of(1) }) as const);
+  const lows = owners.map(() => ids.nextLow());
+  for (const [i, low] of lows.entries()) proposer.proposeEncoded(low, entries[i]!.data, owners[i]!);
+  proposer.flush();
+  const awaited = () => proposer.awaitedOf(entries).map((entry) => entries.indexOf(entry as never));
+  expect(awaited()).toEqual([0, 1, 2]);
+  owners[0]!.isOver = true;
+  proposer.take(ids.high, lows[2]!);
+  expect(awaited()).toEqual([1]);
+  proposer.snapshotCame();
+  expect(awaited()).toEqual([]);
+});
+
 test("an applied proposal finds its owner by both halves of the id", () => {
   const low = propose("a");
   expect(proposer.take(ids.high + 1, low)).toBe(undefined);

@@ -9,7 +9,7 @@ import {
 } from "@kvorum/api";
 import type { Clock, Term } from "@kvorum/base";
 import { Slab } from "@kvorum/mvcc";
-import type { RawNode } from "@kvorum/raft";
+import type { Entry, RawNode } from "@kvorum/raft";
 import { isUnwanted, PendingProposals, type ProposalOwner } from "../apply/pending-proposals.js";
 import { serverLimits } from "../limits.js";
 import { BytesUnderWay, isLarge } from "./bytes-under-way.js";
@@ -161,6 +161,16 @@ export class Proposer {
   snapshotCame(): void {
     this.#hasUnsettled = false;
     this.#sent.forget();
+  }
+
+  /** Of the entries that the core forwarded in one message, those whose owners still want them. */
+  awaitedOf(entries: readonly Entry[]): readonly Entry[] {
+    const sent = entries.length === 0 ? undefined : this.#sent.beginningWith(entries[0]!.data);
+    if (sent === undefined) return [];
+    return entries.filter(({ data }, i) => {
+      const owner = data === sent.data[i] ? this.#pending.ownerOf(sent.ids[i]!) : undefined;
+      return owner !== undefined && !isUnwanted(owner);
+    });
   }
 
   /** Requests wait until proposals under way have been applied. */

@@ -28,6 +28,7 @@ export class SentProposals {
   readonly #options: SentProposalsOptions;
   /** Oldest first, so their terms never fall either. */
   readonly #sent = new Fifo<{ readonly term: Term; readonly proposals: Proposals }>();
+  readonly #byFirstData = new Map<Uint8Array, Proposals>();
   #bytes = 0;
 
   constructor(options: SentProposalsOptions) {
@@ -37,8 +38,14 @@ export class SentProposals {
   /** The core took them in this term. */
   add(proposals: Proposals, term: Term): void {
     this.#sent.push({ term, proposals });
+    this.#byFirstData.set(proposals.data[0]!, proposals);
     this.#bytes += proposals.bytes;
     while (this.#bytes > this.#options.bytesMax) this.#shift();
+  }
+
+  /** The kept proposals that the core took together, by the very object of the first. */
+  beginningWith(data: Uint8Array): Proposals | undefined {
+    return this.#byFirstData.get(data);
   }
 
   /** Lets go of what nobody waits for. */
@@ -60,11 +67,13 @@ export class SentProposals {
   /** A snapshot stands for entries that this member never sees: any proposal may be among them. */
   forget(): void {
     this.#sent.takeAll();
+    this.#byFirstData.clear();
     this.#bytes = 0;
   }
 
   #shift(): Proposals {
     const { proposals } = this.#sent.shift()!;
+    this.#byFirstData.delete(proposals.data[0]!);
     this.#bytes -= proposals.bytes;
     return proposals;
   }

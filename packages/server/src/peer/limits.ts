@@ -34,6 +34,8 @@ export const peerLimits = {
   pipelineQueueBytesMax: 64 * 1024 * 1024,
   /** A post without an answer is given up; etcd waits for ever. */
   pipelineTimeoutMs: 10_000,
+  /** A repeated message of proposals is dropped if about this many later ones have arrived. */
+  proposalsRememberedMax: 8_192,
   /** One message on a stream or in a post. Source: etcd's limit of the message stream's decoder. */
   messageBytesMax: 512 * 1024 * 1024,
   /** The message at the head of a snapshot. Source: etcd snapshotLimitByte. */

@@ -1,6 +1,6 @@
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
-import type { Message } from "@kvorum/raft";
+import type { Entry, Message } from "@kvorum/raft";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 
@@ -14,6 +14,8 @@ export interface PeerHost extends PeerQueries {
   isRemoved(id: MemberId): boolean;
   /** A message to `id` was lost, so raft should probe before it sends more. */
   reportUnreachable(id: MemberId): void;
+  /** The entries of a proposal given to the transport that a caller at this member waits for. */
+  awaitedEntries(proposal: Message): readonly Entry[];
   /** Once for each snapshot given to the transport. */
   reportSnapshot(sent: Pick<Message, "to" | "term">, arrived: boolean): void;
   /**

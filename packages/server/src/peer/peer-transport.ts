@@ -109,6 +109,7 @@ export class PeerTransport {
       metrics: this.#metrics,
       isStopped: () => this.#isStopped,
       snapshots: { receiving: 0 },
+      step: (message) => this.#step(message),
       isPeer: (id) => this.#peers.has(id),
       hasPeers: () => this.#peers.size > 0,
       attach: (id, kind, response) => this.#peers.get(id)?.attach(kind, response),
@@ -281,7 +282,12 @@ export class PeerTransport {
   #deliver(message: Message): void {
     const { host, memberId } = this.#options;
     if (this.#isStopped || message.to !== memberId || isLocalType(message.type)) return;
-    if (!host.isRemoved(message.from)) host.step(message);
+    if (!host.isRemoved(message.from)) this.#step(message);
+  }
+
+  #step(message: Message): void {
+    const isRepeated = this.#peers.get(message.from)?.receipts.admits(message) === false;
+    if (!isRepeated) this.#options.host.step(message);
   }
 
   #idsOf(id: MemberId) {

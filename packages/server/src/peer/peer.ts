@@ -7,7 +7,8 @@ import type { Logger } from "../observe/logger.js";
 import type { Dialer } from "./dialer.js";
 import type { EntriesEncoder } from "./entries-encoder.js";
 import { peerLimits } from "./limits.js";
-import type { LocalIdentity } from "./peer-headers.js";
+import { NumberedProposals, ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.js";
+import { headerOf, type LocalIdentity } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
 import type { PeerCells } from "./peer-metrics.js";
 import { PeerStatus } from "./peer-status.js";
@@ -49,6 +50,7 @@ export interface PeerOptions {
 export class Peer {
   readonly id: MemberId;
   readonly status: PeerStatus;
+  readonly receipts = new ProposalReceipts();
   /** What its last request said of the snapshots that it takes. */
   snapshotForm: SnapshotForm = "database";
   snapshotCoding: Coding = "brotli";
@@ -57,6 +59,7 @@ export class Peer {
   readonly #abort = new AbortController();
   readonly #pipeline: Pipeline;
   readonly #writers: Readonly<Record<StreamKind, StreamWriter>>;
+  readonly #proposals: NumberedProposals;
   #readers: readonly StreamReader[] = [];
   #prober: Prober | undefined;
 
@@ -76,6 +79,7 @@ export class Peer {
     const writer = (kind: StreamKind) =>
       new StreamWriter({ ...shared, kind, localId: local.memberId, onLost });
     this.#writers = { msgapp: writer("msgapp"), message: writer("message") };
+    this.#proposals = new NumberedProposals(host);
   }
 
   /**
@@ -84,11 +88,12 @@ export class Peer {
    */
   start(urls: readonly string[]): void {
     const { signal } = this.#abort;
+    const { receipts } = this;
     const onRemoved = () => this.#options.context.host.onRemoved();
     if (!this.#picker.has(urls)) this.#picker.update(urls);
     this.#probe(urls);
     this.#readers = (["msgapp", "message"] as const).map(
-      (kind) => new StreamReader({ ...this.#shared(), kind, signal, onRemoved }),
+      (kind) => new StreamReader({ ...this.#shared(), kind, signal, receipts, onRemoved }),
     );
     for (const reader of this.#readers) reader.start();
   }
@@ -115,24 +120,16 @@ export class Peer {
 
   /** The peer has asked for a stream. */
   attach(kind: StreamKind, response: ServerResponse): void {
-    this.#writers[kind].attach(response);
+    const writer = this.#writers[kind];
+    if (!writer.attach(response) || kind !== "message") return;
+    const receipt = headerOf(response.req.headers, RECEIPT_HEADER);
+    for (const again of this.#proposals.resume(receipt)) if (!writer.add(again)) this.#drop(again);
+    writer.flush();
   }
 
   /** Takes a message; it leaves with the next `flush`. What can't be taken is reported as lost. */
   add(message: Message): void {
-    if (this.#admit(message)) return;
-    const { cells, context } = this.#options;
-    cells.sendFailures.value++;
-    const text = "dropped internal Raft message since sending buffer is full";
-    context.logger.warn(text, {
-      "message-type": messageName(message.type),
-      "local-member-id": hexId(context.local.memberId),
-      from: hexId(message.from),
-      "remote-peer-id": hexId(this.id),
-      "remote-peer-active": this.status.isActive,
-    });
-    context.host.reportUnreachable(this.id);
-    if (message.type === MessageType.Snap) context.host.reportSnapshot(message, false);
+    if (!this.#admit(this.#proposals.number(message))) this.#drop(message);
   }
 
   flush(): void {
@@ -150,8 +147,9 @@ export class Peer {
     this.#writers.message.beat();
   }
 
-  /** Ends connections that stand still. */
+  /** Ends connections that stand still, and lets go of settled proposals. */
   check(nowMs: number): void {
+    this.#proposals.trim();
     this.#writers.msgapp.checkProgress(nowMs);
     this.#writers.message.checkProgress(nowMs);
     for (const reader of this.#readers) reader.checkSilence(nowMs);
@@ -173,6 +171,21 @@ export class Peer {
     if (message.type === MessageType.App && msgapp.isWorking) return msgapp.add(message);
     if (general.isWorking) return general.add(message);
     return this.#pipeline.add(message);
+  }
+
+  #drop(message: Message): void {
+    const { cells, context } = this.#options;
+    cells.sendFailures.value++;
+    const text = "dropped internal Raft message since sending buffer is full";
+    context.logger.warn(text, {
+      "message-type": messageName(message.type),
+      "local-member-id": hexId(context.local.memberId),
+      from: hexId(message.from),
+      "remote-peer-id": hexId(this.id),
+      "remote-peer-active": this.status.isActive,
+    });
+    context.host.reportUnreachable(this.id);
+    if (message.type === MessageType.Snap) context.host.reportSnapshot(message, false);
   }
 
   #shared() {

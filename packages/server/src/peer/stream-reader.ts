@@ -4,6 +4,7 @@ import type { Message } from "@kvorum/raft";
 import { createStreamDecoder } from "./create-stream-codec.js";
 import { readBody } from "./http-call.js";
 import { peerLimits } from "./limits.js";
+import { type ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.js";
 import { PeerError } from "./peer-error.js";
 import { hasKnownStreams, headerOf, type LocalIdentity, requestHeaders } from "./peer-headers.js";
 import type { PeerRoute } from "./peer-route.js";
@@ -13,6 +14,7 @@ import type { StreamTimeouts } from "./stream-timeouts.js";
 export interface StreamReaderOptions extends PeerRoute {
   readonly kind: StreamKind;
   readonly timeouts: StreamTimeouts;
+  readonly receipts: Pick<ProposalReceipts, "receipt">;
   readonly deliver: (message: Message) => void;
   readonly onRemoved: () => void;
 }
@@ -85,6 +87,7 @@ export class StreamReader {
     }
     const path = `/raft/stream/${kind}/${hexId(local.memberId)}`;
     const headers = requestHeaders(local, peerId);
+    if (kind === "message") headers[RECEIPT_HEADER] = this.#options.receipts.receipt;
     let request: ClientRequest;
     try {
       const timeoutMs = this.#options.timeouts.readMs;

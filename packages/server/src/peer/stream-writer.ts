@@ -66,14 +66,17 @@ export class StreamWriter {
     return this.#connection?.bytesPending ?? 0;
   }
 
-  /** Takes over a response whose headers have been sent; its body is never ended by others. */
-  attach(response: ServerResponse): void {
+  /**
+   * Takes over a response whose headers have been sent; its body is never ended by others.
+   * @returns whether messages go there from now on
+   */
+  attach(response: ServerResponse): boolean {
     const { kind, entries, status, clock, logger } = this.#options;
     const { socket } = response;
-    if (socket === null || socket.destroyed) return;
+    if (socket === null || socket.destroyed) return false;
     if (this.#isStopped) {
       socket.destroy();
-      return;
+      return false;
     }
     const replaced = this.#connection;
     const connection: Connection = {
@@ -100,6 +103,7 @@ export class StreamWriter {
     }
     status.activate();
     logger.info("established TCP streaming connection with remote peer", this.#fields());
+    return true;
   }
 
   /** Takes a message for the next `flush`; false when there is no room or no connection. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Coding } from "@kvorum/backends/recordstream";
 import type { Clock, MemberId } from "@kvorum/base";
+import type { Message } from "@kvorum/raft";
 import type { Logger } from "../../observe/logger.js";
 import type { LocalIdentity } from "../peer-headers.js";
 import type { PeerHost } from "../peer-host.js";
@@ -24,6 +25,8 @@ export interface PeerPages {
   readonly isStopped: () => boolean;
   /** How many snapshots are being received. */
   readonly snapshots: { receiving: number };
+  /** Gives a message to the host, unless it repeats a proposal. */
+  readonly step: (message: Message) => void;
   readonly isPeer: (id: MemberId) => boolean;
   /** False before any member is known, and once the transport has stopped. */
   readonly hasPeers: () => boolean;

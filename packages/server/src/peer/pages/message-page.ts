@@ -17,7 +17,7 @@ import {
 /** POST /raft: one message, from a member that has no stream to send on. */
 export async function serveMessage(pages: PeerPages, exchange: Exchange): Promise<void> {
   const { response } = exchange;
-  const { local, host, metrics, logger } = pages;
+  const { local, metrics, logger } = pages;
   if (refuseMethod(exchange, "POST")) return;
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
   if (refuseStranger(pages, exchange)) return;
@@ -35,7 +35,7 @@ export async function serveMessage(pages: PeerPages, exchange: Exchange): Promis
     respondError(response, 500, "error processing raft message");
     return;
   }
-  if (!isLocalType(message.type)) host.step(message);
+  if (!isLocalType(message.type)) pages.step(message);
   response.writeHead(204);
   response.end();
 }
