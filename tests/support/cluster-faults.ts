@@ -110,7 +110,7 @@ async function pause(context: FaultContext, which: "leader" | "follower"): Promi
   }
 }
 
-async function placeOf(member: ClusterMember): Promise<NetworkPlace> {
+export async function placeOf(member: ClusterMember): Promise<NetworkPlace> {
   return { port: member.spec.advertisedPeerPort, id: (await idOf(member)).toString(16) };
 }
 

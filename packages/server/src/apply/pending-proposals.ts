@@ -12,6 +12,8 @@ export interface ProposalOwner {
   readonly isOver?: boolean;
   /** It must not be proposed any more. If it was, it is answered in full, unlike one that `isOver`. */
   readonly isWithdrawn?: boolean;
+  /** It is not repeated after a broken connection to the leader. */
+  readonly isHarmfulLate?: boolean;
   /**
    * True for what the member proposes of its own accord and would propose again: it fails as soon as
    * another term has a leader, since it may have been lost with the one before.

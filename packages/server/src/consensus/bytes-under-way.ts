@@ -62,7 +62,7 @@ export class BytesUnderWay {
     this.#largeBytes += largeBytes;
   }
 
-  /** Proposals are applied in the order of their ids, so the earlier ones are applied or lost. */
+  /** Earlier ids were applied or lost. A lost one that the transport repeats is not counted. */
   applied(id: number): void {
     while (this.#batches.length > 0 && this.#batches.first!.lastId <= id) this.#shift();
   }

@@ -78,9 +78,9 @@ test("forwarded entries are awaited until they are applied or given up", () => {
   expect(awaited()).toEqual([0, 1, 2]);
   owners[0]!.isOver = true;
   proposer.take(ids.high, lows[2]!);
-  expect(awaited()).toEqual([1]);
+  expect([awaited(), proposer.keeps(entries)]).toEqual([[1], true]);
   proposer.snapshotCame();
-  expect(awaited()).toEqual([]);
+  expect([awaited(), proposer.keeps(entries)]).toEqual([[], false]);
 });
 
 test("an applied proposal finds its owner by both halves of the id", () => {

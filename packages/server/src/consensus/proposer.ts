@@ -163,13 +163,17 @@ export class Proposer {
     this.#sent.forget();
   }
 
-  /** Of the entries that the core forwarded in one message, those whose owners still want them. */
+  /** Whether the entries that the core forwarded in one message may yet have to be repeated. */
+  keeps(entries: readonly Entry[]): boolean {
+    return this.#sent.find(entries) !== undefined;
+  }
+
+  /** Of such entries, those to repeat after a broken connection. */
   awaitedOf(entries: readonly Entry[]): readonly Entry[] {
-    const sent = entries.length === 0 ? undefined : this.#sent.beginningWith(entries[0]!.data);
-    if (sent === undefined) return [];
+    const sent = this.#sent.find(entries);
     return entries.filter(({ data }, i) => {
-      const owner = data === sent.data[i] ? this.#pending.ownerOf(sent.ids[i]!) : undefined;
-      return owner !== undefined && !isUnwanted(owner);
+      const owner = data === sent?.data[i] ? this.#pending.ownerOf(sent.ids[i]!) : undefined;
+      return owner !== undefined && !isUnwanted(owner) && owner.isHarmfulLate !== true;
     });
   }
 

@@ -1,5 +1,6 @@
 import type { Term } from "@kvorum/base";
 import { Fifo } from "@kvorum/base";
+import type { Entry } from "@kvorum/raft";
 
 /** Proposals that go to the core together: `data[i]` is that of `ids[i]`. */
 export interface Proposals {
@@ -43,9 +44,9 @@ export class SentProposals {
     while (this.#bytes > this.#options.bytesMax) this.#shift();
   }
 
-  /** The kept proposals that the core took together, by the very object of the first. */
-  beginningWith(data: Uint8Array): Proposals | undefined {
-    return this.#byFirstData.get(data);
+  /** The proposals of which the core made these entries, if they are still kept. */
+  find([first]: readonly Entry[]): Proposals | undefined {
+    return first && this.#byFirstData.get(first.data);
   }
 
   /** Lets go of what nobody waits for. */

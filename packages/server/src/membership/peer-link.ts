@@ -75,6 +75,7 @@ export class PeerLink implements Peers {
         },
         isRemoved: (other) => cluster.isRemoved(other),
         reportUnreachable: (other) => consensus().node.reportUnreachable(other),
+        keepsProposal: ({ entries }) => consensus().proposer.keeps(entries),
         awaitedEntries: ({ entries }) => consensus().proposer.awaitedOf(entries),
         reportSnapshot: (sent, arrived) => this.#snapshots.report(sent, arrived),
         receiveSnapshot: (message, db) => this.#snapshots.receiveDatabase(message, db),

@@ -17,12 +17,13 @@ const proposalOf = (...texts: string[]) =>
 const textsOf = (messages: readonly Message[]) =>
   messages.flatMap(({ entries }) => entries.map(({ data }) => `${data}`));
 
-function connect(receipts = new ProposalReceipts()) {
+function connect(receipts = new ProposalReceipts(), receipt = receipts.receipt) {
   const settled = new Set<string>();
   const sender = new NumberedProposals({
+    keepsProposal: ({ entries }) => entries.some(({ data }) => !settled.has(`${data}`)),
     awaitedEntries: ({ entries }) => entries.filter(({ data }) => !settled.has(`${data}`)),
   });
-  sender.resume(receipts.receipt);
+  sender.resume(receipt);
   return { sender, receipts, settled };
 }
 
@@ -48,10 +49,10 @@ test("each proposal is admitted once, whatever is lost, late or repeated", () =>
 
 test("only awaited entries are repeated, on every new stream", () => {
   const { sender, receipts, settled } = connect();
-  sender.number(proposalOf("given up", "a"));
+  const { index } = sender.number(proposalOf("given up", "a"));
   sender.number(proposalOf("applied"));
   settled.add("given up").add("applied");
-  const repeated = [{ ...proposalOf("a"), index: 1 }];
+  const repeated = [{ ...proposalOf("a"), index }];
   expect(sender.resume(receipts.receipt)).toEqual(repeated);
   expect(sender.resume(receipts.receipt)).toEqual(repeated);
 });
@@ -66,20 +67,22 @@ test("settled proposals are not kept", () => {
 });
 
 test.each([
-  { to: "a restarted receiver", receipt: new ProposalReceipts().receipt, next: 2 },
-  { to: "etcd", receipt: "", next: 0 },
-  { to: "an unreadable receipt", receipt: "x -1", next: 0 },
-])("nothing is repeated to $to", ({ receipt, next }) => {
+  { to: "a restarted receiver", receipt: new ProposalReceipts().receipt, numbers: true },
+  { to: "etcd", receipt: "", numbers: false },
+  { to: "an unreadable receipt", receipt: "x -1", numbers: false },
+])("nothing is repeated to $to", ({ receipt, numbers }) => {
   const { sender } = connect();
   sender.number(proposalOf("a"));
   expect([sender.resume(receipt), sender.resume(receipt)]).toEqual([[], []]);
-  expect(sender.number(proposalOf("b")).index).toBe(next);
+  expect(sender.number(proposalOf("b")).index > 0).toBe(numbers);
 });
 
 test("a restarted sender goes on after the numbers that the receiver knows", () => {
   const { sender, receipts } = connect();
   receipts.admits(sender.number(proposalOf("a")));
-  expect(receipts.admits(connect(receipts).sender.number(proposalOf("b")))).toBe(true);
+  const { receipt } = receipts;
+  receipts.admits(sender.number(proposalOf("posted during the dial")));
+  expect(receipts.admits(connect(receipts, receipt).sender.number(proposalOf("b")))).toBe(true);
 });
 
 test("a proposal that is too old to be remembered is dropped", () => {

@@ -12,6 +12,11 @@ export const RECEIPT_HEADER = "x-kvorum-proposals";
 
 const RECEIPT = /^(\S+) (\d{1,15})$/;
 
+/** More proposals than a member posts between a peer's dial and its answer. */
+const SKIPPED_NUMBERS = 1_000_000;
+
+type ProposalHost = Pick<PeerHost, "keepsProposal" | "awaitedEntries">;
+
 /** The receiver's side: which of one peer's proposals have arrived. Posts arrive in any order. */
 export class ProposalReceipts {
   /** Tells the sender whether the receiver has restarted, and so forgotten what it got. */
@@ -39,14 +44,14 @@ export class ProposalReceipts {
 
 /** The sender's side: numbers the proposals for one peer, and keeps them while they are awaited. */
 export class NumberedProposals {
-  readonly #host: Pick<PeerHost, "awaitedEntries">;
-  /** Oldest first. The host awaits only its newest proposals, up to a bound in bytes. */
+  readonly #host: ProposalHost;
+  /** Oldest first. The host keeps only its newest proposals, up to a bound in bytes. */
   readonly #kept = new Fifo<Message>();
   /** Undefined unless the request for the last stream had a receipt. */
   #receiver: string | undefined;
   #last = 0;
 
-  constructor(host: Pick<PeerHost, "awaitedEntries">) {
+  constructor(host: ProposalHost) {
     this.#host = host;
   }
 
@@ -61,10 +66,10 @@ export class NumberedProposals {
     return numbered;
   }
 
-  /** Lets go of the oldest proposals, up to one that is awaited. */
+  /** Lets go of the oldest proposals, up to one that the host keeps. */
   trim(): void {
     const kept = this.#kept;
-    while (kept.length > 0 && this.#host.awaitedEntries(kept.first!).length === 0) kept.shift();
+    while (kept.length > 0 && !this.#host.keepsProposal(kept.first!)) kept.shift();
   }
 
   /**
@@ -75,10 +80,10 @@ export class NumberedProposals {
   resume(receipt: string): Message[] {
     const [, receiver, highest = "0"] = RECEIPT.exec(receipt) ?? [];
     const kept = this.#kept.takeAll();
-    // The receiver remembers the numbers that this member used before its restart.
-    this.#last = Math.max(this.#last, Number(highest));
     if (receiver !== this.#receiver) {
       this.#receiver = receiver;
+      // It remembers this member's numbers from before a restart, and may have got more meanwhile.
+      this.#last = Math.max(this.#last, Number(highest) + SKIPPED_NUMBERS);
       return [];
     }
     for (const message of kept) this.#kept.push(message);

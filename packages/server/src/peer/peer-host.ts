@@ -14,7 +14,9 @@ export interface PeerHost extends PeerQueries {
   isRemoved(id: MemberId): boolean;
   /** A message to `id` was lost, so raft should probe before it sends more. */
   reportUnreachable(id: MemberId): void;
-  /** The entries of a proposal given to the transport that a caller at this member waits for. */
+  /** Whether a proposal given to the transport may yet have to be repeated. */
+  keepsProposal(proposal: Message): boolean;
+  /** The entries of such a proposal to repeat now: those that a caller waits for. */
   awaitedEntries(proposal: Message): readonly Entry[];
   /** Once for each snapshot given to the transport. */
   reportSnapshot(sent: Pick<Message, "to" | "term">, arrived: boolean): void;

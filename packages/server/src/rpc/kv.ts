@@ -30,7 +30,7 @@ import { plainPutCost, putCost, type Quota, txnCost } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { WorkTurns } from "../work-turns.js";
 import { CompactionOwner } from "./compaction-owner.js";
-import { hasCallerGone } from "./local-client.js";
+import { hasCallerGone, isHarmfulLate } from "./local-client.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
 import { answerWithRoom, readInTurn, roomOf } from "./read-turns.js";
 import { fail, failRead, type Replier } from "./reply.js";
@@ -181,6 +181,10 @@ class WriteOwner implements ProposalOwner {
 
   get isWithdrawn(): boolean {
     return hasCallerGone(this.#call);
+  }
+
+  get isHarmfulLate(): boolean {
+    return isHarmfulLate(this.#call);
   }
 
   applied(response: AppliedResponse): void {

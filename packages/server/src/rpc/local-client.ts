@@ -23,6 +23,8 @@ export interface Caller {
   readonly peer: Peer;
   /** Aborted, with an ApiError, when nobody waits for the answer any more. */
   readonly signal?: AbortSignal;
+  /** See `ProposalOwner`. */
+  readonly isHarmfulLate?: boolean;
 }
 
 export interface LocalClientOptions {
@@ -111,6 +113,11 @@ export function hasCallerGone(call: UnaryCall): boolean {
   return call instanceof LocalCall && call.hasCallerGone;
 }
 
+/** Whether the member makes this call itself, and would rather lose it than have it delayed. */
+export function isHarmfulLate(call: UnaryCall): boolean {
+  return call instanceof LocalCall && call.isHarmfulLate;
+}
+
 const RANGE = "/etcdserverpb.KV/Range";
 const NO_BYTES = new Uint8Array(0);
 
@@ -146,6 +153,10 @@ class LocalCall implements UnaryCall {
 
   get hasCallerGone(): boolean {
     return this.#options.caller.signal?.aborted === true;
+  }
+
+  get isHarmfulLate(): boolean {
+    return this.#options.caller.isHarmfulLate === true;
   }
 
   cancel(): void {

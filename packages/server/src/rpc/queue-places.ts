@@ -78,7 +78,8 @@ export class QueuePlaces {
     const deleting = new AbortController();
     sharers.deleting = deleting;
     // Not the caller's signal: it is usually aborted, which would drop the request.
-    const caller = { ...leaving.caller, signal: deleting.signal };
+    // While this member is cut off, the caller may win with the same key at another.
+    const caller = { ...leaving.caller, signal: deleting.signal, isHarmfulLate: true };
     try {
       await this.#client.txn(caller, {
         compare: [wasCreatedAt(key, leaving.createRevision), ...leaving.conditions],

@@ -17,6 +17,7 @@ export class RecordingHost implements PeerHost {
     for await (const chunk of db) this.dbBytes += chunk.length;
   };
   dbBytes = 0;
+  keepsProposal: PeerHost["keepsProposal"] = () => false;
   awaitedEntries: PeerHost["awaitedEntries"] = () => [];
   onStore: PeerHost["receiveStore"] = () => Promise.reject(new Error("no store expected"));
   memberList: readonly ClusterMember[] = [];
