@@ -4,7 +4,6 @@ import { asBuffer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
-import { checkRoom } from "../common/check-room.js";
 import { ColdReads } from "../common/cold-reads.js";
 import { commitInParts } from "../common/commit-in-parts.js";
 import { Defragmentation } from "../common/defragmentation.js";
@@ -17,7 +16,7 @@ import { damagedRecord, unseal } from "../common/record-checksum.js";
 import type { ScanThread } from "../common/scan-thread.js";
 import { ThreadView } from "../common/thread-view.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
-import { STEP_ROOM_FACTOR, VIEWS_MAX } from "../limits.js";
+import { VIEWS_MAX } from "../limits.js";
 import {
   type BackendStat,
   BUCKETS,
@@ -29,11 +28,11 @@ import {
   type View,
 } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
+import { type DefragmentHost, defragment } from "./defragment.js";
 import {
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
   SQLITE_VACUUM_JOURNAL_BYTES_MAX,
-  SQLITE_VACUUM_STEP_BYTES,
   SQLITE_VACUUM_WAIT_MS,
   SQLITE_VIEW_JOURNAL_BYTES_MAX,
 } from "./limits.js";
@@ -249,21 +248,18 @@ export class SqliteBackend implements FastBackend {
     this.#startedScans = undefined;
   }
 
-  /**
-   * Gives back as much as is free now, in small steps; commits go in between. The size doesn't tell how
-   * far that is: the pages that a step moves make the journal grow by more than the file shrinks.
-   */
-  async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
-    const totalBytes = this.#stat.sizeBytes - this.#stat.sizeInUseBytes;
-    for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
-      await this.#roomInJournal(() => onProgress({ doneBytes, totalBytes }));
-      const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
-      await checkRoom(dirname(this.#file), STEP_ROOM_FACTOR * stepBytes);
-      await this.#write(() => this.#committer.ask("vacuum"));
-    }
-    this.#owesCheckpoint = this.#views.size > 0;
-    await this.#checkpoint();
-    onProgress({ doneBytes: totalBytes, totalBytes });
+  #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+    const host: DefragmentHost = {
+      directory: dirname(this.#file),
+      stat: () => this.#stat,
+      ask: (work) => this.#write(() => this.#committer.ask(work)),
+      roomInJournal: (report) => this.#roomInJournal(report),
+      finish: () => {
+        this.#owesCheckpoint = this.#views.size > 0;
+        return this.#checkpoint();
+      },
+    };
+    return defragment(host, onProgress);
   }
 
   /** The file shrinks only by a checkpoint, and without writes none would follow the last view. */

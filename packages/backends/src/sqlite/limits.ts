@@ -4,6 +4,15 @@
  */
 export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
 
+export const SQLITE_FREE_LIST = {
+  /** Source: a step took 380 ms with 6 GB unsorted, which makes 8 ms for this much. */
+  unsortedBytesMax: 128 << 20,
+  /** The list's size as a share of the free space, with pages of 4 KiB. */
+  share: 1 / 1000,
+  /** It is not sorted behind a longer journal, which only another program's reading causes. */
+  journalBytesMax: 64 << 20,
+} as const;
+
 /** The journal above which those steps wait for views to close, and how often they look. */
 export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;

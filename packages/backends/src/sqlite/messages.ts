@@ -14,6 +14,8 @@ export type Work =
   | "open"
   /** Gives one step of free pages back. */
   | "vacuum"
+  /** Sorts the free pages for those steps, unless the journal is very long. */
+  | "sort"
   /** Moves the journal into the file and cuts both. */
   | "checkpoint";
 

@@ -102,3 +102,12 @@ const PENDING_BYTE = 0x4000_0000;
 export function lockPageOf(pageBytes: number): number {
   return Math.floor(PENDING_BYTE / pageBytes) + 1;
 }
+
+/** Pointer maps have an entry for each page up to the next map. Source: the format, 1.8. */
+export const FIRST_MAP = 2;
+export const MAP_ENTRY_BYTES = 5;
+
+/** From one pointer map to the next, in pages. */
+export function mapPeriodOf(usableBytes: number): number {
+  return Math.floor(usableBytes / MAP_ENTRY_BYTES) + 1;
+}

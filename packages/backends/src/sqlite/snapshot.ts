@@ -88,7 +88,7 @@ function rootsOf(file: string, tables: readonly [string, number][]): Map<string,
  * The frames of the journal, and how many of them are in the file. Nothing is moved there; only
  * SQLite before 3.51, which does not know of that, would move some and answer the same.
  */
-function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
+export function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
   const [row] = asker.pragma("wal_checkpoint(NOOP)") as [{ log: number; checkpointed: number }];
   return { all: row.log, inFile: row.checkpointed };
 }

@@ -1,6 +1,6 @@
 import { readSync } from "node:fs";
 import type { HintedFile, ReadAhead } from "../common/read-ahead.js";
-import { readUint32 } from "./page-format.js";
+import { FIRST_MAP, MAP_ENTRY_BYTES, mapPeriodOf, readUint32 } from "./page-format.js";
 
 /**
  * Has the OS prefetch what a step of `incremental_vacuum` reads. A step moves the file's last pages
@@ -17,7 +17,7 @@ export function readVacuumAhead(
   { pageCount, stepPages }: { readonly pageCount: number; readonly stepPages: number },
 ): void {
   const { descriptor, pageBytes } = file;
-  const period = Math.floor(pageBytes / ENTRY_BYTES) + 1;
+  const period = mapPeriodOf(pageBytes);
   // The maps among them go too, and don't count.
   const count = stepPages + Math.ceil(stepPages / (period - 1));
   const first = Math.max(FIRST_MAP, pageCount - count + 1);
@@ -27,12 +27,9 @@ export function readVacuumAhead(
   for (let map = first - ((first - FIRST_MAP) % period); map <= pageCount; map += period) {
     readSync(descriptor, entries, 0, pageBytes, (map - 1) * pageBytes);
     for (let page = Math.max(first, map + 1); page < map + period && page <= pageCount; page++) {
-      const parent = readUint32(entries, (page - map - 1) * ENTRY_BYTES + 1);
+      const parent = readUint32(entries, (page - map - 1) * MAP_ENTRY_BYTES + 1);
       if (parent > 0 && parent < first) parents.push(parent - 1);
     }
   }
   by.advisePages(file, Float64Array.from(new Set(parents)).sort());
 }
-
-const FIRST_MAP = 2;
-const ENTRY_BYTES = 5;

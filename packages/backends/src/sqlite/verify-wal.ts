@@ -2,9 +2,12 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 import { JournalPages } from "./journal-pages.js";
+import { RunningSum } from "./running-sum.js";
 import {
+  FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
+  FRAME_SUM_AT,
   WAL_HEADER_BYTES,
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
@@ -84,7 +87,7 @@ class Journal {
   async copy(size: number): Promise<JournalPages | undefined> {
     const header = await this.#read(Buffer.alloc(WAL_HEADER_BYTES), 0);
     const magic = header.readUInt32BE(0);
-    this.#sum = new RunningSum((magic & 1) === 1);
+    this.#sum = RunningSum.of(header);
     this.#sum.add(header, 0, 24);
     if ((magic & ~1) >>> 0 !== MAGIC || !this.#sum.equals(header, 24)) {
       // The header is written and synced before any frame, so frames need a good one.
@@ -124,9 +127,9 @@ class Journal {
       if (this.#badAt === undefined) {
         this.#sum.add(piece, at, 8);
         this.#sum.add(piece, at + FRAME_HEADER_BYTES, frameBytes - FRAME_HEADER_BYTES);
-        if (!isCurrent || !this.#sum.equals(piece, at + 16)) this.#badAt = start + at;
+        if (!isCurrent || !this.#sum.equals(piece, at + FRAME_SUM_AT)) this.#badAt = start + at;
       }
-      const pageCount = piece.readUInt32BE(at + 4);
+      const pageCount = piece.readUInt32BE(at + FRAME_COMMIT_AT);
       if (this.#badAt === undefined) {
         pages.add(piece.readUInt32BE(at), pageCount);
         continue;
@@ -164,36 +167,6 @@ class Journal {
       "CORRUPT",
       `${this.#path}: the journal is damaged at byte ${at}, before commits that are whole; ` +
         REPLACE_MEMBER,
-    );
-  }
-}
-
-/** SQLite's checksum: two sums over pairs of 32-bit words, carried on from frame to frame. */
-class RunningSum {
-  readonly #isLittleEndian: boolean;
-  #first = 0;
-  #second = 0;
-
-  constructor(isBigEndian: boolean) {
-    this.#isLittleEndian = !isBigEndian;
-  }
-
-  add(bytes: Buffer, start: number, length: number): void {
-    const view = new DataView(bytes.buffer, bytes.byteOffset + start, length);
-    let first = this.#first;
-    let second = this.#second;
-    for (let i = 0; i < length; i += 8) {
-      first = (first + view.getUint32(i, this.#isLittleEndian) + second) | 0;
-      second = (second + view.getUint32(i + 4, this.#isLittleEndian) + first) | 0;
-    }
-    this.#first = first;
-    this.#second = second;
-  }
-
-  equals(bytes: Buffer, at: number): boolean {
-    return (
-      bytes.readUInt32BE(at) === this.#first >>> 0 &&
-      bytes.readUInt32BE(at + 4) === this.#second >>> 0
     );
   }
 }

@@ -10,8 +10,11 @@ import { loadZstd } from "../compression/load-zstd.js";
 import type { BackendStat } from "../port.js";
 import { Checkpoints } from "./checkpoints.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
+import { sortedFreeList } from "./free-list.js";
+import { JournalWriter } from "./journal-writer.js";
 import {
   SQLITE_CACHE_KIB,
+  SQLITE_FREE_LIST,
   SQLITE_JOURNAL_BYTES,
   SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
@@ -32,6 +35,7 @@ if (values === "zstd") loadZstd();
 interface Writer {
   readonly connection: Connection;
   readonly checkpoints: Checkpoints;
+  readonly journal: JournalWriter;
   readonly write: PackedWriter;
   readonly begin: Statement;
   readonly commit: Statement;
@@ -76,7 +80,10 @@ function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
   cacheKib = fitting;
 }
 
-function maintain({ connection, checkpoints, pageBytes, pageCount }: Writer, work: Work): void {
+function maintain(
+  { connection, checkpoints, journal, pageBytes, pageCount }: Writer,
+  work: Work,
+): void {
   if (work === "vacuum") {
     const stepPages = SQLITE_VACUUM_STEP_BYTES / pageBytes;
     const descriptor = readAhead.isReadingDisk() ? descriptorForHints() : undefined;
@@ -89,6 +96,11 @@ function maintain({ connection, checkpoints, pageBytes, pageCount }: Writer, wor
       checkpoints.around(() => connection.exec(`PRAGMA incremental_vacuum(${pages})`));
       left -= pages;
     }
+  } else if (work === "sort") {
+    // So that the journal is not empty.
+    checkpoints.around(() => connection.exec("PRAGMA incremental_vacuum(1)"));
+    const framesMax = SQLITE_FREE_LIST.journalBytesMax / pageBytes;
+    checkpoints.around(() => journal.commit(sortedFreeList, framesMax));
   } else if (work === "checkpoint") {
     checkpoints.empty();
     checkpoints.refuseAfterFailure();
@@ -132,6 +144,7 @@ function openWriter(): Writer {
   return {
     connection,
     checkpoints: new Checkpoints(connection, nodeClock),
+    journal: new JournalWriter(connection),
     write: openPackedWriter(connection, values),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),

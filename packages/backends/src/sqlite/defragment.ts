@@ -1,0 +1,59 @@
+import { freeBytesAt } from "@kvorum/base/node";
+import { checkRoom } from "../common/check-room.js";
+import { STEP_ROOM_FACTOR } from "../limits.js";
+import type { BackendStat, DefragmentProgress } from "../port.js";
+import { SQLITE_FREE_LIST, SQLITE_VACUUM_STEP_BYTES } from "./limits.js";
+import type { Work } from "./messages.js";
+
+/** What a defragmentation needs of the store. */
+export interface DefragmentHost {
+  readonly directory: string;
+  stat(): BackendStat;
+  ask(work: Work): Promise<void>;
+  /** Waits until a step may add to the journal. @param report may end the wait by throwing */
+  roomInJournal(report: () => void): Promise<void>;
+  /** Has the file cut, now or behind the last view. */
+  finish(): Promise<void>;
+}
+
+/**
+ * Gives back as much as is free now, in small steps; commits go in between. The size doesn't tell how
+ * far that is: the pages that a step moves make the journal grow by more than the file shrinks.
+ *
+ * A long list of free pages is sorted (`free-list.ts`), and again once commits have taken or added
+ * many.
+ *
+ * Rejected: `auto_vacuum = FULL` does all in one commit, which can't be interrupted. For 6 GB it took
+ * 55 s and a journal of 6 GB.
+ */
+export async function defragment(
+  host: DefragmentHost,
+  onProgress: (progress: DefragmentProgress) => void,
+): Promise<void> {
+  let usedBytes = host.stat().sizeInUseBytes;
+  const totalBytes = host.stat().sizeBytes - usedBytes;
+  let unsortedBytes = totalBytes;
+  for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
+    await host.roomInJournal(() => onProgress({ doneBytes, totalBytes }));
+    const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
+    await checkRoom(host.directory, STEP_ROOM_FACTOR * stepBytes);
+    const { sizeBytes, sizeInUseBytes } = host.stat();
+    const unusedBytes = sizeBytes - sizeInUseBytes;
+    unsortedBytes = Math.min(unusedBytes, unsortedBytes + Math.abs(sizeInUseBytes - usedBytes));
+    usedBytes = sizeInUseBytes;
+    const isDue = unsortedBytes > SQLITE_FREE_LIST.unsortedBytesMax;
+    if (isDue && (await hasRoomToSort(host.directory, unusedBytes))) {
+      await host.ask("sort");
+      unsortedBytes = 0;
+    }
+    await host.ask("vacuum");
+  }
+  await host.finish();
+  onProgress({ doneBytes: totalBytes, totalBytes });
+}
+
+/** For the list and the step after it. Without that room the slow steps will make some. */
+async function hasRoomToSort(directory: string, unusedBytes: number): Promise<boolean> {
+  const bytes = unusedBytes * SQLITE_FREE_LIST.share + SQLITE_VACUUM_STEP_BYTES;
+  return ((await freeBytesAt(directory)) ?? Number.POSITIVE_INFINITY) >= STEP_ROOM_FACTOR * bytes;
+}

@@ -1,0 +1,45 @@
+/** SQLite's checksum: two sums over pairs of 32-bit words, carried on from frame to frame. */
+export class RunningSum {
+  readonly #isLittleEndian: boolean;
+  #first = 0;
+  #second = 0;
+
+  constructor(isBigEndian: boolean) {
+    this.#isLittleEndian = !isBigEndian;
+  }
+
+  /** In the byte order that a journal's header names. */
+  static of(header: Buffer): RunningSum {
+    return new RunningSum((header.readUInt32BE(0) & 1) === 1);
+  }
+
+  /** Goes on from a stored sum. */
+  read(bytes: Buffer, at: number): void {
+    this.#first = bytes.readInt32BE(at);
+    this.#second = bytes.readInt32BE(at + 4);
+  }
+
+  write(bytes: Buffer, at: number): void {
+    bytes.writeInt32BE(this.#first, at);
+    bytes.writeInt32BE(this.#second, at + 4);
+  }
+
+  add(bytes: Buffer, start: number, length: number): void {
+    const view = new DataView(bytes.buffer, bytes.byteOffset + start, length);
+    let first = this.#first;
+    let second = this.#second;
+    for (let i = 0; i < length; i += 8) {
+      first = (first + view.getUint32(i, this.#isLittleEndian) + second) | 0;
+      second = (second + view.getUint32(i + 4, this.#isLittleEndian) + first) | 0;
+    }
+    this.#first = first;
+    this.#second = second;
+  }
+
+  equals(bytes: Buffer, at: number): boolean {
+    return (
+      bytes.readUInt32BE(at) === this.#first >>> 0 &&
+      bytes.readUInt32BE(at + 4) === this.#second >>> 0
+    );
+  }
+}
