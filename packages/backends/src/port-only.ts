@@ -38,7 +38,7 @@ function plainBackend(backend: Backend): Backend {
     commit: (ops) => backend.commit(ops),
     view: async () => plainView(await backend.view()),
     stat: () => backend.stat(),
-    defragment: (onProgress) => backend.defragment(onProgress),
+    defragment: (onProgress, mayHurry) => backend.defragment(onProgress, mayHurry),
     close: () => backend.close(),
   };
 }

@@ -128,10 +128,14 @@ export interface Backend {
    * A second call may join the defragmentation that is already running.
    * @param onProgress called before each step; if it throws, the defragmentation stops there and
    *   rejects, and the store remains usable as it is
+   * @param mayHurry true while an engine need not rest between steps for the sake of requests
    * @throws BackendError "NO_SPACE" | "IO" | "CORRUPT" | "CLOSED"; "CLOSED" if the store is closed
    *   meanwhile, which ends the defragmentation at its next step
    */
-  defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void>;
+  defragment(
+    onProgress: (progress: DefragmentProgress) => void,
+    mayHurry?: () => boolean,
+  ): Promise<void>;
 
   /**
    * Waits for commits under way and the step of a defragmentation, then releases files and locks;

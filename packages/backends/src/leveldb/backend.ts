@@ -186,13 +186,16 @@ export class LeveldbBackend implements FastBackend {
     return { sizeBytes, sizeInUseBytes: sizeBytes };
   }
 
-  async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+  async defragment(
+    onProgress: (progress: DefragmentProgress) => void,
+    mayHurry?: () => boolean,
+  ): Promise<void> {
     this.#health.check();
     this.#isDefragmentAsked = true;
     await this.#reclaiming;
     this.#isDefragmentAsked = false;
     await this.#defragmentation.run(async () => {
-      await this.#defragment((host) => defragment(host, onProgress));
+      await this.#defragment((host) => defragment(host, onProgress, mayHurry));
       await this.#replacedChecked();
     });
   }

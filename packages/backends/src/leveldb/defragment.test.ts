@@ -2,7 +2,7 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { afterAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeEach, expect, test, vi } from "vitest";
 import { Defragmentation } from "../common/defragmentation.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
@@ -72,6 +72,14 @@ test("the parts cover all keys, and are cut where tables begin", async () => {
   expect(isSpanned).toBe(false);
   const parts = [0, 3_000_000, 6_000_000, 9_000_000];
   expect(progress).toEqual(parts.map((doneBytes) => ({ doneBytes, totalBytes })));
+});
+
+test("it rests only while it may not hurry", async () => {
+  const steps = new Defragmentation(directory);
+  const rest = vi.spyOn(steps, "rest");
+  const mayHurry = () => rest.mock.calls.length === 0;
+  await defragment(host(steps), () => {}, mayHurry);
+  expect(rest.mock.calls.map(([ms]) => ms > 0)).toEqual([false, true]);
 });
 
 test("no part begins during a long backlog, and a short one holds none up", async () => {

@@ -57,11 +57,12 @@ interface Sampled extends Part {
 export async function defragment(
   host: DefragmentHost,
   onProgress: (progress: DefragmentProgress) => void,
+  mayHurry = (): boolean => false,
 ): Promise<void> {
   const { totalBytes } = host;
   await spanned(host, {
     partBytes: LEVELDB_DEFRAGMENT_PART_BYTES,
-    restRatio: LEVELDB_DEFRAGMENT_REST_RATIO,
+    mayHurry,
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
     async isDue(_part, share) {
       await backlogDone(host, { shortMs: 0, isWanted: () => true });
@@ -97,7 +98,7 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
   const goesOn = (): boolean => isWanted() && (isHurried || host.grownBytes() < grownBytesMax);
   await spanned(host, {
     partBytes: LEVELDB_RECLAIM_PART_BYTES,
-    restRatio: isHurried ? 0 : LEVELDB_DEFRAGMENT_REST_RATIO,
+    mayHurry: () => isHurried,
     parts: async () => (isHurried ? joined(worthwhile) : worthwhile),
     async isDue(part) {
       await backlogDone(host, {
@@ -160,8 +161,8 @@ async function backlogDone(
 
 interface PartsWork {
   readonly partBytes: number;
-  /** The rest after a part, as a multiple of the time that it took. */
-  readonly restRatio: number;
+  /** Whether to leave out the rest after a part. */
+  mayHurry(): boolean;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
   /** Asked right before each part. @param share of the parts that are done */
@@ -189,7 +190,8 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
-      if (i + 1 < parts.length) await steps.rest(tookMs * work.restRatio);
+      const restRatio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_REST_RATIO;
+      if (i + 1 < parts.length) await steps.rest(tookMs * restRatio);
     }
     await work.finish?.();
   } finally {

@@ -179,9 +179,12 @@ export class LmdbBackend implements FastBackend {
     return this.#stat;
   }
 
-  async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+  async defragment(
+    onProgress: (progress: DefragmentProgress) => void,
+    mayHurry = (): boolean => false,
+  ): Promise<void> {
     this.#health.check();
-    await this.#defragmentation.run(() => this.#defragment(onProgress));
+    await this.#defragmentation.run(() => this.#defragment(onProgress, mayHurry));
   }
 
   async close(): Promise<void> {
@@ -294,10 +297,14 @@ export class LmdbBackend implements FastBackend {
     return this.#startedThread;
   }
 
-  async #defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
+  async #defragment(
+    onProgress: (progress: DefragmentProgress) => void,
+    mayHurry: () => boolean,
+  ): Promise<void> {
     const commits = await this.#withCommits((started) => started);
     let resume = (): void => {};
     const host: DefragmentHost = {
+      mayHurry,
       directory: this.#directory,
       environment: this.#environment,
       commits,

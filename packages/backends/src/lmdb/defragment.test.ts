@@ -12,6 +12,7 @@ import {
 import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeClock } from "@kvorum/base/node";
 import { afterAll, expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { explainWrite } from "../common/write-error.js";
 import { collectNow } from "../conformance/context.js";
@@ -34,6 +35,16 @@ async function filled(directory: string): Promise<Backend> {
   await store.commit(Array.from({ length: RECORDS }, (_, i) => put(i)));
   return store;
 }
+
+test.each([true, false])("it rests unless it may hurry: %s", async (isHurried) => {
+  const store = await filled(join(parent, `hurried-${isHurried}`));
+  const timers = vi.spyOn(nodeClock, "after");
+  onTestFinished(() => timers.mockRestore());
+  const onStep = vi.fn();
+  await store.defragment(onStep, () => isHurried);
+  expect(timers.mock.calls.length < onStep.mock.calls.length / 2).toBe(isHurried);
+  await store.close();
+});
 
 test("a store in use gives space back, and the old file goes", async () => {
   const directory = join(parent, "live");

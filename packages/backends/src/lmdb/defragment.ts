@@ -20,6 +20,8 @@ export interface DefragmentHost {
   readonly directory: string;
   readonly environment: Environment;
   readonly commits: Commits;
+  /** See `Backend.defragment`. */
+  mayHurry(): boolean;
   /** @throws BackendError when the store has failed or is being closed */
   check(): void;
   /** Ends the use of the store; returns the error that it ends with. */
@@ -116,7 +118,7 @@ async function copyInSteps(
     const startMs = performance.now();
     const { copied } = await ask(host, { kind: "copyStep" });
     isComplete = copied!.isComplete;
-    const isHurried = copied!.bytes - copiedBytes > LMDB_COPY_HURRIED_BYTES;
+    const isHurried = host.mayHurry() || copied!.bytes - copiedBytes > LMDB_COPY_HURRIED_BYTES;
     copiedBytes = copied!.bytes;
     if (isComplete || copiedBytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
       await file.datasync();

@@ -1,4 +1,4 @@
-import { apiErrorText } from "@kvorum/api";
+import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import type { Backend } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
@@ -75,4 +75,26 @@ test("those who ask during a defragmentation share the next, also if it fails", 
   runs[1]!.resolve();
   await Promise.all(later);
   expect([runs.length, maintenance.isDefragmenting]).toEqual([2, false]);
+});
+
+test("a defragmentation may hurry in an unused store, and under NOSPACE", async () => {
+  const clock = new SimulatedClock();
+  const opened = await openContent(clock);
+  const defragment = vi.fn<Backend["defragment"]>(() => new Promise(() => {}));
+  void new StoreMaintenance({
+    member: { clock, logger: recordingLogger() } as unknown as MemberOptions,
+    opened: { ...opened, backend: { ...opened.backend, defragment } },
+    snapDirectory: "/snap",
+  }).defragment();
+  await clock.run(0);
+  const mayHurry = defragment.mock.calls[0]![1]!;
+  const request = () => (opened.store.counters as { ranges: number }).ranges++;
+  expect(mayHurry()).toBe(true);
+  request();
+  expect([mayHurry(), mayHurry()]).toEqual([false, false]);
+  await clock.run(1_000);
+  expect(mayHurry()).toBe(true);
+  request();
+  opened.alarms.activate({ memberID: 1n, alarm: etcdserverpb.AlarmType.NOSPACE });
+  expect(mayHurry()).toBe(true);
 });

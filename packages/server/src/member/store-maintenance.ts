@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { apiError } from "@kvorum/api";
+import { apiError, etcdserverpb } from "@kvorum/api";
 import type { DefragmentProgress } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { checkedView } from "@kvorum/mvcc";
@@ -18,6 +18,9 @@ export interface StoreMaintenanceOptions {
   /** For files that are being made. */
   readonly snapDirectory: string;
 }
+
+/** How long after a request a defragmentation still rests. */
+const BUSY_MS = 1_000;
 
 /** What is done to the store as a whole: defragmentation, snapshots, its version. */
 export class StoreMaintenance {
@@ -74,7 +77,7 @@ export class StoreMaintenance {
       await this.#options.opened.backend.defragment((progress) => {
         this.#refuseWhenStopping();
         this.#progress = progress;
-      });
+      }, this.#hurryRule());
     } catch (error) {
       this.#refuseWhenStopping();
       throw error;
@@ -82,6 +85,25 @@ export class StoreMaintenance {
     const tookMs = clock.nowMs() - startMs;
     metrics.histograms.backendDefrag.observe(tookMs / 1000);
     logger.info("finished defragment", { took: `${tookMs.toFixed(0)}ms` });
+  }
+
+  /** Rests help nobody in an unused store, and under NOSPACE they prolong the refusal of writes. */
+  #hurryRule(): () => boolean {
+    const { member, opened } = this.#options;
+    let seen = this.#requests();
+    let busyUntilMs = Number.NEGATIVE_INFINITY;
+    return () => {
+      const nowMs = member.clock.nowMs();
+      if (this.#requests() !== seen) busyUntilMs = nowMs + BUSY_MS;
+      seen = this.#requests();
+      return nowMs >= busyUntilMs || opened.alarms.has(etcdserverpb.AlarmType.NOSPACE);
+    };
+  }
+
+  /** A count that changes with each request to the store. */
+  #requests(): number {
+    const { puts, deletes, ranges, txns } = this.#options.opened.store.counters;
+    return puts + deletes + ranges + txns;
   }
 
   /** Ends a defragmentation at its next step: the call would keep the server from draining. */
@@ -124,8 +146,7 @@ export class StoreMaintenance {
   /** Adds pauses for client requests. Records the duration when the stream ends or is abandoned. */
   #paced(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
-    const { counters } = this.#options.opened.store;
-    const requests = () => counters.puts + counters.deletes + counters.ranges + counters.txns;
+    const requests = () => this.#requests();
     const chunks = endWith(giveWay(snapshot.chunks, { clock, requests }), async () => {
       // A generator that never began doesn't end its source.
       await snapshot.chunks.return();

@@ -22,7 +22,8 @@ export function defragmentDataDir(options: DefragmentDataDirOptions): Promise<Ba
   const { onOpened, onProgress } = options;
   return withStoppedStore(options, async (backend, path) => {
     onOpened?.({ path, ...backend.stat() });
-    await backend.defragment((progress) => onProgress?.(progress));
+    const mayHurry = () => true;
+    await backend.defragment((progress) => onProgress?.(progress), mayHurry);
     return backend.stat();
   });
 }
