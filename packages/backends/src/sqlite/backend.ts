@@ -252,6 +252,7 @@ export class SqliteBackend implements FastBackend {
     const host: DefragmentHost = {
       directory: dirname(this.#file),
       stat: () => this.#stat,
+      journalBytes: () => this.#journalBytes(),
       ask: (work) => this.#write(() => this.#committer.ask(work)),
       roomInJournal: (report) => this.#roomInJournal(report),
       finish: () => {

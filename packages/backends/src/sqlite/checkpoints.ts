@@ -66,6 +66,12 @@ export class Checkpoints {
     this.#timer?.clear();
   }
 
+  /** No checkpoint follows, and the journal is kept for the next start. */
+  fail(error: unknown): void {
+    this.#failure = { error };
+    keepJournal(this.#connection.name);
+  }
+
   /** @throws SQLite's error of the checkpoint that has failed */
   refuseAfterFailure(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
@@ -93,8 +99,7 @@ export class Checkpoints {
       connection.pragma(`wal_checkpoint(${mode})`);
       connection.pragma("busy_timeout = 10000");
     } catch (error) {
-      this.#failure = { error };
-      keepJournal(connection.name);
+      this.fail(error);
     }
   }
 }

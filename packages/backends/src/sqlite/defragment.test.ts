@@ -144,13 +144,17 @@ test.each([
   { freeMib: 600, freedMibAStep: 1, sorts: 3 },
 ])("$freeMib MiB free, $freedMibAStep more a step: $sorts sorts", async (each) => {
   const stat = { sizeBytes: (1_000 + each.freeMib) << 20, sizeInUseBytes: 1_000 << 20 };
-  let sorts = 0;
+  let [sorts, steps] = [0, 0];
   const ask = async (work: string) => {
-    if (work === "sort") return void sorts++;
+    if (work === "sort") return void (steps > 0 && sorts++);
+    steps++;
     stat.sizeBytes -= 2 << 20;
     stat.sizeInUseBytes -= each.freedMibAStep << 20;
   };
   const pass = async () => {};
-  await defragment({ directory, stat: () => stat, ask, roomInJournal: pass, finish: pass }, pass);
+  // Another program keeps the journal long during the first step.
+  const journalBytes = () => (steps === 0 ? 1e9 : 0);
+  const host = { directory, stat: () => stat, journalBytes, ask };
+  await defragment({ ...host, roomInJournal: pass, finish: pass }, pass);
   expect(sorts).toBe(each.sorts);
 });

@@ -9,6 +9,7 @@ import type { Work } from "./messages.js";
 export interface DefragmentHost {
   readonly directory: string;
   stat(): BackendStat;
+  journalBytes(): number;
   ask(work: Work): Promise<void>;
   /** Waits until a step may add to the journal. @param report may end the wait by throwing */
   roomInJournal(report: () => void): Promise<void>;
@@ -42,7 +43,7 @@ export async function defragment(
     unsortedBytes = Math.min(unusedBytes, unsortedBytes + Math.abs(sizeInUseBytes - usedBytes));
     usedBytes = sizeInUseBytes;
     const isDue = unsortedBytes > SQLITE_FREE_LIST.unsortedBytesMax;
-    if (isDue && (await hasRoomToSort(host.directory, unusedBytes))) {
+    if (isDue && (await canSort(host, unusedBytes))) {
       await host.ask("sort");
       unsortedBytes = 0;
     }
@@ -52,8 +53,10 @@ export async function defragment(
   onProgress({ doneBytes: totalBytes, totalBytes });
 }
 
-/** For the list and the step after it. Without that room the slow steps will make some. */
-async function hasRoomToSort(directory: string, unusedBytes: number): Promise<boolean> {
-  const bytes = unusedBytes * SQLITE_FREE_LIST.share + SQLITE_VACUUM_STEP_BYTES;
-  return ((await freeBytesAt(directory)) ?? Number.POSITIVE_INFINITY) >= STEP_ROOM_FACTOR * bytes;
+/** The disk needs room for the list and the step after it. Without that, slow steps will make some. */
+async function canSort(host: DefragmentHost, unusedBytes: number): Promise<boolean> {
+  const { journalBytesMax, share } = SQLITE_FREE_LIST;
+  if (host.journalBytes() > journalBytesMax) return false;
+  const freeBytes = (await freeBytesAt(host.directory)) ?? Number.POSITIVE_INFINITY;
+  return freeBytes >= STEP_ROOM_FACTOR * (unusedBytes * share + SQLITE_VACUUM_STEP_BYTES);
 }

@@ -1,4 +1,12 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
@@ -24,10 +32,10 @@ const newFile = () => join(mkdtempSync(join(parent, "store-")), "data.sqlite");
 const ask = (connection: Connection, what: string) => connection.pragma(what, { simple: true });
 
 /** A store of which two thirds were freed in random order, in the journal. */
-function aged(pageBytes = 512) {
+function aged(pageBytes = 512, vacuum = "INCREMENTAL") {
   const file = newFile();
   new (loadSqlite())(file)
-    .exec(`PRAGMA page_size = ${pageBytes}; PRAGMA auto_vacuum = INCREMENTAL`)
+    .exec(`PRAGMA page_size = ${pageBytes}; PRAGMA auto_vacuum = ${vacuum}; CREATE TABLE t (c)`)
     .close();
   const store = new TestStore(file);
   onTestFinished(() => store.close());
@@ -116,6 +124,23 @@ test("nothing is added to a long or an empty journal", () => {
   expect([sort(), listOf(store.writer)]).toEqual([false, before]);
 });
 
+test("a file without pointer maps is left alone", () => {
+  expect(aged(512, "NONE").sort()).toBe(false);
+});
+
+test.each([13, 500, -1])(
+  "damage at byte %i of the journal is reported; no commit is dropped",
+  (at) => {
+    const { store, sort } = aged();
+    const frames = store.writer.pragma("wal_checkpoint(NOOP)");
+    const bytes = readFileSync(`${store.file}-wal`);
+    bytes.subarray(at)[0]! ^= 1;
+    writeFileSync(`${store.file}-wal`, bytes);
+    expect(sort).toThrow("the journal is damaged");
+    expect(store.writer.pragma("wal_checkpoint(NOOP)")).toEqual(frames);
+  },
+);
+
 test.each([
   ["a circle", 0, (trunk: number) => trunk],
   ["an early end", 0, () => 0],
@@ -141,7 +166,10 @@ test.each([
   { pageBytes: 1_024, fixed: 2 },
 ])("no place is kept for the lock page: pages of $pageBytes", ({ pageBytes, fixed }) => {
   const lock = lockPageOf(pageBytes);
-  const words = { 1: [0, 0, 0, 0, 0, 0, 0, 0, 9, 3], 9: [0, 2, lock - 2, lock + fixed] };
+  const words = {
+    1: [0, 0, 0, 0, 0, 0, 0, 0, 9, 3, 0, 0, 0, 3],
+    9: [0, 2, lock - 2, lock + fixed],
+  };
   const read = (target: Buffer, page: 1 | 9) =>
     words[page].reduce((at, word) => target.writeUInt32BE(word, at), 0);
   const file = { pageBytes, usableBytes: pageBytes, pageCount: lock + fixed, read };

@@ -12,7 +12,7 @@
 import { assert } from "@kvorum/base";
 import type { ChangedPage } from "./journal-writer.js";
 import type { PageFile } from "./page-file.js";
-import { FIRST_MAP, lockPageOf, mapPeriodOf, readUint32 } from "./page-format.js";
+import { FIRST_MAP, LAST_ROOT_AT, lockPageOf, mapPeriodOf, readUint32 } from "./page-format.js";
 
 const FIRST_TRUNK_AT = 32;
 const FREE_COUNT_AT = 36;
@@ -29,6 +29,8 @@ const SPARE_LEAVES = 6;
 export function* sortedFreeList(file: PageFile): Generator<ChangedPage, void, void> {
   const first = Buffer.alloc(file.pageBytes);
   file.read(first, 1, 1);
+  // Made by another program, without `auto_vacuum`: it has no pointer maps, and never shrinks.
+  if (readUint32(first, LAST_ROOT_AT) === 0) return;
   const order = searchOrder(file, readFreeList(file, first), readUint32(first, FREE_COUNT_AT));
   const groupPages = 1 + leavesMax(file) - SPARE_LEAVES;
   // Of each group the trunk is needed last. SQLite fills a gap among the leaves with the last one,

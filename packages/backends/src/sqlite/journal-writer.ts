@@ -1,15 +1,15 @@
-import { closeSync, fdatasyncSync, openSync, readSync, writeSync } from "node:fs";
+import { fdatasyncSync, openSync, readSync, writeSync } from "node:fs";
 import { BackendError } from "../port.js";
 import type { Connection } from "./connection.js";
 import { PageFile } from "./page-file.js";
 import { RunningSum } from "./running-sum.js";
-import { framesOf } from "./snapshot.js";
 import {
   FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
   FRAME_SUM_AT,
   INDEX_COPY_IS_INIT_AT,
+  INDEX_FRAME_COUNT_AT,
   WAL_HEADER_BYTES,
 } from "./wal-format.js";
 import { WalFrames } from "./wal-frames.js";
@@ -19,8 +19,15 @@ export interface ChangedPage {
   readonly bytes: Buffer;
 }
 
-/** Reads the store and gives the pages to write: at least one, and none beyond its end. */
+/** Reads the store and gives the pages to write: none beyond its end. */
 export type PageChange = (file: PageFile) => Iterable<ChangedPage>;
+
+interface Files {
+  readonly file: number;
+  readonly index: number;
+  readonly journal: number;
+  readonly frames: WalFrames;
+}
 
 /**
  * Commits whole pages, which SQL can do only with `sqlite_dbpage`; better-sqlite3 is built without.
@@ -32,9 +39,10 @@ export type PageChange = (file: PageFile) => Iterable<ChangedPage>;
  */
 export class JournalWriter {
   readonly #connection: Connection;
-  /** These two go with the thread: closing one would take SQLite's locks from the process. */
+  /** They go with the thread: closing the first two would take SQLite's locks from the process. */
   #file: number | undefined;
   #index: number | undefined;
+  #journal: number | undefined;
 
   /** @param connection the only one that writes */
   constructor(connection: Connection) {
@@ -43,59 +51,77 @@ export class JournalWriter {
 
   /**
    * @param framesMax of the journal before; readers wait while SQLite reads all of it again
-   * @returns false, with nothing changed, if the journal is empty or longer, or if the process has
-   *   no descriptors left
-   * @throws what `change` throws; errors of SQLite and the file system. No commit may follow.
+   * @returns false, with nothing changed, if the journal is empty or longer, if there are no pages
+   *   to write, or if the process has no descriptors left
+   * @throws BackendError; errors of SQLite and the file system. No commit or checkpoint may follow.
    */
   commit(change: PageChange, framesMax: number): boolean {
-    const connection = this.#connection;
-    const before = framesOf(connection).all;
-    if (before <= 0 || before > framesMax) return false;
-    const added = connection.transaction(() => this.#append(change, before)).immediate();
-    if (added === 0) return false;
-    writeAll(this.#index!, Buffer.of(0), INDEX_COPY_IS_INIT_AT);
-    // Rebuilds the index, or waits for the reader that does.
-    connection.exec("BEGIN IMMEDIATE; COMMIT");
-    const after = framesOf(connection).all;
-    // Another program's checkpoint may have emptied the journal, with or without these frames.
-    if (after === before + added || after <= 0) return true;
-    const text = `SQLite finds ${after} of the ${before + added} frames that were written`;
-    throw new BackendError("IO", `${connection.name}-wal: ${text}`);
-  }
-
-  /** @returns the number of frames that it added */
-  #append(change: PageChange, frameCount: number): number {
-    const { name: path } = this.#connection;
-    const pageBytes = this.#connection.pragma("page_size", { simple: true }) as number;
-    let journal: number | undefined;
-    let frames: WalFrames | undefined;
+    const files = this.#open();
+    if (files === undefined) return false;
     try {
-      this.#file ??= openSync(path, "r");
-      this.#index ??= openSync(`${path}-shm`, "r+");
-      journal = openSync(`${path}-wal`, "r+");
-      frames = new WalFrames(`${path}-wal`);
-      const header = frames.header();
-      const last = Buffer.alloc(FRAME_HEADER_BYTES + pageBytes);
-      const end = WAL_HEADER_BYTES + frameCount * last.length;
-      if (readSync(journal, last, 0, last.length, end - last.length) < last.length) return 0;
-      frames.find(header, frameCount, pageBytes);
-      const pageCount = last.readUInt32BE(FRAME_COMMIT_AT);
-      const file = new PageFile({ path, descriptor: this.#file, pageBytes, pageCount, frames });
-      let added = 0;
-      for (const frame of framesAfter(last, header, change(file))) {
-        writeAll(journal, frame, end + added++ * frame.length);
-      }
-      fdatasyncSync(journal);
-      return added;
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === "EMFILE" || code === "ENFILE") return 0;
-      throw error;
+      const written = this.#locked(() => this.#append(files, change, framesMax));
+      if (written === undefined) return false;
+      // Taking the lock rebuilds the index, or waits for the reader that does.
+      this.#locked(() => {
+        const found = frameCountOf(files.index);
+        // With another header the journal has begun anew, after a checkpoint of all its frames.
+        if (found >= written.frameCount || !files.frames.header().equals(written.header)) return;
+        const text = `SQLite finds ${found} of the ${written.frameCount} frames that were written`;
+        throw new BackendError("IO", `${this.#connection.name}-wal: ${text}`);
+      });
+      return true;
     } finally {
-      frames?.close();
-      if (journal !== undefined) closeSync(journal);
+      files.frames.close();
     }
   }
+
+  #locked<Result>(work: () => Result): Result {
+    return this.#connection.transaction(work).immediate();
+  }
+
+  #open(): Files | undefined {
+    const { name } = this.#connection;
+    try {
+      this.#file ??= openSync(name, "r");
+      this.#index ??= openSync(`${name}-shm`, "r+");
+      this.#journal ??= openSync(`${name}-wal`, "r+");
+      const frames = new WalFrames(`${name}-wal`);
+      return { file: this.#file, index: this.#index, journal: this.#journal, frames };
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === "EMFILE" || code === "ENFILE") return undefined;
+      throw error;
+    }
+  }
+
+  /** @returns the journal's state afterwards; undefined if nothing was added */
+  #append({ file, index, journal, frames }: Files, change: PageChange, framesMax: number) {
+    const before = frameCountOf(index);
+    if (before === 0 || before > framesMax) return undefined;
+    const { name: path } = this.#connection;
+    const pageBytes = this.#connection.pragma("page_size", { simple: true }) as number;
+    const header = frames.header();
+    frames.find(header, before, pageBytes);
+    // While it rebuilds the index, SQLite silently drops all commits from a damaged frame on.
+    const last = frames.checkedLast(header);
+    const pageCount = last.readUInt32BE(FRAME_COMMIT_AT);
+    const pages = change(new PageFile({ path, descriptor: file, pageBytes, pageCount, frames }));
+    let frameCount = before;
+    for (const frame of framesAfter(last, header, pages)) {
+      writeAll(journal, frame, WAL_HEADER_BYTES + frameCount++ * frame.length);
+    }
+    if (frameCount === before) return undefined;
+    fdatasyncSync(journal);
+    writeAll(index, Buffer.of(0), INDEX_COPY_IS_INIT_AT);
+    return { header, frameCount };
+  }
+}
+
+/** The committed frames. Read under the write lock, where SQLite can't be asked for them. */
+function frameCountOf(index: number): number {
+  const count = new Uint32Array(1);
+  readSync(index, count, 0, count.byteLength, INDEX_FRAME_COUNT_AT);
+  return count[0]!;
 }
 
 /** One transaction behind the frame `last`, with its salts and its size of the store. */

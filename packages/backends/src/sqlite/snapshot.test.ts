@@ -27,6 +27,12 @@ test("records that are in the journal alone", () => {
   expect(store.scan("key")).toBe(store.select("key"));
 });
 
+test("a busy index is not taken for an empty journal", () => {
+  put(0, 50);
+  store.busyAnswers = 3;
+  expect(store.scan("key")).toBe(store.select("key"));
+});
+
 test("a journal that is partly, wholly and no more in the file", () => {
   put(0, 300);
   const early = store.view();

@@ -50,7 +50,8 @@ export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames):
     const tables = reader.prepare(TABLES).raw().all() as [string, number][];
     const after = framesOf(asker);
     const again = framesOf(asker);
-    const isStill = before.all === after.all && before.all === again.all;
+    // SQLite answers -1 while another connection writes or rebuilds the index.
+    const isStill = before.all >= 0 && before.all === after.all && before.all === again.all;
     if (isStill && wal.header().equals(header)) {
       const isInFile = Math.max(after.inFile, again.inFile) >= before.all;
       return {
@@ -88,7 +89,7 @@ function rootsOf(file: string, tables: readonly [string, number][]): Map<string,
  * The frames of the journal, and how many of them are in the file. Nothing is moved there; only
  * SQLite before 3.51, which does not know of that, would move some and answer the same.
  */
-export function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
+function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
   const [row] = asker.pragma("wal_checkpoint(NOOP)") as [{ log: number; checkpointed: number }];
   return { all: row.log, inFile: row.checkpointed };
 }

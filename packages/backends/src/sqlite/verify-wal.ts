@@ -11,6 +11,7 @@ import {
   WAL_HEADER_BYTES,
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
+  WAL_SUM_AT,
 } from "./wal-format.js";
 
 const MAGIC = 0x377f0682;
@@ -88,8 +89,8 @@ class Journal {
     const header = await this.#read(Buffer.alloc(WAL_HEADER_BYTES), 0);
     const magic = header.readUInt32BE(0);
     this.#sum = RunningSum.of(header);
-    this.#sum.add(header, 0, 24);
-    if ((magic & ~1) >>> 0 !== MAGIC || !this.#sum.equals(header, 24)) {
+    this.#sum.add(header, 0, WAL_SUM_AT);
+    if ((magic & ~1) >>> 0 !== MAGIC || !this.#sum.equals(header, WAL_SUM_AT)) {
       // The header is written and synced before any frame, so frames need a good one.
       if (size >= WAL_HEADER_BYTES + FRAME_HEADER_BYTES) throw this.#damaged(0);
       return undefined;

@@ -10,6 +10,7 @@
 export const WAL_HEADER_BYTES = 32;
 export const WAL_SALTS_AT = 16;
 export const WAL_SALTS_BYTES = 8;
+export const WAL_SUM_AT = 24;
 export const FRAME_HEADER_BYTES = 24;
 export const FRAME_SALTS_AT = 8;
 export const FRAME_COMMIT_AT = 4;
@@ -17,3 +18,5 @@ export const FRAME_SUM_AT = 16;
 
 /** The journal's index (`-shm`) begins with two copies of a header. This byte of the second is 1. */
 export const INDEX_COPY_IS_INIT_AT = 60;
+/** In the first copy, in the machine's byte order. */
+export const INDEX_FRAME_COUNT_AT = 16;

@@ -80,10 +80,8 @@ function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
   cacheKib = fitting;
 }
 
-function maintain(
-  { connection, checkpoints, journal, pageBytes, pageCount }: Writer,
-  work: Work,
-): void {
+function maintain(writer: Writer, work: Work): void {
+  const { connection, checkpoints, pageBytes, pageCount } = writer;
   if (work === "vacuum") {
     const stepPages = SQLITE_VACUUM_STEP_BYTES / pageBytes;
     const descriptor = readAhead.isReadingDisk() ? descriptorForHints() : undefined;
@@ -97,13 +95,22 @@ function maintain(
       left -= pages;
     }
   } else if (work === "sort") {
-    // So that the journal is not empty.
-    checkpoints.around(() => connection.exec("PRAGMA incremental_vacuum(1)"));
-    const framesMax = SQLITE_FREE_LIST.journalBytesMax / pageBytes;
-    checkpoints.around(() => journal.commit(sortedFreeList, framesMax));
+    sortFreePages(writer);
   } else if (work === "checkpoint") {
     checkpoints.empty();
     checkpoints.refuseAfterFailure();
+  }
+}
+
+function sortFreePages({ connection, checkpoints, journal, pageBytes }: Writer): void {
+  // So that the journal is not empty.
+  checkpoints.around(() => connection.exec("PRAGMA incremental_vacuum(1)"));
+  const framesMax = SQLITE_FREE_LIST.journalBytesMax / pageBytes;
+  try {
+    checkpoints.around(() => journal.commit(sortedFreeList, framesMax));
+  } catch (error) {
+    checkpoints.fail(error);
+    throw error;
   }
 }
 
