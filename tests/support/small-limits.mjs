@@ -1,4 +1,5 @@
 import { isMainThread } from "node:worker_threads";
+import { SQLITE_FREE_LIST } from "../../packages/backends/dist/sqlite/limits.js";
 import { createPrng } from "../../packages/base/dist/index.js";
 import { defaultLimits as transportLimits } from "../../packages/grpc/dist/limits.js";
 import { limits as checkpointLimits } from "../../packages/mvcc/dist/checkpoint/limits.js";
@@ -57,6 +58,7 @@ const SMALLEST = new Map([
     },
   ],
   [leaseLimits, { expiredPerPassMax: 1, deadEntriesMin: 1 }],
+  [SQLITE_FREE_LIST, { unsortedBytesMax: 1 }],
   [raftLimits, { deadSlotsMin: 1 }],
   [
     serverLimits,
