@@ -7,7 +7,7 @@
  * `incremental_vacuum` searches the list from its start once for each page that it cuts off the
  * file: for that page if it is free, else for one within the file's final size. That takes time by
  * the square of the free space, unless the list is in the order of these searches.
- * Source: SQLite, "Database File Format", 1.5; incrVacuumStep and allocateBtreePage.
+ * Source: incrVacuumStep and allocateBtreePage in SQLite.
  */
 import { assert } from "@kvorum/base";
 import type { ChangedPage } from "./journal-writer.js";

@@ -35,7 +35,7 @@ interface Files {
  * It acts like a writer that dies at the end of a commit: it appends frames to the journal, syncs
  * them, and leaves the two headers of the journal's index unequal. SQLite then rebuilds the index.
  * So the commit is atomic, and open transactions don't see it. Writing to the file itself would
- * give neither. Source: SQLite, "WAL-mode File Format", 4; walIndexReadHdr.
+ * give neither. Source: walIndexReadHdr and walIndexRecover in SQLite.
  */
 export class JournalWriter {
   readonly #connection: Connection;

@@ -9,7 +9,7 @@ export const SQLITE_FREE_LIST = {
   unsortedBytesMax: 128 << 20,
   /** The list's size as a share of the free space, with pages of 4 KiB. */
   share: 1 / 1000,
-  /** It is not sorted behind a longer journal, which only another program's reading causes. */
+  /** It is not sorted behind a longer journal: readers would wait while SQLite reads all of that. */
   journalBytesMax: 64 << 20,
 } as const;
 
