@@ -6,7 +6,6 @@ import { RunningSum } from "./running-sum.js";
 import {
   FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
-  FRAME_SALTS_AT,
   FRAME_SUM_AT,
   INDEX_COPY_IS_INIT_AT,
   INDEX_FRAME_COUNT_AT,
@@ -132,8 +131,7 @@ function* framesAfter(last: Buffer, header: Buffer, pages: Iterable<ChangedPage>
     const frame = Buffer.concat([last.subarray(0, FRAME_HEADER_BYTES), bytes]);
     frame.writeUInt32BE(page);
     if (!commits) frame.writeUInt32BE(0, FRAME_COMMIT_AT);
-    sum.add(frame, 0, FRAME_SALTS_AT);
-    sum.add(bytes, 0, bytes.length);
+    sum.addFrame(frame, 0, bytes.length);
     sum.write(frame, FRAME_SUM_AT);
     return frame;
   };

@@ -1,3 +1,5 @@
+import { FRAME_HEADER_BYTES, FRAME_SALTS_AT } from "./wal-format.js";
+
 /** SQLite's checksum: two sums over pairs of 32-bit words, carried on from frame to frame. */
 export class RunningSum {
   readonly #isLittleEndian: boolean;
@@ -22,6 +24,12 @@ export class RunningSum {
   write(bytes: Buffer, at: number): void {
     bytes.writeInt32BE(this.#first, at);
     bytes.writeInt32BE(this.#second, at + 4);
+  }
+
+  /** Adds the frame at `start`, without its salts and its own sum. */
+  addFrame(bytes: Buffer, start: number, pageBytes: number): void {
+    this.add(bytes, start, FRAME_SALTS_AT);
+    this.add(bytes, start + FRAME_HEADER_BYTES, pageBytes);
   }
 
   add(bytes: Buffer, start: number, length: number): void {

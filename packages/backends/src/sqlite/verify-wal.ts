@@ -126,8 +126,7 @@ class Journal {
       const saltsAt = at + FRAME_SALTS_AT;
       const isCurrent = this.#salts.compare(piece, saltsAt, saltsAt + WAL_SALTS_BYTES) === 0;
       if (this.#badAt === undefined) {
-        this.#sum.add(piece, at, 8);
-        this.#sum.add(piece, at + FRAME_HEADER_BYTES, frameBytes - FRAME_HEADER_BYTES);
+        this.#sum.addFrame(piece, at, pages.pageBytes);
         if (!isCurrent || !this.#sum.equals(piece, at + FRAME_SUM_AT)) this.#badAt = start + at;
       }
       const pageCount = piece.readUInt32BE(at + FRAME_COMMIT_AT);

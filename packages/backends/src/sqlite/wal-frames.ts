@@ -83,8 +83,7 @@ export class WalFrames {
     for (let i = 0; i < this.#frameCount; i++) {
       const at = this.#startOf(i);
       const length = readSync(this.#descriptor, frame, 0, frame.length, at);
-      sum.add(frame, 0, FRAME_SALTS_AT);
-      sum.add(frame, FRAME_HEADER_BYTES, this.#pageBytes);
+      sum.addFrame(frame, 0, this.#pageBytes);
       if (length < frame.length || !sum.equals(frame, FRAME_SUM_AT)) throw this.#damaged(at);
     }
     return frame;

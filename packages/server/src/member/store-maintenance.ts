@@ -8,7 +8,7 @@ import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { readStorageVersion, writeStorageVersion } from "../storage/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
-import { giveWay } from "../storage/snapshot/give-way.js";
+import { giveWay, watchRequests } from "../storage/snapshot/give-way.js";
 import { RecordBound } from "../storage/snapshot/record-bound.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 
@@ -90,14 +90,9 @@ export class StoreMaintenance {
   /** Rests help nobody in an unused store, and under NOSPACE they prolong the refusal of writes. */
   #hurryRule(): () => boolean {
     const { member, opened } = this.#options;
-    let seen = this.#requests();
-    let busyUntilMs = Number.NEGATIVE_INFINITY;
-    return () => {
-      const nowMs = member.clock.nowMs();
-      if (this.#requests() !== seen) busyUntilMs = nowMs + BUSY_MS;
-      seen = this.#requests();
-      return nowMs >= busyUntilMs || opened.alarms.has(etcdserverpb.AlarmType.NOSPACE);
-    };
+    const requests = () => this.#requests();
+    const isBusy = watchRequests({ clock: member.clock, requests }, BUSY_MS);
+    return () => !isBusy() || opened.alarms.has(etcdserverpb.AlarmType.NOSPACE);
   }
 
   /** A count that changes with each request to the store. */

@@ -22,19 +22,28 @@ export async function* giveWay(
   { clock, requests }: GiveWayOptions,
 ): AsyncGenerator<Buffer, void, undefined> {
   const pace = new ProcessorPace(clock);
-  let seen = requests();
-  let busyUntilMs = Number.NEGATIVE_INFINITY;
+  const isBusy = watchRequests({ clock, requests }, SNAPSHOT_BUSY_MS);
   let bytes = 0;
   for await (const chunk of chunks) {
     bytes += chunk.length;
     yield chunk;
-    if (requests() !== seen) busyUntilMs = clock.nowMs() + SNAPSHOT_BUSY_MS;
-    seen = requests();
+    const rests = isBusy();
     if (bytes < SNAPSHOT_REST_BYTES) continue;
     bytes %= SNAPSHOT_REST_BYTES;
-    if (clock.nowMs() >= busyUntilMs) continue;
+    if (!rests) continue;
     const limitedMs = Math.min(SNAPSHOT_REST_MS_MAX, pace.restMs(SNAPSHOT_WORK_MS));
     const restMs = Math.max(SNAPSHOT_REST_MS, limitedMs);
     await new Promise<void>((resolve) => clock.after(restMs, resolve));
   }
+}
+
+/** @returns a function that is true for `busyMs` after it has noticed a new request */
+export function watchRequests({ clock, requests }: GiveWayOptions, busyMs: number): () => boolean {
+  let seen = requests();
+  let busyUntilMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    if (requests() !== seen) busyUntilMs = clock.nowMs() + busyMs;
+    seen = requests();
+    return clock.nowMs() < busyUntilMs;
+  };
 }
