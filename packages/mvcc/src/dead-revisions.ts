@@ -1,5 +1,5 @@
-import type { DeadRevisionSink } from "./ended-generation.js";
 import { lastAtOrBelow } from "./last-at-or-below.js";
+import type { DeadRevisionSink } from "./revision-sinks.js";
 
 /** Main revisions per group. Within a group, a revision is packed into one sortable number. */
 const GROUP_MAINS = 2 ** 12;

@@ -1,9 +1,9 @@
 import type { MainRevision } from "@kvorum/base";
 import { DeleteEvent } from "./delete-event.js";
-import type { ChangeSink } from "./ended-generation.js";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
+import type { ChangeSink } from "./revision-sinks.js";
 import type { StoreState } from "./store-state.js";
 import { storedEvent } from "./stored-event.js";
 import type { History, Revision, StoreEvent } from "./types.js";

@@ -1,6 +1,5 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { KeyIndex } from "./key-index.js";
 import { encodeKeyValue } from "./key-value.js";
 import { LatestRecords } from "./latest-records.js";
 import { RecordArena, type RecordPlace, SlabPool } from "./record-arena.js";
@@ -42,7 +41,7 @@ test("agrees with a map", () => {
     const cache = new LatestRecords([1_001, 9_000, 70_001, 1_000_000][seed % 4]!);
     const newest = new Map<string, Buffer>();
     const keys = 1 + below(600);
-    const entries = new Map<string, KeyIndex | undefined>();
+    const entries = new Map<string, number | undefined>();
     let hits = 0;
     let knownEntries = 0;
     for (let step = 0; step < STEPS; step++) {
@@ -73,7 +72,7 @@ test("agrees with a map", () => {
         }
         expect(known === undefined || known === entries.get(key.toString())).toBe(true);
         if (known !== undefined) knownEntries++;
-        const entry = step % 3 === 0 ? undefined : KeyIndex.ofCreation("", step);
+        const entry = step % 3 === 0 ? undefined : ~step;
         entries.set(key.toString(), entry);
         cache.putSought(key, placeOf(record), entry);
       } else if (kind < 9) {
@@ -102,7 +101,7 @@ test("keeps all records while there is room, then drops the oldest", () => {
   expect(cache.count).toBeLessThan(1_100);
 });
 
-function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: KeyIndex): void {
+function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: number): void {
   cache.seek(key);
   cache.putSought(key, placeOf(record), entry);
 }
@@ -110,7 +109,7 @@ function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: KeyIndex
 test("holds a large value from its first read on, and before that only the way into the index", () => {
   const cache = new LatestRecords(100_000);
   const key = Buffer.from("key");
-  const entry = KeyIndex.ofCreation("key", 2);
+  const entry = -2;
   put(cache, key, recordOf(key, 600, 1));
   expect(cache.count).toBe(0);
   put(cache, key, recordOf(key, 600, 2), entry);
@@ -132,7 +131,7 @@ test("holds a small value from its second put on", () => {
   const key = Buffer.from("key");
   put(cache, key, recordOf(key, 60, 1));
   expect(get(cache, key)).toBeUndefined();
-  put(cache, key, recordOf(key, 60, 2), KeyIndex.ofCreation("key", 2));
+  put(cache, key, recordOf(key, 60, 2), -2);
   expect(get(cache, key)).toEqual(recordOf(key, 60, 2));
 });
 
@@ -142,7 +141,7 @@ test("large values that are only written displace nothing", () => {
   cache.add(read, recordOf(read, 60, 1));
   for (let i = 0; i < 300; i++) {
     const key = Buffer.from(`written ${i}`);
-    put(cache, key, recordOf(key, 2_000, 0), KeyIndex.ofCreation("", 2));
+    put(cache, key, recordOf(key, 2_000, 0), -2);
   }
   expect(get(cache, read)).toEqual(recordOf(read, 60, 1));
 });
@@ -150,7 +149,7 @@ test("large values that are only written displace nothing", () => {
 test("knows a bounded number of keys that are only written, and the last of them", () => {
   const cache = new LatestRecords(256_000);
   const key = (i: number) => Buffer.from(`key ${i}`);
-  const entry = KeyIndex.ofCreation("", 2);
+  const entry = -2;
   for (let i = 0; i < 50_000; i++) put(cache, key(i), recordOf(key(i), 600, 0), entry);
   expect(cache.count).toBe(1_000);
   expect([48_999, 49_000].map((i) => cache.seek(key(i)))).toEqual([undefined, entry]);

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { varintSize } from "@kvorum/base";
-import type { KeyIndex } from "./key-index.js";
 import type { RecordPlace } from "./record-arena.js";
 import { MAPPED_BYTES } from "./slab.js";
+import type { LiveEntry } from "./tree-index.js";
 
 /**
  * A cache of the newest records of recently changed or read keys, looked up by the key's bytes. A
@@ -39,8 +39,8 @@ export class LatestRecords {
   #usedBytes = 0;
   #slots = new Int32Array(0);
   #slotMask = 0;
-  /** The index entry of each slot; half as long as `#slots`, which has two numbers per slot. */
-  #entries: (KeyIndex | undefined)[] = [];
+  /** The index entry of each slot, or 0; half as long as `#slots`, which has two numbers per slot. */
+  #entries = new Int32Array(0);
   #count = 0;
   /** Of the key of the last `seek`. */
   #soughtHash = 0;
@@ -86,29 +86,28 @@ export class LatestRecords {
 
   /**
    * Looks up a key that is about to be compared or put.
-   * @returns the index entry that `putSought` was given for it, if known. If the index has since
-   *   dropped that entry, it is not live.
+   * @returns the index entry that `putSought` was given for it, if known
    */
-  seek(key: Uint8Array): KeyIndex | undefined {
+  seek(key: Uint8Array): LiveEntry | undefined {
     const hash = hashOf(key, 0, key.length);
     const slot = this.#count === 0 ? -1 : this.#slotOf(hash, key, 0, key.length);
     this.#soughtHash = hash;
     this.#soughtSlot = slot;
-    return slot === -1 ? undefined : this.#entries[slot >>> 1];
+    return slot === -1 ? undefined : this.#entries[slot >>> 1] || undefined;
   }
 
   /**
    * Notes `record` as the newest for the key of the last `seek`; the cache must not have changed
    * since. The record is copied if it is small, or if it replaces a cached record.
-   * @param entry undefined for a new key, for which the index has no object
+   * @param entry undefined for a new key
    */
-  putSought(key: Uint8Array, record: RecordPlace, entry: KeyIndex | undefined): void {
+  putSought(key: Uint8Array, record: RecordPlace, entry: LiveEntry | undefined): void {
     const slot = this.#soughtSlot;
     if (slot === -1) {
       if (entry !== undefined) this.#putUnread(key, record, entry);
       return;
     }
-    if (this.#entries[slot >>> 1] !== entry) this.#entries[slot >>> 1] = entry;
+    this.#entries[slot >>> 1] = entry ?? 0;
     const words = this.#words;
     const word = this.#slots[slot + 1]! - 1;
     if (words[word + 1] === KEY_ALONE) return;
@@ -131,7 +130,7 @@ export class LatestRecords {
     this.#usedBytes = 0;
     this.#slots = new Int32Array(0);
     this.#slotMask = 0;
-    this.#entries = [];
+    this.#entries = new Int32Array(0);
     this.#count = 0;
     this.#soughtSlot = -1;
   }
@@ -143,7 +142,7 @@ export class LatestRecords {
     if (slot !== -1) this.#drop(slot);
   }
 
-  #putUnread(key: Uint8Array, record: RecordPlace, entry: KeyIndex): void {
+  #putUnread(key: Uint8Array, record: RecordPlace, entry: LiveEntry): void {
     if (!beginsWithKey(record.bytes, record.start, key.length)) return;
     const isLarge = record.end - record.start > UNREAD_BYTES_MAX;
     const count = this.#count;
@@ -156,7 +155,7 @@ export class LatestRecords {
   }
 
   /** @returns where the record of `length` bytes goes; -1 when it is too large */
-  #insert(hash: number, length: number, entry: KeyIndex | undefined): number {
+  #insert(hash: number, length: number, entry: LiveEntry | undefined): number {
     const bytes = entryBytes(length);
     if (bytes * LARGE_FACTOR > this.#ringBytesMax) return -1;
     this.#makeRoom(bytes);
@@ -275,20 +274,20 @@ export class LatestRecords {
     const length = Math.max(SLOTS_MIN, old.length * 2);
     this.#slots = new Int32Array(length);
     this.#slotMask = length / 2 - 1;
-    this.#entries = new Array<KeyIndex | undefined>(length / 2).fill(undefined);
+    this.#entries = new Int32Array(length / 2);
     for (let i = 0; i < old.length; i += 2) {
       if (old[i + 1] !== 0) this.#insertSlot(old[i]!, old[i + 1]!, oldEntries[i >>> 1]);
     }
   }
 
-  #insertSlot(hash: number, position: number, entry: KeyIndex | undefined): void {
+  #insertSlot(hash: number, position: number, entry: LiveEntry | undefined): void {
     const slots = this.#slots;
     const mask = this.#slotMask;
     let i = hash & mask;
     while (slots[2 * i + 1] !== 0) i = (i + 1) & mask;
     slots[2 * i] = hash;
     slots[2 * i + 1] = position;
-    if (entry !== undefined) this.#entries[i] = entry;
+    this.#entries[i] = entry ?? 0;
   }
 
   /** The number of the slot that points to an entry. */
@@ -309,11 +308,10 @@ export class LatestRecords {
       if (((j - home) & mask) < ((j - gap) & mask)) continue;
       slots[2 * gap] = slots[2 * j]!;
       slots[2 * gap + 1] = slots[2 * j + 1]!;
-      entries[gap] = entries[j];
+      entries[gap] = entries[j]!;
       gap = j;
     }
     slots[2 * gap + 1] = 0;
-    entries[gap] = undefined;
   }
 }
 
@@ -326,7 +324,7 @@ const DEAD = -1;
 const KEY_ALONE = -2;
 /** A record above this share of the memory is not kept. */
 const LARGE_FACTOR = 4;
-/** What a key without its record is counted as: it takes a slot, and keeps an object alive. */
+/** What a key without its record is counted as, so that the hash table stays small. */
 const KEY_ALONE_BYTES = 256;
 /**
  * Records up to here are kept before anybody has read them. Source: without that, reads of 100,000 keys

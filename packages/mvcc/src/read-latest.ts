@@ -45,7 +45,7 @@ export function findNewest(
   into: FoundRevision,
 ): boolean {
   const known = reader.latest.seek(key);
-  if (known?.isLive === true) return known.find(currentRevision, into);
+  if (known !== undefined) return index.findLive(known, currentRevision, into);
   return index.find(bytesToLatin1(key), currentRevision, into);
 }
 

@@ -2,17 +2,24 @@ import type { FastBatch, View } from "@kvorum/backends";
 import { BatchCursor } from "./batch-cursor.js";
 import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
-import type { IndexEntry, Tombstone } from "./key-index.js";
+import { DELETED, type FoundRevision } from "./found-revision.js";
 import { orderOfTexts } from "./key-order.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
+import type { EntryTable } from "./packed/entry-table.js";
 import { IndexFiller } from "./packed/index-filler.js";
 import { headOf, type RecordHead } from "./record-head.js";
 import type { RecordSizes } from "./record-sizes.js";
-import { extendEntry, isRepeated, type RestoredRecord, replaces } from "./restored-entry.js";
 import { encodeRevisionKey } from "./revision-key.js";
 import { TreeIndex } from "./tree-index.js";
-import type { RevisionGap, StrayRecord } from "./types.js";
+import type { Revision, RevisionGap, StrayRecord, Tombstone } from "./types.js";
+
+/**
+ * A record of bucket "key" as the index needs it. A record that creates its key, at sub 0 and
+ * without a lease, is just its main revision. Most records of a large store are of that kind.
+ */
+type RestoredRecord = number | WholeRecord;
+type WholeRecord = FoundRevision & { readonly lease: bigint };
 
 /**
  * Adds records to the index block by block, each block in key order. The first block builds the
@@ -110,14 +117,7 @@ export class Restorer {
       this.#nextDeleted++;
       // Noted, and not deleted yet.
       if (deleted.main === main && deleted.sub === sub) return;
-      this.#push(deleted.key, {
-        main: deleted.main,
-        sub: deleted.sub,
-        isTombstone: true,
-        created: 0,
-        version: 0,
-        lease: 0n,
-      });
+      this.#push(deleted.key, tombstoneAt(deleted));
     }
   }
 
@@ -126,9 +126,9 @@ export class Restorer {
     this.#sizes.put(main, sub, bytes);
     if (main > this.lastMain + 1) this.lastGap = { first: this.lastMain + 1, last: main - 1 };
     this.lastMain = main;
-    const isCreation = version === 1 && created === main && sub === 0 && !isTombstone;
-    const isShort = isCreation && lease === 0n;
-    this.#push(key, isShort ? main : { main, sub, isTombstone, created, version, lease });
+    const isShort = version === 1 && created === main && sub === 0 && lease === 0n;
+    if (isTombstone) this.#push(key, tombstoneAt({ main, sub }));
+    else this.#push(key, isShort ? main : { main, sub, created, version, lease });
   }
 
   #push(key: string, record: RestoredRecord): void {
@@ -138,13 +138,27 @@ export class Restorer {
     if (isFull || this.#keyBytes >= limits.restoreBlockKeyBytes) this.#enterBlock();
   }
 
-  /** Most changes behind a checkpoint are compacted, and their keys need no history. */
-  #extend(key: string, entry: IndexEntry | undefined, record: RestoredRecord): IndexEntry {
-    if (entry === undefined || !replaces(record, entry, this.#compactRevision))
-      return extendEntry(key, entry, record);
-    if (typeof entry === "number") this.#sizes.remove(entry, 0);
-    else this.#sizes.remove(entry.main, entry.sub);
-    return extendEntry(key, undefined, record);
+  /** Adds a key's next record. @returns its handle from now on */
+  #extend(entries: EntryTable, handle: number | undefined, short: RestoredRecord): number {
+    const record = typeof short === "number" ? creationAt(short) : short;
+    const { main, sub, lease } = record;
+    if (handle === undefined) return entries.add(undefined, record, lease);
+    const isTombstone = record.created === DELETED;
+    // A second tombstone in a row says nothing new: etcd warns and goes on. But behind a
+    // checkpoint, a compaction has deleted what stood between the two.
+    if (isTombstone && !entries.isLive(handle) && this.#knownUpTo === -1) {
+      this.strays.push({ main, sub, isTombstone });
+      return handle;
+    }
+    const isOnePut = !entries.hasHistory(handle) && entries.isLive(handle);
+    if (isTombstone || main > this.#compactRevision || !isOnePut) {
+      return entries.add(handle, record, lease);
+    }
+    // Most changes behind a checkpoint are compacted, and their keys need no history.
+    const replaced = entries.newest(handle);
+    this.#sizes.remove(replaced.main, replaced.sub);
+    entries.free(handle);
+    return entries.add(undefined, record, lease);
   }
 
   #enterBlock(): TreeIndex {
@@ -154,20 +168,16 @@ export class Restorer {
       const key = this.#keys[order[i]!]!;
       const from = i;
       while (i < order.length && this.#keys[order[i]!] === key) i++;
-      const extend = (before: IndexEntry | undefined): IndexEntry => {
-        let entry = before;
+      const extend = (entries: EntryTable, before: number | undefined): number => {
+        let handle = before;
         for (let at = from; at < i; at++) {
-          const record = this.#records[order[at]!]!;
-          // Behind a checkpoint, a compaction has deleted what stood between two tombstones.
-          if (this.#knownUpTo === -1 && isRepeated(entry, record))
-            this.strays.push(record as StrayRecord);
-          else entry = this.#extend(key, entry, record);
+          handle = this.#extend(entries, handle, this.#records[order[at]!]!);
         }
-        return entry!;
+        return handle!;
       };
       if (this.#index === undefined) {
         first.keys.characters.addText(key);
-        first.endKey(extend(undefined));
+        first.endKey(extend(first.entries, undefined));
       } else this.#index.change(key, extend);
     }
     this.#index ??= new TreeIndex(first.end());
@@ -176,4 +186,12 @@ export class Restorer {
     this.#records = [];
     return this.#index;
   }
+}
+
+function creationAt(main: number): WholeRecord {
+  return { main, sub: 0, created: main, version: 1, lease: 0n };
+}
+
+function tombstoneAt({ main, sub }: Revision): WholeRecord {
+  return { main, sub, created: DELETED, version: 0, lease: 0n };
 }

@@ -1,13 +1,13 @@
 import { assert } from "@kvorum/base";
-import type { ChangeSink, DeadRevisionSink } from "./ended-generation.js";
-import type { FoundRevision } from "./found-revision.js";
-import { type IndexEntry, KeyIndex, type Tombstone } from "./key-index.js";
+import { DELETED, emptyRevision, type FoundRevision } from "./found-revision.js";
 import { censusOf, countKeys } from "./packed/count-keys.js";
-import { deletedKeys } from "./packed/deleted-keys.js";
-import type { EntryTable } from "./packed/entry-table.js";
+import { compactDeletedKeys, tombstonesBetween } from "./packed/deleted-keys.js";
+import type { EntryTable, IndexCompaction } from "./packed/entry-table.js";
 import { IndexFiller, type IndexParts } from "./packed/index-filler.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import type { KeyRange, KeyTree } from "./packed/key-tree.js";
+import type { ChangeSink } from "./revision-sinks.js";
+import type { Tombstone } from "./types.js";
 
 /** What a put replaced. The object is reused: read it before the next call. */
 export interface PutOutcome {
@@ -15,9 +15,15 @@ export interface PutOutcome {
   version: number;
   /** The lease that the key was attached to; 0n is "none". */
   previousLease: bigint;
-  /** The key's object, unless the put created the key. Usable with `putLive` while it is live. */
-  entry: KeyIndex | undefined;
+  /** Undefined if the put created the key. */
+  entry: LiveEntry | undefined;
 }
+
+/**
+ * Finds a key without a search, until the key is deleted: a negative handle of `EntryTable`, of 32
+ * bits. It may still claim a tombstone that was compacted since, which does no harm.
+ */
+export type LiveEntry = number;
 
 /**
  * Every key with its revisions, in key order (etcd's treeIndex). Keys are latin1 strings, one
@@ -26,16 +32,14 @@ export interface PutOutcome {
 export class TreeIndex {
   readonly #tree: KeyTree;
   readonly #entries: EntryTable;
-  readonly #withHistory: KeyIndex[];
   #liveKeys: number;
   readonly #outcome: PutOutcome = { created: 0, version: 0, previousLease: 0n, entry: undefined };
-  readonly #replaced: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  readonly #added = emptyRevision();
 
   /** Takes over the parts. */
-  constructor({ tree, entries, withHistory, liveKeys }: IndexParts = new IndexFiller().end()) {
+  constructor({ tree, entries, liveKeys }: IndexParts = new IndexFiller().end()) {
     this.#tree = tree;
     this.#entries = entries;
-    this.#withHistory = withHistory;
     this.#liveKeys = liveKeys;
   }
 
@@ -46,28 +50,17 @@ export class TreeIndex {
 
   put(key: string, main: number, sub: number, lease: bigint): PutOutcome {
     const handle = this.#tree.get(key);
-    if (handle === undefined) {
-      const isShort = sub === 0 && lease === 0n;
-      const entry = isShort
-        ? main
-        : new KeyIndex(key, { main, sub, created: main, version: 1 }, lease);
-      this.#tree.set(key, this.#entries.add(entry));
-      return this.#creation(main);
-    }
-    const index = this.#objectOf(key, handle);
-    if (!index.isLive) this.#addLive(this.#tree.leafOf(key), 1);
-    return this.putLive(index, main, sub, lease);
+    const added = this.#addPut(handle, main, sub, lease);
+    if (added !== handle) this.#tree.set(key, added);
+    if (this.#outcome.entry === undefined) this.#addLive(this.#tree.leafOf(key), 1);
+    return this.#outcome;
   }
 
-  /** Like `put` for a known entry, without a search. The entry is live, or is about to be. */
-  putLive(entry: KeyIndex, main: number, sub: number, lease: bigint): PutOutcome {
-    const outcome = this.#outcome;
-    outcome.previousLease = entry.lease;
-    entry.put(main, sub, lease);
-    outcome.created = entry.created;
-    outcome.version = entry.version;
-    outcome.entry = entry;
-    return outcome;
+  /** Like `put`, without a search. */
+  putLive(entry: LiveEntry, main: number, sub: number, lease: bigint): PutOutcome {
+    this.#addPut(entry, main, sub, lease);
+    assert(this.#outcome.entry === entry, "an entry is not used after its key was deleted");
+    return this.#outcome;
   }
 
   /** Deletes a key that exists. @returns the lease that it was attached to; 0n is "none" */
@@ -77,7 +70,7 @@ export class TreeIndex {
     const entries = this.#entries;
     assert(entries.isLive(handle), `a tombstone of a deleted key at revision ${main}`);
     const lease = entries.leaseOf(handle);
-    this.#tree.set(key, entries.tombstone(handle, { main, sub }, this.#replaced));
+    this.#tree.set(key, this.#addTombstone(handle, main, sub));
     this.#deletedIn(this.#tree.leafOf(key));
     return lease;
   }
@@ -99,9 +92,9 @@ export class TreeIndex {
     const entries = this.#entries;
     this.#walk(range, Number.POSITIVE_INFINITY, (leaf, i) => {
       const handle = leaf.valueAt(i);
-      if (!entries.isLive(handle)) return;
+      if (!entries.find(handle, main, replaced)) return;
       const lease = entries.leaseOf(handle);
-      leaf.setValue(i, entries.tombstone(handle, { main, sub: sub++ }, replaced));
+      leaf.setValue(i, this.#addTombstone(handle, main, sub++));
       this.#deletedIn(leaf);
       visitor(leaf.keyAt(i), lease);
     });
@@ -111,6 +104,11 @@ export class TreeIndex {
   find(key: string, at: number, into: FoundRevision): boolean {
     const handle = this.#tree.get(key);
     return handle !== undefined && this.#entries.find(handle, at, into);
+  }
+
+  /** Like `find`, without a search. */
+  findLive(entry: LiveEntry, at: number, into: FoundRevision): boolean {
+    return this.#entries.find(entry, at, into);
   }
 
   /**
@@ -164,25 +162,29 @@ export class TreeIndex {
     this.#tree.walk(range, (leaf, from, to) => {
       for (let i = from; i < to && !sink.isDone; i++) {
         const handle = leaf.valueAt(i);
-        if (!entries.mayChangeIn(handle, sink)) continue;
-        (entries.object(handle) ?? entries.unpack(leaf.keyAt(i), handle)).visitChanges(sink);
+        if (entries.newest(handle).main < sink.from) continue;
+        const cursor = entries.revisions(handle).skipTowards(sink.from - 1);
+        let key: string | undefined;
+        while (cursor.next() && cursor.main < sink.to) {
+          if (cursor.main < sink.from) continue;
+          key ??= leaf.keyAt(i);
+          sink.add(key, cursor.main, cursor.sub, cursor.isTombstone);
+        }
       }
       return !sink.isDone;
     });
   }
 
-  /** Puts what `change` makes of the key's entry in its place; for a restore. */
-  change(key: string, change: (entry: IndexEntry | undefined) => IndexEntry): void {
-    const handle = this.#tree.get(key);
-    const before = handle === undefined ? undefined : this.#entries.unpack(key, handle);
-    const wasLive = before?.isLive ?? false;
-    const entry = change(before);
-    this.#addLive(this.#tree.leafOf(key), Number(isLiveEntry(entry)) - Number(wasLive));
-    // An object that was changed in place keeps its handle, and is listed already.
-    if (handle !== undefined && this.#entries.object(handle) === entry) return;
-    if (handle !== undefined) this.#entries.free(handle);
-    this.#tree.set(key, this.#add(entry));
-    if (!isLiveEntry(entry)) this.#tree.leafOf(key).isMarked = true;
+  /** For a restore: `change` adds revisions of the key to the table, and returns its new handle. */
+  change(key: string, change: (entries: EntryTable, handle: number | undefined) => number): void {
+    const entries = this.#entries;
+    const before = this.#tree.get(key);
+    const wasLive = before !== undefined && entries.isLive(before);
+    const handle = change(entries, before);
+    this.#tree.set(key, handle);
+    const leaf = this.#tree.leafOf(key);
+    this.#addLive(leaf, Number(entries.isLive(handle)) - Number(wasLive));
+    leaf.isMarked ||= entries.hasTombstone(handle);
   }
 
   isLive(key: string): boolean {
@@ -207,7 +209,7 @@ export class TreeIndex {
     return this.#walk(range, keysMax, (leaf, i) => visitor(leaf, i, entries), isEnough);
   }
 
-  /** The revision that a hash at `at` counts for the key; see `KeyIndex.keep`. */
+  /** The revision that a hash at `at` counts for the key; see `EntryTable.keep`. */
   keep(key: string, at: number, into: FoundRevision): boolean {
     const handle = this.#tree.get(key);
     return handle !== undefined && this.#entries.keep(handle, at, into);
@@ -218,7 +220,7 @@ export class TreeIndex {
    * @returns true: found one; false: none in the whole rest; a string: none so far, go on there
    */
   keepsAny(from: string, at: number, keysMax: number): boolean | string {
-    const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+    const found = emptyRevision();
     let isFound = false;
     const next = this.#walk({ start: from, end: undefined }, keysMax, (leaf, i) => {
       isFound ||= this.#entries.keep(leaf.valueAt(i), at, found);
@@ -227,89 +229,46 @@ export class TreeIndex {
   }
 
   /**
-   * Forgets what a compaction at `at` drops; see `KeyIndex.compact`. The cost depends on what has
-   * changed since the last compaction, not on the number of live keys. Yields after about
-   * `unitsMax` keys and dead revisions; the index may be used between steps.
+   * Forgets what a compaction drops; see `KeyHistories.compact`. Only keys that have changed since
+   * the last one are visited. The index may be used between its steps.
    */
-  *compact({ at, unitsMax, dead }: IndexCompaction): Generator<void, void, void> {
-    // Deleted rows first, because a deleted key that is put again meanwhile becomes an object.
-    const request = { upTo: at, keysMax: unitsMax / UNITS_OF_DELETED };
-    for (const some of deletedKeys(this.#tree, this.#entries, request)) {
-      for (const { key, row } of some) {
-        if (this.#entries.deleted.compact(row, at, dead)) continue;
-        this.#entries.deleted.free(row);
-        this.#tree.delete(key);
-      }
-      yield;
-    }
-    const entries = this.#withHistory;
-    const end = entries.length;
-    let next = 0;
-    let kept = 0;
-    try {
-      while (next < end) {
-        const deadBefore = dead.count;
-        for (let keys = 0; next < end && keys + dead.count - deadBefore < unitsMax; keys++) {
-          const entry = entries[next++]!;
-          if (this.#compactEntry(entry, at, dead)) entries[kept++] = entry;
-        }
-        if (next < end) yield;
-      }
-    } finally {
-      // From `next` on are the entries that were not visited, and those added meanwhile.
-      while (next < entries.length) entries[kept++] = entries[next++]!;
-      entries.length = kept;
-    }
+  *compact(compaction: IndexCompaction): Generator<void, void, void> {
+    yield* compactDeletedKeys({ tree: this.#tree, entries: this.#entries }, compaction);
+    yield* this.#entries.compact(compaction);
   }
 
   /**
-   * The tombstones above `above` that a compaction at `at` will forget, before it does. Yields after
-   * some thousand keys or tombstones. An earlier compaction may go on meanwhile; then some may be told
-   * twice.
+   * The tombstones above `above` that a compaction at `at` will forget, before it does. Yields some
+   * thousand at a time; an earlier compaction may go on meanwhile.
    */
-  *deadTombstones(range: {
+  deadTombstones(range: {
     readonly above: number;
     readonly at: number;
   }): Generator<readonly Tombstone[], void, void> {
-    const request = { upTo: range.at - 1, keysMax: TOMBSTONE_STEP_KEYS };
-    for (const some of deletedKeys(this.#tree, this.#entries, request)) {
-      yield some
-        .map(({ key, row }) => ({ key, ...this.#entries.deleted.tombstoneOf(row) }))
-        .filter(({ main }) => main > range.above);
-    }
-    const entries = this.#withHistory;
-    // From the end, because a compaction moves the entries that it keeps towards the beginning.
-    for (let end = entries.length; end > 0; ) {
-      const found: Tombstone[] = [];
-      const last = Math.max(0, end - TOMBSTONE_STEP_KEYS);
-      while (end > last && found.length < TOMBSTONE_STEP_KEYS) {
-        entries[--end]!.visitDeadTombstones(range, (tombstone) => found.push(tombstone));
-      }
-      yield found;
-      end = Math.min(end, entries.length);
-    }
+    return tombstonesBetween({ tree: this.#tree, entries: this.#entries }, range);
   }
 
-  /** @returns whether the entry still has history */
-  #compactEntry(entry: KeyIndex, at: number, dead: DeadRevisionSink): boolean {
-    const { key, leaf, handle } = entry;
-    const isLeft = entry.compact(at, dead);
-    if (isLeft && entry.hasHistory) return true;
-    if (leaf !== undefined) this.#tree.lookAt(key, leaf, handle);
-    // A cache may keep the object, but not a leaf that has left the tree.
-    entry.leaf = undefined;
-    this.#entries.free(this.#tree.get(key)!);
-    if (isLeft) this.#tree.set(key, this.#entries.add(entry));
-    else this.#tree.delete(key);
-    return false;
+  /** Fills `#outcome`. @returns the key's handle from now on */
+  #addPut(handle: number | undefined, main: number, sub: number, lease: bigint): number {
+    const entries = this.#entries;
+    const outcome = this.#outcome;
+    const put = this.#added;
+    const isUpdate = handle !== undefined && entries.find(handle, main, put);
+    outcome.created = isUpdate ? put.created : main;
+    outcome.version = isUpdate ? put.version + 1 : 1;
+    outcome.previousLease = isUpdate ? entries.leaseOf(handle) : 0n;
+    put.main = main;
+    put.sub = sub;
+    put.created = outcome.created;
+    put.version = outcome.version;
+    const added = entries.add(handle, put, lease);
+    outcome.entry = isUpdate ? added : undefined;
+    return added;
   }
 
-  /** @returns its handle */
-  #add(entry: IndexEntry): number {
-    const handle = this.#entries.add(entry);
-    const object = this.#entries.object(handle);
-    if (object !== undefined) this.#withHistory.push(object);
-    return handle;
+  /** @returns the key's handle from now on */
+  #addTombstone(handle: number, main: number, sub: number): number {
+    return this.#entries.add(handle, { main, sub, created: DELETED, version: 0 }, 0n);
   }
 
   #deletedIn(leaf: KeyLeaf): void {
@@ -317,31 +276,10 @@ export class TreeIndex {
     leaf.isMarked = true;
   }
 
-  /** Keys that stay in their leaf were deleted, or put again. */
+  /** Keys of the leaf were created or deleted. */
   #addLive(leaf: KeyLeaf, keys: number): void {
     this.#liveKeys += keys;
     leaf.census = undefined;
-  }
-
-  #creation(main: number): PutOutcome {
-    this.#liveKeys++;
-    this.#outcome.created = main;
-    this.#outcome.version = 1;
-    this.#outcome.previousLease = 0n;
-    this.#outcome.entry = undefined;
-    return this.#outcome;
-  }
-
-  /** The key's object, which it gets if it has none; the caller then adds a revision. */
-  #objectOf(key: string, handle: number): KeyIndex {
-    const kept = this.#entries.object(handle);
-    if (kept !== undefined) return kept;
-    const index = this.#entries.unpack(key, handle);
-    this.#entries.free(handle);
-    this.#tree.set(key, this.#entries.addObject(index));
-    index.leaf = this.#tree.leafOf(key);
-    this.#withHistory.push(index);
-    return index;
   }
 
   /** Visits up to `keysMax` keys, at least one. @returns where to go on, or undefined at the end */
@@ -366,22 +304,7 @@ export class TreeIndex {
   }
 }
 
-export interface IndexCompaction {
-  readonly at: number;
-  readonly unitsMax: number;
-  /** Takes what is forgotten, the revisions of each key in ascending order. */
-  readonly dead: DeadRevisionSink & { readonly count: number };
-}
-
 /** The smallest key above `key`. */
 export function keyAfter(key: string): string {
   return `${key}\0`;
-}
-
-const TOMBSTONE_STEP_KEYS = 4_000;
-/** The key, its put and its tombstone. */
-const UNITS_OF_DELETED = 3;
-
-function isLiveEntry(entry: IndexEntry): boolean {
-  return typeof entry === "number" || entry.isLive;
 }

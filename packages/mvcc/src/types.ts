@@ -8,6 +8,11 @@ export interface Revision {
   readonly sub: number;
 }
 
+/** The revision that deleted a key. */
+export interface Tombstone extends Revision {
+  readonly key: string;
+}
+
 /** A record that says nothing, so that the index doesn't know it; a compaction deletes it, too. */
 export interface StrayRecord {
   readonly main: number;

@@ -147,14 +147,14 @@ export class WriteTransaction implements ReplyRoom {
     const attached = lease !== 0n && leases.has(lease) ? lease : 0n;
     const known = reader.latest.seek(key);
     const outcome =
-      known?.isLive === true
+      known !== undefined
         ? index.putLive(known, main, sub, attached)
         : index.put(bytesToLatin1(key), main, sub, attached);
     const { created, version, previousLease } = outcome;
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const place = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, place.bytes, place.start);
-    reader.latest.putSought(key, place, version === 1 ? undefined : outcome.entry);
+    reader.latest.putSought(key, place, outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;
     if (attached === 0n && previousLease === 0n && !this.#isWatched) return;

@@ -1,9 +1,9 @@
 import { rethrowInvariant, type Timer } from "@kvorum/base";
 import { isLoss } from "../error.js";
-import type { Tombstone } from "../key-index.js";
 import type { RecordTotal } from "../record-sizes.js";
 import type { StoreState } from "../store-state.js";
 import { pause, turn } from "../turn.js";
+import type { Tombstone } from "../types.js";
 import { Appendix, type AppendixEnd } from "./appendix.js";
 import type { AppendixFrame } from "./appendix-frame.js";
 import { checkRecords, type DamageOptions } from "./check-records.js";

@@ -1,7 +1,6 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { DeadRevisions } from "../dead-revisions.js";
-import { KeyIndex } from "../key-index.js";
 import { KeyLeaf } from "../packed/key-leaf.js";
 import { entriesOf } from "../testing/filled-index.js";
 import { TreeIndex } from "../tree-index.js";
@@ -28,13 +27,6 @@ function copyOf(index: TreeIndex, { at, sliceKeys }: Record<"at" | "sliceKeys", 
   return reader.end();
 }
 
-function contentOf(index: TreeIndex) {
-  return entriesOf(index).map(([key, entry]) => {
-    const object = typeof entry === "number" ? KeyIndex.ofCreation(key, entry) : entry;
-    return { key, lives: object.generationsAt(Number.POSITIVE_INFINITY), lease: object.lease };
-  });
-}
-
 function compact(index: TreeIndex, at: number): void {
   for (const _ of index.compact({ at, unitsMax: 100, dead: new DeadRevisions() }));
 }
@@ -52,25 +44,26 @@ test.each(Object.entries(KEYS))("an index comes back as it was, with keys %s", (
     if (step === 3_000) compact(index, main);
   }
   const at = main;
-  const [wanted, liveKeys] = [contentOf(index), index.liveKeys];
+  const [wanted, liveKeys] = [entriesOf(index), index.liveKeys];
   // Keys that come later are left out, also between two that share characters.
   for (let step = 0; step < 1_000; step++) {
     index.put(`${keyOf(prng)}+${step}`, ++main, prng.below(2), 0n);
   }
   const copy = copyOf(index, { at, sliceKeys: 1 + prng.below(700) });
-  expect(contentOf(copy)).toEqual(wanted);
+  expect(entriesOf(copy)).toEqual(wanted);
   expect(copy.liveKeys).toBe(liveKeys);
   compact(copy, at + 1);
   expect(entriesOf(copy)).toHaveLength(liveKeys);
 });
 
-test("keys without a history are written and read without a string for each", () => {
+test("keys are written and read without a string for each", () => {
   const index = new TreeIndex();
-  for (let i = 0; i < 10_000; i++) index.put(`/pods/${1e6 - i}`, 2 + i, i % 2, LEASES[i % 5]!);
+  for (let i = 0; i < 10_000; i++)
+    index.put(`/pods/${1e6 - (i % 7_000)}`, 2 + i, i % 2, LEASES[i % 5]!);
   const spies = [vi.spyOn(KeyLeaf.prototype, "keyAt"), vi.spyOn(Buffer.prototype, "latin1Slice")];
   const copy = copyOf(index, { at: 20_000, sliceKeys: 4_000 });
   const strings = spies.map((spy) => spy.mock.calls.length);
   for (const spy of spies) spy.mockRestore();
   expect(Math.max(...strings)).toBeLessThan(1_000);
-  expect(contentOf(copy)).toEqual(contentOf(index));
+  expect(entriesOf(copy)).toEqual(entriesOf(index));
 });

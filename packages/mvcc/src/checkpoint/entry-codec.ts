@@ -1,8 +1,8 @@
-import type { FoundRevision } from "../found-revision.js";
-import { type Generation, KeyIndex } from "../key-index.js";
+import { DELETED, emptyRevision } from "../found-revision.js";
 import type { EntryTable } from "../packed/entry-table.js";
 import { IndexFiller } from "../packed/index-filler.js";
 import type { KeyLeaf } from "../packed/key-leaf.js";
+import type { RevisionCursor } from "../packed/revision-cursor.js";
 import { TreeIndex } from "../tree-index.js";
 import { KeySample } from "./key-sample.js";
 import { PayloadReader, type PayloadWriter } from "./payload.js";
@@ -15,12 +15,14 @@ import { PayloadReader, type PayloadWriter } from "./payload.js";
  *     of each life: creation, version, 2 * revisions + whether it is over, main and sub of each
  *     lease
  *
- * A main revision is stored as its distance from the one before.
+ * The version is that of the life's last revision, a tombstone included. Within a life, a main
+ * revision is stored as its distance from the one before.
  */
 export class EntryWriter {
   readonly #into: PayloadWriter;
   readonly #at: number;
-  readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  /** The three numbers that begin each life of the key that is being written. */
+  readonly #heads: number[] = [];
   /** Where the key stands that was written last. */
   #leaf: KeyLeaf | undefined;
   #place = 0;
@@ -37,24 +39,52 @@ export class EntryWriter {
   write(leaf: KeyLeaf, i: number, entries: EntryTable): void {
     const into = this.#into;
     const handle = leaf.valueAt(i);
-    if (handle >= 0 || entries.isRow(handle)) {
-      if (!entries.find(handle, this.#at, this.#found)) return;
+    if (handle > this.#at) return;
+    if (handle >= 0) {
       this.#key(leaf, i);
-      if (handle < 0) writeAlone(into, this.#found, entries.leaseOf(handle));
-      else {
-        into.number(0);
-        into.number(handle);
-      }
+      into.number(0);
+      into.number(handle);
       return;
     }
-    const entry = entries.object(handle) ?? entries.unpack(leaf.keyAt(i), handle);
-    const generations = entry.generationsAt(this.#at);
-    if (generations.length === 0) return;
+    const lives = this.#gatherLives(entries.revisions(handle));
+    if (lives === 0) return;
     this.#key(leaf, i);
-    into.number(generations.length);
-    for (const generation of generations) writeGeneration(into, generation);
+    into.number(lives);
+    const cursor = entries.revisions(handle);
+    for (let life = 0; life < lives; life++) this.#writeLife(cursor, life);
     // The index has forgotten the lease of a key that has changed since; a start finds that change.
-    into.number64(entry.isLive && entry.main <= this.#at ? entry.lease : 0n);
+    into.number64(cursor.next() ? 0n : entries.leaseOf(handle));
+  }
+
+  /** Fills `#heads`. @returns the number of lives */
+  #gatherLives(cursor: RevisionCursor): number {
+    const heads = this.#heads;
+    let at = -HEAD_NUMBERS;
+    for (let count = 1; cursor.next() && cursor.main <= this.#at; count++) {
+      const { isTombstone } = cursor;
+      if (count === 1) at += HEAD_NUMBERS;
+      if (count === 1 || !isTombstone) {
+        heads[at] = isTombstone ? 0 : cursor.created;
+        heads[at + 1] = cursor.version;
+      }
+      heads[at + 1]! += Number(isTombstone);
+      heads[at + 2] = 2 * count + Number(isTombstone);
+      if (isTombstone) count = 0;
+    }
+    return at / HEAD_NUMBERS + 1;
+  }
+
+  #writeLife(cursor: RevisionCursor, life: number): void {
+    const into = this.#into;
+    const at = HEAD_NUMBERS * life;
+    for (let i = 0; i < HEAD_NUMBERS; i++) into.number(this.#heads[at + i]!);
+    let previous = 0;
+    for (let left = Math.floor(this.#heads[at + 2]! / 2); left > 0; left--) {
+      cursor.next();
+      into.number(cursor.main - previous);
+      into.number(cursor.sub);
+      previous = cursor.main;
+    }
   }
 
   /** The first of a leaf is written whole. */
@@ -68,11 +98,13 @@ export class EntryWriter {
   }
 }
 
-/** Makes an index of the payloads that an `EntryWriter` wrote. Only a key with a history gets a string. */
+const HEAD_NUMBERS = 3;
+
+/** Makes an index of the payloads that an `EntryWriter` wrote, without a string for each key. */
 export class EntryReader {
   readonly #filler = new IndexFiller();
   readonly sample = new KeySample(this.#filler.keys);
-  readonly #newest: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  readonly #revision = emptyRevision();
 
   read(payload: Buffer): void {
     const filler = this.#filler;
@@ -80,12 +112,9 @@ export class EntryReader {
       filler.keys.beginKey(from.number());
       from.copyText(filler.keys.characters);
       const lives = from.number();
-      if (lives === 0) {
-        const main = from.number();
-        this.sample.add(main);
-        filler.endKey(main);
-      } else if (lives === 1) this.#readLife(from);
-      else this.#endLives(from, readGenerations(from, lives));
+      const handle = lives === 0 ? from.number() : this.#readLives(from, lives);
+      this.sample.add(lives === 0 ? handle : this.#revision.main);
+      filler.endKey(handle);
     }
   }
 
@@ -94,78 +123,26 @@ export class EntryReader {
     return new TreeIndex(this.#filler.end());
   }
 
-  /** Most keys have a single life, compacted down to its newest revision. */
-  #readLife(from: PayloadReader): void {
-    const newest = this.#newest;
-    newest.created = from.number();
-    newest.version = from.number();
-    const countAndEnd = from.number();
-    if (countAndEnd !== ONE_REVISION) {
-      const { created, version } = newest;
-      this.#endLives(from, [readRevisions(from, { created, version, countAndEnd })]);
-      return;
+  /** @returns the key's handle */
+  #readLives(from: PayloadReader, lives: number): number {
+    const revision = this.#revision;
+    let handle: number | undefined;
+    for (let life = 1; life <= lives; life++) {
+      const created = from.number();
+      const version = from.number();
+      const countAndEnd = from.number();
+      revision.main = 0;
+      for (let later = Math.floor(countAndEnd / 2) - 1; later >= 0; later--) {
+        const isTombstone = later === 0 && countAndEnd % 2 === 1;
+        revision.main += from.number();
+        revision.sub = from.number();
+        revision.created = isTombstone ? DELETED : created;
+        // A store that has lost a tombstone has more puts in a life than versions.
+        revision.version = isTombstone ? 0 : Math.max(0, version - later);
+        const lease = later === 0 && life === lives ? from.number64() : 0n;
+        handle = this.#filler.entries.add(handle, revision, lease);
+      }
     }
-    newest.main = from.number();
-    newest.sub = from.number();
-    this.sample.add(newest.main);
-    this.#filler.endKeyAlone(newest, from.number64());
+    return handle!;
   }
-
-  #endLives(from: PayloadReader, lives: readonly Generation[]): void {
-    const entry = KeyIndex.ofGenerations(this.#filler.keys.key, lives, from.number64());
-    this.sample.add(entry.main);
-    this.#filler.endKey(entry);
-  }
-}
-
-/** One life with one revision, as `writeGeneration` would write it, and its lease. */
-function writeAlone(into: PayloadWriter, revision: FoundRevision, lease: bigint): void {
-  into.number(1);
-  into.number(revision.created);
-  into.number(revision.version);
-  into.number(ONE_REVISION);
-  into.number(revision.main);
-  into.number(revision.sub);
-  into.number64(lease);
-}
-
-function writeGeneration(into: PayloadWriter, generation: Generation): void {
-  const { created, version, mains, subs, isEnded } = generation;
-  into.number(created);
-  into.number(version);
-  into.number(2 * mains.length + Number(isEnded));
-  let previous = 0;
-  for (let i = 0; i < mains.length; i++) {
-    into.number(mains[i]! - previous);
-    into.number(subs[i]!);
-    previous = mains[i]!;
-  }
-}
-
-/** `countAndEnd` of a life that has one revision and has not ended. */
-const ONE_REVISION = 2;
-
-function readGenerations(from: PayloadReader, count: number): Generation[] {
-  return Array.from({ length: count }, () => {
-    const created = from.number();
-    const version = from.number();
-    return readRevisions(from, { created, version, countAndEnd: from.number() });
-  });
-}
-
-function readRevisions(
-  from: PayloadReader,
-  { created, version, countAndEnd }: Record<"created" | "version" | "countAndEnd", number>,
-): Generation {
-  const count = Math.floor(countAndEnd / 2);
-  // Of exact size, because `push` reserves room for more.
-  const mains = new Array<number>(count);
-  const subs = new Array<number>(count);
-  let main = 0;
-  for (let i = 0; i < count; i++) {
-    main += from.number();
-    mains[i] = main;
-    subs[i] = from.number();
-  }
-  return { created, version, mains, subs, isEnded: countAndEnd % 2 === 1 };
 }

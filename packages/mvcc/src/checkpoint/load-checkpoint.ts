@@ -1,7 +1,7 @@
 import type { File } from "@kvorum/base";
-import type { Tombstone } from "../key-index.js";
 import type { RecordSizes } from "../record-sizes.js";
 import type { TreeIndex } from "../tree-index.js";
+import type { Tombstone } from "../types.js";
 import { type AppendixFrame, appendixFrameOf } from "./appendix-frame.js";
 import {
   type CheckpointHeader,

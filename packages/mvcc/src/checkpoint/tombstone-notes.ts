@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import type { File } from "@kvorum/base";
-import type { Tombstone } from "../key-index.js";
+import type { Tombstone } from "../types.js";
 import {
   type CheckpointHeader,
   type CheckpointPlace,

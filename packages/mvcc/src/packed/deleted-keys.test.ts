@@ -1,8 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { DeadRevisions } from "../dead-revisions.js";
-import { KeyIndex } from "../key-index.js";
-import { entriesOf, filledIndex } from "../testing/filled-index.js";
+import { DELETED } from "../found-revision.js";
+import { addEntry, entriesOf, filledIndex } from "../testing/filled-index.js";
+import { ModelKey } from "../testing/model-key.js";
 import { TreeIndex } from "../tree-index.js";
 import { EntryTable } from "./entry-table.js";
 
@@ -13,14 +14,13 @@ const found = { main: 0, sub: 0, created: 0, version: 0 };
 /** An index, and an object for each of its keys that gets the same changes. */
 class Both {
   index = new TreeIndex();
-  readonly model = new Map<string, KeyIndex>();
+  readonly model = new Map<string, ModelKey>();
   main = 1;
 
   put(key: string): void {
     this.index.put(key, ++this.main, 0, 0n);
-    const known = this.model.get(key);
-    if (known === undefined) this.model.set(key, KeyIndex.ofCreation(key, this.main));
-    else known.put(this.main, 0, 0n);
+    if (!this.model.has(key)) this.model.set(key, new ModelKey());
+    this.model.get(key)!.put(this.main, 0);
   }
 
   delete(from: number, count: number): void {
@@ -40,7 +40,8 @@ class Both {
     const entries = entriesOf(this.index);
     const loaded = Math.floor(entries.length * loadedShare);
     this.index = filledIndex(entries.slice(0, loaded));
-    for (const [key, entry] of entries.slice(loaded)) this.index.change(key, () => entry);
+    for (const [key, entry] of entries.slice(loaded))
+      this.index.change(key, (table) => addEntry(table, entry));
   }
 }
 
@@ -51,7 +52,7 @@ test.each([1, 2, 3, 4])("a compaction finds all that is dead amid changes, seed 
     const [from, luck] = [prng.below(KEYS), prng.below(10)];
     if (luck < 4) for (let i = prng.below(200); i > 0; i--) both.put(keyOf(from + i));
     else if (luck < 6) both.put(keyOf(from));
-    else both.delete(from, luck < 8 ? 1 : prng.below(600));
+    else both.delete(from, luck < 8 ? 1 : 1 + prng.below(600));
   };
   let above = 0;
   for (let round = 0; round < 12; round++) {
@@ -68,13 +69,11 @@ test.each([1, 2, 3, 4])("a compaction finds all that is dead amid changes, seed 
 
     const wanted = { tombstones: new Set<string>(), dead: [] as string[] };
     for (const [key, entry] of both.model) {
-      const isLeft = entry.compact(at, {
-        add(main, sub, isTombstone) {
-          wanted.dead.push(`${main}.${sub}`);
-          if (isTombstone) wanted.tombstones.add(`${key} ${main}.${sub}`);
-        },
-      });
-      if (!isLeft) both.model.delete(key);
+      for (const { main, sub, created } of entry.compact(at)) {
+        wanted.dead.push(`${main}.${sub}`);
+        if (created === DELETED) wanted.tombstones.add(`${key} ${main}.${sub}`);
+      }
+      if (entry.revisions.length === 0) both.model.delete(key);
     }
     expect(dead.sort()).toEqual(wanted.dead.sort());
     expect([...tombstones].sort()).toEqual([...wanted.tombstones].sort());
@@ -121,10 +120,10 @@ test("a compaction looks into no leaf whose deleted keys have long gone", () => 
   index.tombstone(keyOf(1), 9, 0);
   compact(index, 4);
   compact(index, 5);
-  const rowOf = vi.spyOn(EntryTable.prototype, "deletedRowOf");
+  const look = vi.spyOn(EntryTable.prototype, "hasTombstone");
   compact(index, 10);
-  const looks = rowOf.mock.calls.length;
-  rowOf.mockRestore();
+  const looks = look.mock.calls.length;
+  look.mockRestore();
   expect(looks).toBeGreaterThan(0);
   expect(looks).toBeLessThanOrEqual(256);
 });

@@ -94,12 +94,6 @@ export class KeyLeaf {
     return asInteger(this.#values[i]!);
   }
 
-  /** The first place with this value, if any. */
-  placeOfValue(value: number): number | undefined {
-    const place = this.#values.indexOf(value);
-    return place >= 0 && place < this.count ? place : undefined;
-  }
-
   setValue(i: number, value: number): void {
     this.#values[i] = value;
   }

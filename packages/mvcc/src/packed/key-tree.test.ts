@@ -92,26 +92,3 @@ test("keys can't be appended before others", () => {
   const keys = Array.from({ length: 1_000 }, (_, i) => numbered(1_000 - i));
   expect(() => filled(keys)).toThrow("behind all others");
 });
-
-test("a hint at a key's old leaf does no harm after splits and joins", () => {
-  const tree = new KeyTree();
-  const keyOf = (i: number) => `${i}`.padStart(5, "0");
-  const kept = Array.from({ length: 100 }, (_, i) => 50 * i);
-  const others = Array.from({ length: 5_000 }, (_, i) => i).filter((i) => i % 50 !== 0);
-  for (const i of kept) tree.set(keyOf(i), i);
-  const changes = [(key: string) => tree.set(key, -1), (key: string) => tree.delete(key)];
-  for (const [round, change] of changes.entries()) {
-    const leaves = kept.map((i) => tree.leafOf(keyOf(i)));
-    for (const i of others) change(keyOf(i));
-    for (const [n, i] of kept.entries()) {
-      tree.lookAt(keyOf(i), leaves[n]!, i + round);
-      tree.set(keyOf(i), i + round + 1);
-    }
-    const values: number[] = [];
-    tree.walk({ start: "", end: undefined }, (leaf, from, to) => {
-      for (let i = from; i < to; i++) if (leaf.valueAt(i) >= 0) values.push(leaf.valueAt(i));
-      return true;
-    });
-    expect(values).toEqual(kept.map((i) => i + round + 1));
-  }
-});

@@ -36,18 +36,6 @@ export class KeyTree {
     return this.#seek(key) ? this.#leaf.valueAt(this.#place) : undefined;
   }
 
-  /**
-   * Spares the next calls the search for `key`, if it still stands in `leaf`.
-   * @param value the key's, and no other key's
-   */
-  lookAt(key: string, leaf: KeyLeaf, value: number): void {
-    const place = leaf.placeOfValue(value);
-    if (place === undefined) return;
-    this.#key = key;
-    this.#leaf = leaf;
-    this.#place = place;
-  }
-
   /** The highest key below `key`, if any. */
   lastBelow(key: string): string | undefined {
     this.#seek(key);

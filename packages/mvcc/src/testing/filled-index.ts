@@ -1,23 +1,40 @@
-import type { IndexEntry } from "../key-index.js";
+import type { FoundRevision } from "../found-revision.js";
+import type { EntryTable } from "../packed/entry-table.js";
 import { IndexFiller } from "../packed/index-filler.js";
 import { TreeIndex } from "../tree-index.js";
 
-/** Takes over the entries, whose keys ascend. */
-export function filledIndex(entries: Iterable<readonly [string, IndexEntry]>): TreeIndex {
+/** All that an index knows of a key. */
+export interface PlainEntry {
+  readonly revisions: readonly FoundRevision[];
+  readonly lease: bigint;
+}
+
+/** The keys ascend. A number is the revision of a key that was put once. */
+export function filledIndex(entries: Iterable<readonly [string, PlainEntry | number]>): TreeIndex {
   const filler = new IndexFiller();
   for (const [key, entry] of entries) {
     filler.keys.characters.addText(key);
-    filler.endKey(entry);
+    filler.endKey(typeof entry === "number" ? entry : addEntry(filler.entries, entry));
   }
   return new TreeIndex(filler.end());
 }
 
+/** @returns its handle */
+export function addEntry(table: EntryTable, { revisions, lease }: PlainEntry): number {
+  let handle: number | undefined;
+  for (const revision of revisions) handle = table.add(handle, revision, lease);
+  return handle!;
+}
+
 /** All that the index holds, in key order. */
-export function entriesOf(index: TreeIndex): [string, IndexEntry][] {
-  const all: [string, IndexEntry][] = [];
+export function entriesOf(index: TreeIndex): [string, PlainEntry][] {
+  const all: [string, PlainEntry][] = [];
   index.visitPacked("", Number.POSITIVE_INFINITY, (leaf, i, entries) => {
-    const [key, handle] = [leaf.keyAt(i), leaf.valueAt(i)];
-    all.push([key, handle >= 0 ? handle : entries.unpack(key, handle)]);
+    const revisions: FoundRevision[] = [];
+    for (const cursor = entries.revisions(leaf.valueAt(i)); cursor.next(); ) {
+      revisions.push({ ...cursor });
+    }
+    all.push([leaf.keyAt(i), { revisions, lease: entries.leaseOf(leaf.valueAt(i)) }]);
   });
   return all;
 }

@@ -1,12 +1,3 @@
-/** A finished life of a key: its last revision is the tombstone. */
-export interface EndedGeneration {
-  readonly created: number;
-  /** Version that the tombstone would have. */
-  readonly version: number;
-  readonly mains: readonly number[];
-  readonly subs: readonly number[];
-}
-
 /** Takes each revision that a compaction forgets; positional, because they are many. */
 export interface DeadRevisionSink {
   add(main: number, sub: number, isTombstone: boolean): void;
