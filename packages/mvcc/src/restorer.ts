@@ -1,13 +1,16 @@
 import type { FastBatch, View } from "@kvorum/backends";
+import { REPLACE_MEMBER } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { MvccError } from "./error.js";
 import { DELETED, type FoundRevision } from "./found-revision.js";
 import { orderOfTexts } from "./key-order.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import type { EntryTable } from "./packed/entry-table.js";
 import { IndexFiller } from "./packed/index-filler.js";
+import { SUB_MAX } from "./packed/key-rows.js";
 import { headOf, type RecordHead } from "./record-head.js";
 import type { RecordSizes } from "./record-sizes.js";
 import { encodeRevisionKey } from "./revision-key.js";
@@ -76,7 +79,7 @@ export class Restorer {
     return this.end();
   }
 
-  /** The next records of bucket "key"; gives their memory back. */
+  /** The next records of bucket "key"; gives their memory back. @throws MvccError "CORRUPT" */
   add(batch: FastBatch): void {
     const cursor = new BatchCursor(batch);
     for (let i = 0; i < cursor.count; i++) {
@@ -87,6 +90,7 @@ export class Restorer {
         continue;
       }
       if (main > 0) {
+        if (main < this.lastMain || sub > SUB_MAX) throw misplaced({ main, sub }, this.lastMain);
         this.#gather(headOf(cursor, this.#reader));
         continue;
       }
@@ -194,4 +198,9 @@ function creationAt(main: number): WholeRecord {
 
 function tombstoneAt({ main, sub }: Revision): WholeRecord {
   return { main, sub, created: DELETED, version: 0, lease: 0n };
+}
+
+function misplaced({ main, sub }: Revision, lastMain: number): MvccError {
+  const what = `a record of revision ${main}.${sub} can't follow revision ${lastMain}`;
+  return new MvccError("CORRUPT", `${what}; ${REPLACE_MEMBER}`);
 }

@@ -9,13 +9,15 @@ test("no tombstone of a later compaction is missed while an earlier one goes on"
   let main = 1;
   for (let i = 0; i < KEYS; i++) index.put(`k${i}`, ++main, 0, 0n);
   for (let i = 0; i < KEYS; i++) index.put(`k${i}`, ++main, 0, 0n);
-  const earlier = main;
-  for (let i = 0; i < KEYS; i += 2) index.tombstone(`k${i}`, ++main, 0);
+  // The earlier one removes most keys, so that leaves are joined.
+  for (let i = 0; i < KEYS; i++) if (i % 10 !== 0) index.tombstone(`k${i}`, ++main, 0);
+  const earlier = ++main;
+  for (let i = 0; i < KEYS; i += 10) index.tombstone(`k${i}`, ++main, 0);
   const steps = index.compact({ at: earlier, unitsMax: KEYS, dead: new DeadRevisions() });
   const keys = new Set<string>();
   for (const some of index.deadTombstones({ above: earlier, at: main + 1 })) {
     for (const { key } of some) keys.add(key);
     steps.next();
   }
-  expect(keys.size).toBe(KEYS / 2);
+  expect(keys.size).toBe(KEYS / 10);
 });

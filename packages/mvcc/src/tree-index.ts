@@ -229,8 +229,8 @@ export class TreeIndex {
   }
 
   /**
-   * Forgets what a compaction drops; see `KeyHistories.compact`. Only keys that have changed since
-   * the last one are visited. The index may be used between its steps.
+   * Forgets what a compaction drops; see `KeyHistories.compact`. It passes every leaf, but reads
+   * only keys with a history or a tombstone. The index may be used between its steps.
    */
   *compact(compaction: IndexCompaction): Generator<void, void, void> {
     yield* compactDeletedKeys({ tree: this.#tree, entries: this.#entries }, compaction);

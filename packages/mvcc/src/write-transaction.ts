@@ -128,6 +128,7 @@ export class WriteTransaction implements ReplyRoom {
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
+    // That also forgets the key's `LiveEntry`, whose row may go to another key.
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
     if (!this.#isWatched) return;

@@ -80,10 +80,14 @@ test("a key whose lease is not in the store is left to a start that reads all", 
   expect(log).toHaveBeenCalledWith(expect.stringContaining("no checkpoint"), { key: "k3" });
 });
 
-test("a damaged record is refused, or leaves its store without a checkpoint", async () => {
-  const damaged = { keys: [encodeRevisionKey(30, 0)], values: [Buffer.from([0x0a, 0x7f])] };
-  expect(() => new ArrivingIndex().add("key", damaged)).toThrow(MvccError);
+test.each([
+  ["value", encodeRevisionKey(30, 0), "\n\x7f"],
+  ["main revision", encodeRevisionKey(4, 0), "\n\x02k9"],
+  ["sub revision", encodeRevisionKey(30, 2 ** 31), "\n\x02k9"],
+])("a damaged %s is refused, or leaves its store without a checkpoint", async (_, key, value) => {
+  const damaged = { keys: [key], values: [Buffer.from(value)] };
   const { index } = await arrived([LEASE]);
+  expect(() => index.add("key", damaged)).toThrow(MvccError);
   index.offer("key", damaged);
   expect(await index.write({ fs: new MemoryFileSystem(), path: "/checkpoint-db" }, 1)).toBe(false);
 });

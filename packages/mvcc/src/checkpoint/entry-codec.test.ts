@@ -67,3 +67,26 @@ test("keys are written and read without a string for each", () => {
   expect(Math.max(...strings)).toBeLessThan(1_000);
   expect(entriesOf(copy)).toEqual(entriesOf(index));
 });
+
+test("the bytes are those that earlier versions write and read", () => {
+  const stored =
+    "00022f610002020162010301020300f9ffffffffffffffff01010162020403070401c401010100c9010102c901" +
+    "010901016301ca010205ca010001020001016401cc010204cc0100b4feffffff1f0000";
+  const index = new TreeIndex();
+  index.put("/a", 2, 0, 0n);
+  index.put("/ab", 3, 0, -7n);
+  for (const main of [4, 200]) index.put("/b", main, 1, 0n);
+  index.tombstone("/b", 201, 0);
+  index.put("/b", 201, 1, 9n);
+  index.put("/c", 202, 0, 9n);
+  index.tombstone("/c", 203, 2);
+  index.put("/d", 204, 0, 9n);
+  index.put("/d", 2 ** 40, 0, 0n);
+  const payload = new PayloadWriter();
+  const writer = new EntryWriter(payload, 2 ** 40);
+  index.visitPacked("", 9, (leaf, i, entries) => writer.write(leaf, i, entries));
+  expect(payload.take().toString("hex")).toBe(stored);
+  const reader = new EntryReader();
+  reader.read(Buffer.from(stored, "hex"));
+  expect(entriesOf(reader.end())).toEqual(entriesOf(index));
+});

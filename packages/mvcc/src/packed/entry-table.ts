@@ -45,8 +45,9 @@ export class EntryTable {
     if (isNewRow) this.#noteFirst(handle ?? revision.main);
     if (handle !== undefined) {
       const before = this.newest(handle);
-      const history = rows.historyOf(row) || this.#histories.begin(before);
-      rows.setHistory(row, this.#histories.add(history, before, revision));
+      const history = rows.historyOf(row);
+      const grown = this.#histories.add(history || this.#histories.begin(before), before, revision);
+      if (grown !== history) rows.setHistory(row, grown);
     }
     rows.write(row, revision);
     rows.setLease(row, lease);

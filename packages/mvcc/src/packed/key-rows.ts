@@ -1,4 +1,3 @@
-import { assert } from "@kvorum/base";
 import type { FoundRevision } from "../found-revision.js";
 import { asInteger } from "./as-integer.js";
 import { BLOCK_UNITS, blockNumberOf, NO_SLOT, offsetOf, SlotPool } from "./slot-pool.js";
@@ -12,8 +11,8 @@ export class KeyRows {
   readonly #pool = new SlotPool();
   /** By the number of the rows' block; made with its first lease. */
   readonly #leases: (BigInt64Array | undefined)[] = [];
-  /** By the same number: how many of its rows have a history. */
-  readonly #historyCounts: number[] = [];
+  /** One bit a row, set if it has a history: a compaction finds those without reading the others. */
+  #withHistory = new Int32Array(0);
 
   /** Every row is below this. */
   get end(): number {
@@ -22,7 +21,12 @@ export class KeyRows {
 
   /** A row without a history or a lease, for the caller to `write`. */
   add(): number {
-    return this.#pool.take(ROW_BYTES);
+    const row = this.#pool.take(ROW_BYTES);
+    if (row >> 5 < this.#withHistory.length) return row;
+    const bits = new Int32Array((2 * this.end) / 32);
+    bits.set(this.#withHistory);
+    this.#withHistory = bits;
+    return row;
   }
 
   /** The row must have no history and no lease. */
@@ -40,7 +44,6 @@ export class KeyRows {
   }
 
   write(row: number, { main, sub, created, version }: Readonly<FoundRevision>): void {
-    assert(sub === (sub | 0), "a revision has fewer than 2^31 changes");
     const { numbers, words } = this.#pool.memoryOf(row);
     const at = offsetOf(row) >> 3;
     numbers[at] = main;
@@ -55,24 +58,20 @@ export class KeyRows {
   }
 
   setHistory(row: number, history: number): void {
-    const before = this.historyOf(row);
-    if (history === before) return;
-    const block = blockNumberOf(row);
-    const added = Number(history !== NO_SLOT) - Number(before !== NO_SLOT);
-    this.#historyCounts[block] = (this.#historyCounts[block] ?? 0) + added;
+    if (history === NO_SLOT) this.#withHistory[row >> 5]! &= ~(1 << (row & 31));
+    else this.#withHistory[row >> 5]! |= 1 << (row & 31);
     this.#pool.memoryOf(row).words[(offsetOf(row) >> 2) + HISTORY_WORD] = history;
   }
 
   /** The first row from `from` on that has a history, or else `end`. */
   nextWithHistory(from: number): number {
-    const { end } = this;
-    for (let row = from; row < end; ) {
-      const block = blockNumberOf(row);
-      const blockEnd = (block + 1) * BLOCK_UNITS;
-      if (!this.#historyCounts[block]) row = blockEnd;
-      for (; row < blockEnd; row++) if (this.historyOf(row) !== NO_SLOT) return row;
+    const words = this.#withHistory;
+    for (let at = from >> 5, mask = -1 << (from & 31); at < words.length; at++, mask = -1) {
+      const bits = words[at]! & mask;
+      // `bits & -bits` is the lowest one that is set.
+      if (bits !== 0) return 32 * at + 31 - Math.clz32(bits & -bits);
     }
-    return end;
+    return this.end;
   }
 
   /** 0n is "none". */
@@ -87,6 +86,8 @@ export class KeyRows {
   }
 }
 
+/** The highest sub revision that a row holds. */
+export const SUB_MAX = 2 ** 31 - 1;
 /** The smallest slot, so that rows have consecutive numbers. */
 const ROW_BYTES = 32;
 const SUB_WORD = 6;
