@@ -124,6 +124,7 @@ export class LatestRecords {
   /** As new. */
   clear(): void {
     this.#ring = EMPTY;
+    this.bytes = EMPTY;
     this.#words = new Int32Array(0);
     this.#head = 0;
     this.#tail = 0;

@@ -243,9 +243,9 @@ class KeyRead implements ReadOwner, GatheredRead {
     const isFound = store.readLatest(this, record);
     if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && roomOf(this.#call)?.isShort) {
       this.#answerLater(readTurns);
-      return;
-    }
-    replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
+    } else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
+    // That was the memory of the whole cache, which a member at rest gives back.
+    record.bytes = NO_BYTES;
   }
 
   /** A separate method, or `#answer` would allocate the closure's context on every call. */

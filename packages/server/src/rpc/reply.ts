@@ -113,6 +113,8 @@ export class Replier {
     }
     reply.setRecord(record);
     call.respondSpliced(reply);
+    // It would keep the cache's memory alive.
+    reply.body = NO_BYTES;
   }
 
   /**
