@@ -122,7 +122,7 @@ export function sizeOfKeyAlone(key: string): number {
 export function writeKeyAlone(key: string, bytes: Buffer, start: number): number {
   bytes[start] = TAG_KEY;
   const keyStart = writeVarint(bytes, start + 1, key.length);
-  for (let i = 0; i < key.length; i++) bytes[keyStart + i] = key.charCodeAt(i);
+  bytes.write(key, keyStart, "latin1");
   return keyStart;
 }
 
