@@ -1,3 +1,6 @@
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
 import type { Output } from "./http2/output.js";
 import { SendQueue } from "./send-queue.js";
@@ -30,4 +33,16 @@ it("pieces that fill their buffers are not copied, since other streams may have 
   expect(Buffer.concat(moved).equals(Buffer.concat(buffers))).toBe(true);
   const copies = moved.filter((piece) => !buffers.some(({ buffer }) => buffer === piece.buffer));
   expect(copies.length).toBeLessThanOrEqual(buffers.length);
+});
+
+it("a queue that never runs empty lets go of what it has sent", async () => {
+  const queue = new SendQueue();
+  const pieces = [1, 2, 3].map(() => new WeakRef(Buffer.alloc(READ_BYTES)));
+  for (const piece of pieces) queue.push(piece.deref()!);
+  queue.moveTo({ appendReference: (_) => {} } as Output, queue.bytes - 1, 0);
+  await setImmediate();
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect(pieces.map((piece) => piece.deref() !== undefined)).toEqual([false, false, true]);
+  expect(queue.bytes).toBe(1);
 });

@@ -87,7 +87,8 @@ export class SendQueue {
 
   #dropFirst(): void {
     this.#consumed = 0;
-    this.#first++;
+    // The queue of a slow client is refilled before it is empty, and a piece may have megabytes.
+    this.#pieces[this.#first++] = NO_ROOM;
     if (this.#first === this.#pieces.length) {
       this.#pieces = [];
       this.#first = 0;

@@ -26,7 +26,7 @@ export class DeliveryQueue {
   readonly #counters: WatchCounters;
   /** What is queued: `#batches[i]` for `#recipients[i]`, from `#head` on. */
   #recipients: Recipients[] = [];
-  #batches: Batch[] = [];
+  #batches: (Batch | undefined)[] = [];
   #head = 0;
   /** How many recipients at the head have been given their batch. */
   #sent = 0;
@@ -191,7 +191,7 @@ export class DeliveryQueue {
     this.#sent = 0;
     this.#bytes -= batch.bodyLength;
     this.#release(batch);
-    this.#head++;
+    this.#batches[this.#head++] = undefined;
     if (this.isEmpty || this.#head > watchLimits.deliveriesMax) this.#dropSent();
   }
 

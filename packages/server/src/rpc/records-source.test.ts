@@ -1,3 +1,6 @@
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
@@ -49,3 +52,13 @@ function listOf(records: readonly Buffer[]): Buffer {
   for (const record of records) writer.uint32(0x12).bytes(record);
   return Buffer.from(writer.finish());
 }
+
+test("lets go of its records once all are copied", async () => {
+  const record = new WeakRef(Buffer.alloc(100));
+  const source = ((bytes) => new RecordsSource([bytes.deref()!]))(record);
+  source.copyNext(Buffer.alloc(102), 0, 102);
+  await setImmediate();
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect([record.deref(), source.length]).toEqual([undefined, 102]);
+});

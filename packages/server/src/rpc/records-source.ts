@@ -16,7 +16,7 @@ const TAG_KVS = 0x12;
  */
 export class RecordsSource implements MessageSource {
   readonly length: number;
-  readonly #records: readonly RawKeyValue[];
+  #records: readonly RawKeyValue[];
   readonly #tag: number;
   /** The first record of which something is left. */
   #next = 0;
@@ -48,6 +48,8 @@ export class RecordsSource implements MessageSource {
       offset += record.length;
       this.#next++;
     }
+    // A long reply keeps its first source until its end.
+    if (this.#next === records.length) this.#records = [];
   }
 
   /** Copies what is left of a record, as far as there is room. @returns where it ends */
