@@ -54,5 +54,6 @@ export type {
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
+  ReplyTaker,
   UnreadList,
 } from "./raw.js";

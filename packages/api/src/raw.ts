@@ -22,9 +22,16 @@ export interface UnreadList {
   keep(): () => void;
   /**
    * The records in order, about a mebibyte at a time.
+   * @param taker asked before each batch that has to be read
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
-  batches(): Generator<RawKeyValue[], void, void>;
+  batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void>;
+}
+
+/** Who gets a long reply. */
+export interface ReplyTaker {
+  /** How many bytes of records to read for it now, if fewer than usual; above 0. */
+  readonly portionBytes?: number | undefined;
 }
 
 export interface RawRangeResponse {

@@ -47,8 +47,8 @@ export class Connection implements Reader {
   readonly isShared: boolean;
   readonly keepalive: Keepalive;
   readonly pings: PingAnswers;
+  readonly room: QueueRoom;
   readonly #socket: Socket;
-  readonly #room: QueueRoom;
   readonly #parser: FrameParser;
   readonly #requests: RequestReceiver;
   readonly #messages: MessageReceiver;
@@ -72,8 +72,8 @@ export class Connection implements Reader {
     this.nowMs = clock.nowMs();
     this.guard = new FloodGuard(limits, this.nowMs);
     this.sender = new Sender(this, context);
-    this.#room = new QueueRoom(this);
-    this.peer = { socket, address: formatAddress(socket), room: this.#room, state: undefined };
+    this.room = new QueueRoom(this);
+    this.peer = { socket, address: formatAddress(socket), room: this.room, state: undefined };
     this.window = new ConnectionWindow(this.sender.output, context, () => this.wake());
     this.#messages = new MessageReceiver(context, this.sender, {
       wake: () => this.wake(),
@@ -121,7 +121,7 @@ export class Connection implements Reader {
     // Else queued replies that block the socket each time would never let these streams go on.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
-    this.#room.look(bytes);
+    this.room.look(bytes);
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);
@@ -182,7 +182,7 @@ export class Connection implements Reader {
   }
 
   onOverflow(): void {
-    this.#room.onOverflow();
+    this.room.onOverflow();
   }
 
   /** The client requests far more data than it reads. */
@@ -213,9 +213,10 @@ export class Connection implements Reader {
     this.streams.delete(stream.id);
     this.closedStreams.add(stream.id, by);
     this.sender.dropQueue(stream);
+    stream.promise(0);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
-    this.#room.look(0);
+    this.room.look(0);
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 

@@ -66,6 +66,7 @@ export class GrpcServer {
       pool: new ChunkPool(limits.outputChunkBytes),
       turns: new ReadingTurns(options.clock, limits),
       counters: this.#counters,
+      queued: { bytes: 0 },
       keepalive: { ...DEFAULT_KEEPALIVE, ...options.keepalive },
       maxReceiveMessageBytes: options.maxReceiveMessageBytes,
       concurrentStreamsMax: options.concurrentStreamsMax ?? DEFAULT_CONCURRENT_STREAMS,

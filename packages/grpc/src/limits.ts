@@ -59,6 +59,15 @@ export interface TransportLimits {
   readonly queuedReplyHardBytesMax: number;
   /** A connection above that limit is closed when its client takes nothing for so long. */
   readonly stuckReaderMs: number;
+  /**
+   * Reply bytes queued for all connections. Portions are shortest from half of it on, and busy
+   * connections are crowded beyond it. Nothing waits for it, or one client could stop all others.
+   */
+  readonly sharedQueueBytes: number;
+  /** The shortest portion. Source: `streamHighBytes`, so that its handler waits after each. */
+  readonly portionBytesMin: number;
+  /** What a connection may have queued at full speed, whatever the others have. */
+  readonly ownQueueBytes: number;
   /** A client that resets a stream within this time has not waited for an answer. */
   readonly rapidResetMs: number;
   /** Such resets, and those that a client provokes: burst and refill. CVE-2023-44487, CVE-2025-8671. */
@@ -163,6 +172,9 @@ export const defaultLimits: TransportLimits = {
   queuedReplySoftBytesMax: 256 * MIB,
   queuedReplyHardBytesMax: 1024 * MIB,
   stuckReaderMs: 10_000,
+  sharedQueueBytes: 256 * MIB,
+  portionBytesMin: 64 * KIB,
+  ownQueueBytes: 256 * KIB,
   rapidResetMs: 10,
   resetBurst: 20_000,
   resetsPerSecond: 2_000,
@@ -216,6 +228,19 @@ export const backedUp = {
   runPieceBytes: 512,
   /** Size of each buffer that the queue allocates for its copies. */
   ownBytes: 16_384,
+} as const;
+
+/** How much of a long reply is made at a time. */
+export const portions = {
+  /** The part of `sharedQueueBytes` that they fill, so that lists don't crowd watches. */
+  queueShare: 1 / 2,
+  /** One takes this share of what is free of that. Source: a member runs 16 long reads at once. */
+  freeShare: 1 / 16,
+  /**
+   * So much of a reply in pieces takes the connection's room from its start. Otherwise all waiting
+   * reads would begin at once, share the link, and miss their deadlines together.
+   */
+  promisedBytesMax: 8 * MIB,
 } as const;
 
 /** When a connection is crowded, so that its watches get short responses. */

@@ -61,7 +61,7 @@ test.each([
   const room = new QueueRoom({
     sender: { queuedBytes: given.queuedMiB << 20 },
     streams: { size: given.streams },
-    context: { clock, limits: defaultLimits },
+    context: { clock, limits: defaultLimits, queued: { bytes: given.queuedMiB << 20 } },
     onStuck: () => {},
   });
   expect(room.isCrowded).toBe(given.isCrowded);

@@ -1,12 +1,12 @@
 import { type Timer, waitForSign } from "@kvorum/base";
-import { crowding, QUEUE_CEILING_FACTOR } from "./limits.js";
+import { crowding, portions, QUEUE_CEILING_FACTOR } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 import type { ConnectionRoom } from "./types.js";
 
 interface QueueRoomHost {
   readonly sender: { readonly queuedBytes: number };
   readonly streams: { readonly size: number };
-  readonly context: Pick<ServerContext, "clock" | "limits">;
+  readonly context: Pick<ServerContext, "clock" | "limits" | "queued">;
   onStuck(): void;
 }
 
@@ -16,6 +16,8 @@ interface QueueRoomHost {
  * harmless as long as the client keeps reading.
  */
 export class QueueRoom implements ConnectionRoom {
+  /** Of all streams together; see `portions.promisedBytesMax`. */
+  promisedBytes = 0;
   readonly #host: QueueRoomHost;
   readonly #waiting: (() => void)[] = [];
   #timer: Timer | undefined;
@@ -27,17 +29,32 @@ export class QueueRoom implements ConnectionRoom {
 
   get isShort(): boolean {
     const { sender, context } = this.#host;
+    return sender.queuedBytes + this.promisedBytes > context.limits.queuedReplySoftBytesMax;
+  }
+
+  get isFull(): boolean {
+    const { sender, context } = this.#host;
     return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
   }
 
   get isCrowded(): boolean {
     const { sender, streams, context } = this.#host;
+    const { sharedQueueBytes, ownQueueBytes } = context.limits;
+    if (context.queued.bytes > sharedQueueBytes && sender.queuedBytes > ownQueueBytes) return true;
     const bytesMax = context.limits.queuedReplySoftBytesMax;
     const keptFree = Math.max(
       streams.size * crowding.streamBytes,
       crowding.freeShareMin * bytesMax,
     );
     return sender.queuedBytes > Math.max(bytesMax - keptFree, crowding.shareMin * bytesMax);
+  }
+
+  /** See `UnaryCall.portionBytes`. */
+  get portionBytes(): number {
+    const { limits, queued } = this.#host.context;
+    const sharedBytes = limits.sharedQueueBytes * portions.queueShare - queued.bytes;
+    const ownBytes = limits.ownQueueBytes - this.#host.sender.queuedBytes;
+    return Math.max(limits.portionBytesMin, ownBytes, sharedBytes * portions.freeShare);
   }
 
   whenFree(callback: () => void): void {

@@ -13,11 +13,12 @@ import { Output } from "./http2/output.js";
 import type { TransportLimits } from "./limits.js";
 import { prefixOf, writePrefix } from "./message-prefix.js";
 import { MESSAGE_PREFIX_BYTES } from "./message-reader.js";
-import { ResponseHeaders, statusFields } from "./response-headers.js";
+import { ResponseHeaders } from "./response-headers.js";
 import { SendQueue } from "./send-queue.js";
 import type { ServerContext, TransportCounters } from "./server-context.js";
 import type { Stream, StreamSender } from "./stream.js";
-import { type FrameSpace, type MessagePart, type SplicedMessage, Status } from "./types.js";
+import type { FrameSpace, MessagePart, SplicedMessage } from "./types.js";
+import { writeEnd } from "./write-end.js";
 
 /** A frame begins in a new chunk of memory when the present one has less room than this. */
 const ROOM_BYTES_MIN = 4 * 1024;
@@ -44,6 +45,7 @@ export class Sender implements StreamSender {
   readonly #host: SenderHost;
   readonly #limits: TransportLimits;
   readonly #counters: TransportCounters;
+  readonly #queuedInServer: ServerContext["queued"];
   /** Bytes of DATA that the client takes on all streams together. */
   connectionWindow = INITIAL_WINDOW_BYTES;
   /** What the client grants a new stream: its SETTINGS_INITIAL_WINDOW_SIZE. */
@@ -60,10 +62,11 @@ export class Sender implements StreamSender {
   /** Streams that wait only for room in the output: they have nothing queued here. */
   #waiting: Stream[] = [];
 
-  constructor(host: SenderHost, { pool, limits, counters }: ServerContext) {
+  constructor(host: SenderHost, { pool, limits, counters, queued }: ServerContext) {
     this.#host = host;
     this.#limits = limits;
     this.#counters = counters;
+    this.#queuedInServer = queued;
     this.output = new Output(pool);
   }
 
@@ -197,7 +200,7 @@ export class Sender implements StreamSender {
 
   dropQueue(stream: Stream): void {
     if (stream.queue === undefined) return;
-    this.queuedBytes -= stream.queue.bytes;
+    this.#countQueued(-stream.queue.bytes);
     stream.queue.clear();
   }
 
@@ -299,11 +302,16 @@ export class Sender implements StreamSender {
     const { queue } = stream;
     const before = queue.bytes;
     for (const part of parts) queue.push(part);
-    this.queuedBytes += queue.bytes - before;
+    this.#countQueued(queue.bytes - before);
     const isHigh = queue.bytes > this.#limits.streamHighBytes;
     if (isHigh && !this.#feedsOn(stream)) stream.wantsDrain = true;
     this.#joinRing(stream);
     if (this.queuedBytes > this.#limits.queuedReplyHardBytesMax) this.#host.onOverflow();
+  }
+
+  #countQueued(bytes: number): void {
+    this.queuedBytes += bytes;
+    this.#queuedInServer.bytes += bytes;
   }
 
   #joinRing(stream: Stream): void {
@@ -327,7 +335,7 @@ export class Sender implements StreamSender {
     this.#writeHead(stream);
     writeFrameHeader(this.output, count, FrameType.DATA, Flag.NONE, stream.id);
     queue.moveTo(this.output, count, this.#limits.copyReplyBytesMax);
-    this.queuedBytes -= count;
+    this.#countQueued(-count);
     stream.sendWindow -= count;
     this.connectionWindow -= count;
     if (queue.bytes === 0 && stream.ended) {
@@ -366,22 +374,8 @@ export class Sender implements StreamSender {
   }
 
   #writeEnd(stream: Stream): void {
-    const { output, headers } = this;
     this.hasSentSincePing = true;
-    if (stream.plainBody !== undefined) {
-      if (stream.headSent) writeFrameHeader(output, 0, FrameType.DATA, Flag.END_STREAM, stream.id);
-      else headers.writeTrailers(output, stream.id, [[":status", "500"]]);
-    } else if (stream.headSent && stream.statusCode === Status.OK) {
-      headers.writeTrailersOk(output, stream.id);
-    } else {
-      const refusal = stream.headSent ? undefined : stream.head.refusal;
-      const fields = statusFields({
-        code: stream.statusCode,
-        message: stream.statusMessage,
-        httpStatus: stream.headSent ? undefined : (refusal?.httpStatus ?? 200),
-      });
-      headers.writeTrailers(output, stream.id, fields.concat(refusal?.fields ?? []));
-    }
+    writeEnd(this.output, this.headers, stream);
     this.#host.wake();
     this.#host.onSent(stream);
   }

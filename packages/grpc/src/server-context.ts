@@ -23,6 +23,8 @@ export interface ServerContext {
   readonly pool: ChunkPool;
   readonly turns: ReadingTurns;
   readonly counters: TransportCounters;
+  /** The bytes in the send queues of all connections. */
+  readonly queued: { bytes: number };
   readonly keepalive: KeepaliveOptions;
   readonly maxReceiveMessageBytes: number;
   readonly concurrentStreamsMax: number;

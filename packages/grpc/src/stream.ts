@@ -1,7 +1,8 @@
 import type { Fifo, GatheredBytes } from "@kvorum/base";
 import type { DeadlineEntry } from "./deadline-wheel.js";
-import { REPLY_BYTES_MAX } from "./limits.js";
+import { portions, REPLY_BYTES_MAX } from "./limits.js";
 import type { MessageReader } from "./message-reader.js";
+import type { QueueRoom } from "./queue-room.js";
 import { ReceiveWindow } from "./receive-window.js";
 import type { RequestHead } from "./request-head.js";
 import type { SendQueue } from "./send-queue.js";
@@ -49,6 +50,7 @@ export interface StreamSender {
 export interface StreamHost {
   readonly peer: Peer;
   readonly sender: StreamSender;
+  readonly room: Pick<QueueRoom, "portionBytes" | "promisedBytes">;
   readonly context: ServerContext;
   /** Ends a stream whose answer nobody takes any more. */
   abandon(stream: Stream): void;
@@ -111,6 +113,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   // The sending side's.
   sendWindow: number;
   queue: SendQueue | undefined = undefined;
+  #promisedBytes = 0;
   /** Stands in the sender's ring of streams that can go on. */
   inRing = false;
   headSent = false;
@@ -152,6 +155,16 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     return this.queue === undefined ? 0 : this.queue.bytes;
   }
 
+  get portionBytes(): number {
+    return this.#host.room.portionBytes;
+  }
+
+  /** Sets how much of the connection's room is kept for pieces that are still to come. */
+  promise(bytes: number): void {
+    this.#host.room.promisedBytes += bytes - this.#promisedBytes;
+    this.#promisedBytes = bytes;
+  }
+
   respond(message: Uint8Array): void {
     if (this.ended || this.cancelled || this.#failsForRoom(message.length)) return;
     this.#host.sender.send(this, message);
@@ -185,7 +198,9 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   respondInPieces(length: number): ReplyPieces {
-    if (!this.ended && !this.cancelled) this.#host.sender.beginPieces(this, length);
+    if (this.ended || this.cancelled) return this;
+    this.promise(Math.min(length, portions.promisedBytesMax));
+    this.#host.sender.beginPieces(this, length);
     return this;
   }
 
@@ -197,6 +212,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
 
   writePieces(parts: readonly MessagePart[]): boolean {
     if (this.ended || this.cancelled) return false;
+    for (const { length } of parts) this.promise(Math.max(0, this.#promisedBytes - length));
     this.#host.sender.sendPieces(this, parts);
     return !this.wantsDrain;
   }

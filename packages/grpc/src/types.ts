@@ -51,9 +51,11 @@ export interface Peer {
 
 /** Lets a handler put off a long reply while the client has much else to take. */
 export interface ConnectionRoom {
-  /** More than `queuedReplySoftBytesMax` is queued. */
+  /** More than `queuedReplySoftBytesMax` is queued, or promised by replies in pieces. */
   readonly isShort: boolean;
-  /** Little of that is left for each stream: what can be sent in smaller portions should be. */
+  /** Short even without what is promised; like `isShort` where absent. */
+  readonly isFull?: boolean;
+  /** Little is left for each stream, or in the server: what can be sent in smaller portions should be. */
   readonly isCrowded?: boolean;
   /** Call while `isShort`: calls back once, when there is room again or the connection ends. */
   whenFree(callback: () => void): void;
@@ -65,6 +67,11 @@ interface Call {
   readonly path: string;
   readonly metadata: Metadata;
   readonly peer: Peer;
+  /**
+   * How much of a long reply to make now. It shrinks while the replies of all connections take much
+   * memory. Absent where replies share no queue.
+   */
+  readonly portionBytes?: number;
   /** Milliseconds on the server clock's `nowMs` at which the client gives up, or Infinity. */
   readonly deadlineMs: number;
   /**

@@ -1,4 +1,10 @@
-import { apiError, etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
+import {
+  apiError,
+  etcdserverpb,
+  type RawKeyValue,
+  type RawRangeResponse,
+  type ReplyTaker,
+} from "@kvorum/api";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { encodeIndexedKey } from "./key-value.js";
@@ -9,7 +15,7 @@ import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
-import { replyRoom } from "./unread-records.js";
+import { portionOf, type ReplyRoom, replyRoom } from "./unread-records.js";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {
@@ -30,6 +36,7 @@ export function* rangeChunks(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
   requestBytesMax: number,
+  taker?: ReplyTaker,
 ): Generator<RangeChunk, void, void> {
   if (!isDefaultOrdering(request)) throw apiError("streamSortUnsupported");
   if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
@@ -46,18 +53,19 @@ export function* rangeChunks(
     };
     if (isWhole) {
       const when = { at, headerRevision: revision };
-      const { kvs, unread, more, count } = yield* readWhole(state, { request, when, refuseIfLost });
+      const read = { request, when, room: replyRoom(taker), refuseIfLost };
+      const { kvs, unread, more, count } = yield* readWhole(state, read);
       // Only now, since a long read may be given up and made again.
       state.counters.ranges++;
       if (unread !== undefined) {
         yield { kvs, last: undefined };
-        for (const later of unread.batches()) yield { kvs: later, last: undefined };
+        for (const later of unread.batches(taker)) yield { kvs: later, last: undefined };
       }
       yield { kvs: unread === undefined ? kvs : [], last: { revision, more, count } };
       return;
     }
     state.counters.ranges++;
-    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax })) {
+    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax, taker })) {
       yield chunk;
       if (chunk.last === undefined) refuseIfLost();
     }
@@ -72,11 +80,12 @@ function* readWhole(
   options: {
     readonly request: etcdserverpb.RangeRequest;
     readonly when: RangeAt;
+    readonly room: ReplyRoom;
     readonly refuseIfLost: () => void;
   },
 ): Generator<RangeChunk, RawRangeResponse, void> {
   const { clock, largeReads } = state;
-  const range = new RangeRead(state, options.request, options.when, { room: replyRoom() });
+  const range = new RangeRead(state, options.request, options.when, { room: options.room });
   try {
     while (!(largeReads.admits(range) && workAStretch(clock, range))) {
       yield { kvs: [], last: undefined };
@@ -95,6 +104,7 @@ function* chunksOf(
     readonly at: number;
     readonly revision: number;
     readonly requestBytesMax: number;
+    readonly taker: ReplyTaker | undefined;
   },
 ): Generator<RangeChunk, void, void> {
   const { request, at, revision, requestBytesMax } = options;
@@ -104,7 +114,10 @@ function* chunksOf(
   let sent = 0;
   let chunkLimit = Math.min(limits.rangeStreamFirstKeys, limit);
   for (;;) {
-    const chunk = readChunk(state, { start: from, end }, { at, request, keysMax: chunkLimit });
+    const bytesMax = portionOf(options.taker, limits.replyReadBytes);
+    const isScan = sent + chunkLimit > limits.rangeScanKeys;
+    const read = { at, request, keysMax: chunkLimit, bytesMax, isScan };
+    const chunk = readChunk(state, { start: from, end }, read);
     sent += chunk.kvs.length;
     if (chunk.next === undefined || sent === limit) {
       const more = chunk.next !== undefined;
@@ -115,7 +128,7 @@ function* chunksOf(
     }
     yield { kvs: chunk.kvs, last: undefined };
     from = chunk.next;
-    // It has fewer than were asked for when it has waited for the disk, or met large values.
+    // It has fewer than were asked for when it has waited for the disk, or reached its bytes.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
@@ -137,12 +150,13 @@ function readChunk(
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
     readonly keysMax: number;
+    readonly bytesMax: number;
+    readonly isScan: boolean;
   },
 ): StreamChunk {
-  const { at, request } = options;
+  const { at, request, bytesMax, isScan } = options;
   let { keysMax } = options;
   const stallsAtMs = state.clock.nowMs() + limits.rangeStallMs;
-  const isScan = keysMax > limits.rangeScanKeys;
   if (!request.keysOnly) readAheadRange(state, range, { at, keysMax });
   const kvs: RawKeyValue[] = [];
   let bytes = 0;
@@ -161,7 +175,7 @@ function readChunk(
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
     const isTimeToLook = kvs.length % limits.rangeStallRecords === 0;
     if (isTimeToLook && state.clock.nowMs() >= stallsAtMs) keysMax = kvs.length;
-    if (bytes >= limits.replyReadBytes) keysMax = kvs.length;
+    if (bytes >= bytesMax) keysMax = kvs.length;
     if (kvs.length === keysMax) lastKey = key();
     return true;
   });

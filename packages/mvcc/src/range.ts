@@ -63,7 +63,7 @@ export function rangeInChunks(
   reader?: RangeReader,
 ): RawRangeResponse | Promise<RawRangeResponse> {
   if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
-  const room = reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyRoom();
+  const room = reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyRoom(reader);
   const range = new RangeRead(state, request, when, {
     room,
     sparesCached: true,
@@ -198,8 +198,12 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const before = reader.engineBytes;
     const record = reader.read(main, sub, isScan);
     this.#kvs.push(record);
-    this.#room.bytesLeft -= this.#sparesCached ? reader.engineBytes - before : record.length;
-    this.#room.bytesLeft -= this.#objectRoom;
+    const room = this.#room;
+    const engineBytes = reader.engineBytes - before;
+    room.bytesLeft -= (this.#sparesCached ? engineBytes : record.length) + this.#objectRoom;
+    if (room.engineBytesLeft === undefined) return;
+    room.engineBytesLeft -= engineBytes;
+    if (room.engineBytesLeft <= 0) room.bytesLeft = 0;
   }
 
   #listBare(record: RawKeyValue): void {

@@ -207,8 +207,7 @@ export class Store implements WatchSource {
 
   /**
    * The chunks of a RangeStream, pulled one by one, all at one revision, which stays pinned until
-   * the generator is exhausted or returned. A compaction, or `close`, waits for that no longer than
-   * `limits.lentPinMs`.
+   * the generator ends. A compaction, or `close`, waits for that at most `limits.lentPinMs`.
    * @param requestBytesMax --max-request-bytes, the size that chunks aim at
    * @throws ApiError streamSortUnsupported | streamFilterUnsupported | futureRevision | compacted,
    *   at the first pull; compacted | timeout at the next one after that wait
@@ -216,8 +215,9 @@ export class Store implements WatchSource {
   rangeChunks(
     request: etcdserverpb.RangeRequest,
     requestBytesMax: number,
+    reader?: RangeReader,
   ): Generator<RangeChunk, void, void> {
-    return rangeChunks(this.#state, request, requestBytesMax);
+    return rangeChunks(this.#state, request, requestBytesMax, reader);
   }
 
   /** @throws ApiError leaseNotFound | keyNotFound, with nothing changed */
@@ -265,7 +265,7 @@ export class Store implements WatchSource {
     request: etcdserverpb.TxnRequest,
     reader?: RangeReader,
   ): RawTxnResponse | Promise<RawTxnResponse> {
-    const read = new TxnRead(this.#state, request);
+    const read = new TxnRead(this.#state, request, reader);
     if (reader === undefined) return readAtOnce(read);
     return readInStretches(this.#state, read, read.oldestRevision, reader);
   }

@@ -1,3 +1,4 @@
+import type { ReplyTaker } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { GrowingRead } from "./large-reads.js";
 import { limits } from "./limits.js";
@@ -11,7 +12,7 @@ export interface SteppedRead<Response> extends GrowingRead {
 }
 
 /** Who waits for a read. */
-export interface RangeReader {
+export interface RangeReader extends ReplyTaker {
   /** Once it is true, nothing more is read and the reply is not whole. */
   readonly cancelled: boolean;
 }

@@ -1,4 +1,10 @@
-import { apiError, type etcdserverpb, type RawResponse, type RawTxnResponse } from "@kvorum/api";
+import {
+  apiError,
+  type etcdserverpb,
+  type RawResponse,
+  type RawTxnResponse,
+  type ReplyTaker,
+} from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
 import { limits } from "./limits.js";
 import { RangeRead, rangeNow } from "./range.js";
@@ -7,7 +13,7 @@ import type { SteppedRead } from "./stretches.js";
 import { checkRangeRevision } from "./txn-apply.js";
 import { CompareRead, holds } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
-import { replyRoom } from "./unread-records.js";
+import { type ReplyRoom, replyRoom } from "./unread-records.js";
 
 /**
  * A transaction of ranges only, under way: its compares, then the chosen ranges. All of it sees the
@@ -19,7 +25,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   readonly #state: StoreState;
   readonly #request: etcdserverpb.TxnRequest;
   readonly #begun: Pick<StoreState, "currentRevision" | "compactRevision">;
-  readonly #room = replyRoom();
+  readonly #room: ReplyRoom;
   readonly #lists: TxnLists;
   readonly #responses: RawResponse[] = [];
   #succeeded = true;
@@ -29,7 +35,8 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   #ranges: etcdserverpb.RangeRequest[] | undefined;
   #range: RangeRead | undefined;
 
-  constructor(state: StoreState, request: etcdserverpb.TxnRequest) {
+  constructor(state: StoreState, request: etcdserverpb.TxnRequest, taker?: ReplyTaker) {
+    this.#room = replyRoom(taker);
     this.#state = state;
     this.#request = request;
     const { currentRevision, compactRevision } = state;

@@ -1,4 +1,4 @@
-import { apiError, type RawKeyValue } from "@kvorum/api";
+import { apiError, type RawKeyValue, type ReplyTaker } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
@@ -11,10 +11,16 @@ import type { Revision, UnreadKeyValues } from "./types.js";
 /** What the lists of one reply may still read at once; their later records stay unread. */
 export interface ReplyRoom {
   bytesLeft: number;
+  /** How many of those its ranges may still take from the engine; all where absent. */
+  engineBytesLeft?: number | undefined;
 }
 
-export function replyRoom(): ReplyRoom {
-  return { bytesLeft: limits.replyReadBytes };
+export function replyRoom(taker: ReplyTaker | undefined): ReplyRoom {
+  return { bytesLeft: limits.replyReadBytes, engineBytesLeft: taker?.portionBytes };
+}
+
+export function portionOf(taker: ReplyTaker | undefined, usualBytes: number): number {
+  return Math.min(usualBytes, taker?.portionBytes ?? usualBytes);
 }
 
 /**
@@ -63,25 +69,26 @@ export class UnreadRecords implements UnreadKeyValues {
     return this.#state.pins.lend(this.#at).release;
   }
 
-  *batches(): Generator<RawKeyValue[], void, void> {
+  *batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void> {
     let fetchedEnd = 0;
     const fetch = (i: number): void => {
       if (i >= fetchedEnd && this.#state.records.isCold) fetchedEnd = this.#fetchFrom(i);
     };
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
-      const batch = this.#readFrom(from, fetch);
+      const batch = this.#readFrom(from, fetch, taker);
       from += batch.length;
       yield batch;
     }
   }
 
-  #readFrom(from: number, fetch: (i: number) => void): RawKeyValue[] {
+  #readFrom(from: number, fetch: (i: number) => void, taker?: ReplyTaker): RawKeyValue[] {
     const { clock, reader, compactRevision } = this.#state;
     const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
     const mayBeGone = this.#at < compactRevision;
+    const bytesMax = portionOf(taker, limits.unreadBatchBytes);
     const batch: RawKeyValue[] = [];
-    for (let i = from, bytes = 0; i < this.count && bytes < limits.unreadBatchBytes; i++) {
+    for (let i = from, bytes = 0; i < this.count && bytes < bytesMax; i++) {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       if (mayBeGone && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
       fetch(i);

@@ -86,6 +86,8 @@ export interface MemberOptions {
   readonly bufferedBytesPressure?: number;
   /** Bytes of requests that wait to be proposed above which more are refused; absent: 256 MiB. */
   readonly proposalsQueuedBytesMax?: number;
+  /** Bytes of replies that wait for all clients, near which they are made in short portions. */
+  readonly sharedQueueBytes?: number;
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;
   /** When the store's index is written down; absent: as the store has it. */

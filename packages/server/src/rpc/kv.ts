@@ -16,6 +16,7 @@ import {
   plainRangeKeyEnd,
   plainTxnPutBytes,
   type RawResponse,
+  type ReplyTaker,
 } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
@@ -32,7 +33,7 @@ import type { WorkTurns } from "../work-turns.js";
 import { CompactionOwner } from "./compaction-owner.js";
 import { hasCallerGone, isHarmfulLate } from "./local-client.js";
 import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
-import { answerWithRoom, readInTurn, roomOf } from "./read-turns.js";
+import { answerWithRoom, isQueueFull, readInTurn } from "./read-turns.js";
 import { fail, failRead, type Replier } from "./reply.js";
 import {
   isReadOnlyTxn,
@@ -241,7 +242,7 @@ class KeyRead implements ReadOwner, GatheredRead {
     const { replier, opened, readTurns } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
-    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && roomOf(this.#call)?.isShort) {
+    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) {
       this.#answerLater(readTurns);
     } else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
     // That was the memory of the whole cache, which a member at rest gives back.
@@ -273,7 +274,7 @@ interface Query<Request> {
   read(
     store: OpenedStore["store"],
     request: Request,
-    call: Pick<UnaryCall, "cancelled">,
+    call: Pick<UnaryCall, "cancelled"> & ReplyTaker,
   ): RawResponse | Promise<RawResponse>;
   /** Why this caller may not ask for it. */
   refusal(
@@ -292,9 +293,6 @@ const TXN: Query<etcdserverpb.TxnRequest> = {
   read: (store, request, call) => store.readTxn(request, call),
   refusal: (refusals, who, request) => refusals.txn(who, request),
 };
-
-/** A read for it stops where it would first give other requests a turn. */
-const FIRST_STRETCH_ONLY = { cancelled: true };
 
 /** Reads the store for a call, once it may. */
 class StoreRead<Request> implements ReadOwner {
@@ -342,7 +340,9 @@ class StoreRead<Request> implements ReadOwner {
 
   /** Short reads answer at once; long ones give other requests a turn and answer later. */
   #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
-    const reader = isTrial ? FIRST_STRETCH_ONLY : this.#call;
+    const { portionBytes } = this.#call;
+    // As for a caller that has gone, a trial stops where it would first give others a turn.
+    const reader = isTrial ? { cancelled: true, portionBytes } : this.#call;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
     if (!(response instanceof Promise)) return answer(response);
     if (isTrial) return response.then(() => {});

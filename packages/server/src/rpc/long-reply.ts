@@ -1,4 +1,4 @@
-import type { Gap } from "@kvorum/api";
+import type { Gap, ReplyTaker } from "@kvorum/api";
 import { assert, type Clock } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import { Pace } from "./pace.js";
@@ -30,7 +30,7 @@ export async function sendLongReply(
   const pieces = call.respondInPieces?.(length);
   if (pieces === undefined) {
     const parts: MessagePart[] = [];
-    for (const part of partsOf(reply)) {
+    for (const part of partsOf(reply, call)) {
       parts.push(part);
       await turn();
       if (call.cancelled) return;
@@ -40,18 +40,18 @@ export async function sendLongReply(
   }
   const pace = new Pace(pieces);
   // Leaving the loop closes the generator, which releases the revisions.
-  for (const part of partsOf(reply)) {
+  for (const part of partsOf(reply, call)) {
     await (pieces.writePieces([part]) ? turn() : pace.drained());
     if (pace.isOver) return;
   }
   pieces.end();
 }
 
-function* partsOf(reply: LongReply): Generator<MessagePart, void, void> {
+function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, void, void> {
   const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {
     for (const part of reply) {
-      if ("unread" in part) yield* sourcesOf(part);
+      if ("unread" in part) yield* sourcesOf(part, taker);
       else if (part.length > 0) yield part;
     }
   } finally {
@@ -60,9 +60,9 @@ function* partsOf(reply: LongReply): Generator<MessagePart, void, void> {
 }
 
 /** The message's length was announced in advance, so the records must add up to it exactly. */
-function* sourcesOf({ unread, tag }: Gap): Generator<RecordsSource, void, void> {
+function* sourcesOf({ unread, tag }: Gap, taker: ReplyTaker): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
-  for (const batch of unread.batches()) {
+  for (const batch of unread.batches(taker)) {
     const source = new RecordsSource(batch, tag);
     left -= source.length;
     assert(left >= 0, "records are no longer than their sizes say");

@@ -41,7 +41,7 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
       // Rights are checked in the turn that chooses the revision: they may change during the wait.
       const open = () => {
         refuse(refusals.range(who, request));
-        return opened.store.rangeChunks(request, requestBytesMax);
+        return opened.store.rangeChunks(request, requestBytesMax, call);
       };
       const end = (isComplete: boolean): void => {
         if (!isComplete) return;

@@ -26,6 +26,12 @@ export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
   return isLocal(call) ? undefined : call.peer.room;
 }
 
+/** Whether even one long value has to wait. It passes the lists that are still to be read. */
+export function isQueueFull(call: UnaryCall): boolean {
+  const room = roomOf(call);
+  return room !== undefined && (room.isFull ?? room.isShort);
+}
+
 /**
  * Answers once the reply queue has room: other replies may have filled it while this read took
  * several turns. Few reads wait here, since no new ones begin while the queue is full. The read's

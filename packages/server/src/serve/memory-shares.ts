@@ -1,5 +1,6 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { transportLimits } from "@kvorum/grpc";
 import { mvccLimits } from "@kvorum/mvcc";
 import { serverLimits } from "../limits.js";
 
@@ -11,6 +12,8 @@ export interface MemoryShares {
   readonly bufferedBytesPressure: number;
   /** Requests that wait to be proposed, above which more are refused. */
   readonly proposalsQueuedBytesMax: number;
+  /** Replies that wait for all clients, near which they are made in short portions. */
+  readonly sharedQueueBytes: number;
   /** Once a transaction's ranges have listed this many bytes, it reads no further range. */
   readonly txnListsBytesMax: number;
 }
@@ -43,6 +46,7 @@ export function memorySharesOf(limitBytes: number): MemoryShares {
       serverLimits.proposalsQueuedBytesMax,
       Math.floor(limitBytes / 8),
     ),
+    sharedQueueBytes: Math.min(transportLimits.sharedQueueBytes, Math.floor(limitBytes / 8)),
     txnListsBytesMax: Math.floor(limitBytes / 8),
   };
 }
