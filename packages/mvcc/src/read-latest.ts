@@ -1,5 +1,6 @@
 import { bytesToLatin1 } from "@kvorum/base";
 import type { FoundRevision } from "./found-revision.js";
+import { storedBytes } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 
 /** A record as `bytes[start, end)`: stored bytes, which the next use of the store may overwrite. */
@@ -7,6 +8,8 @@ export interface LatestRecord {
   bytes: Uint8Array;
   start: number;
   end: number;
+  /** Of a longer record only `end - start` is set, and no read is counted. Absent: no bound. */
+  readonly bytesMax?: number;
 }
 
 /**
@@ -19,21 +22,27 @@ export function readLatest(
   key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
   into: LatestRecord,
 ): boolean {
-  const { reader } = state;
+  const { reader, records, counters } = state;
   const { latest } = reader;
   const { bytes, start, end } = key;
+  const { bytesMax = Number.POSITIVE_INFINITY } = into;
   if (latest.find(bytes, start, end)) {
     into.bytes = latest.bytes;
     into.start = latest.start;
     into.end = latest.end;
+    if (into.end - into.start <= bytesMax) counters.ranges++;
     return true;
   }
   const keyBytes = bytes.subarray(start, end);
-  if (!findNewest(state, keyBytes, found)) return false;
+  const isFound = findNewest(state, keyBytes, found);
+  into.start = 0;
+  into.end = isFound ? records.sizes.of(found.main, found.sub) - storedBytes(0, false) : 0;
+  if (into.end > bytesMax) return true;
+  counters.ranges++;
+  if (!isFound) return false;
   const record = reader.readOnce(found.main, found.sub);
   latest.add(keyBytes, record);
   into.bytes = record;
-  into.start = 0;
   into.end = record.length;
   return true;
 }

@@ -193,7 +193,6 @@ export class Store implements WatchSource {
     key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
     into: LatestRecord,
   ): boolean {
-    this.#state.counters.ranges++;
     return readLatest(this.#state, key, into);
   }
 

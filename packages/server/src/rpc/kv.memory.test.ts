@@ -30,3 +30,26 @@ test("the cache that answered the last read is given back", async () => {
     expect(memory!.deref() === undefined).toBe(true);
   }, 5_000);
 });
+
+test("reads of a large value take turns, share its bytes, and count once", async () => {
+  const server = await startEmbedded({ backend: "memory" });
+  const client = new Client({ endpoints: server.endpoints });
+  const range = vi.spyOn(Store.prototype, "range");
+  onTestFinished(() => {
+    range.mockRestore();
+    client.close();
+    return server.stop();
+  });
+  const value = Buffer.alloc(100_000, "v");
+  // The record of this one is among the newest records, since it replaces one that was read.
+  await client.kv.put("grown", "short");
+  await client.kv.get("grown");
+  for (const key of ["large", "grown"]) await client.kv.put(key, value);
+  await client.kv.compact(2, { physical: true });
+  for (const key of ["large", "large", "grown", "grown"]) {
+    expect(value.equals((await client.kv.get(key)).kvs[0]!.value)).toBe(true);
+  }
+  const records = range.mock.results.map(({ value }) => value.kvs[0]);
+  expect([records.length, new Set(records).size]).toEqual([4, 2]);
+  expect((range.mock.contexts[0] as Store).stat().ranges).toBe(5);
+});

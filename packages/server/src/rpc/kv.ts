@@ -242,11 +242,17 @@ class KeyRead implements ReadOwner, GatheredRead {
     const { replier, opened, readTurns } = this.#options;
     const { store } = opened;
     const isFound = store.readLatest(this, record);
-    if (isFound && record.end - record.start > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) {
-      this.#answerLater(readTurns);
-    } else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
+    const bytes = isFound ? record.end - record.start : 0;
+    if (bytes > COPIED_RECORD_BYTES_MAX) this.#answerAsRange();
+    else if (bytes > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) this.#answerLater(readTurns);
+    else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
     // That was the memory of the whole cache, which a member at rest gives back.
     record.bytes = NO_BYTES;
+  }
+
+  #answerAsRange(): void {
+    const request = decodeRangeRequest(this.bytes);
+    new StoreRead(this.#call, { query: RANGE, request }, this.#options).ready();
   }
 
   /** A separate method, or `#answer` would allocate the closure's context on every call. */
@@ -265,9 +271,20 @@ class KeyRead implements ReadOwner, GatheredRead {
  */
 const ALWAYS_SENT_BYTES = 4_096;
 
+/**
+ * A longer record is read as a range is: in its turn, and shared with the cache until it is sent.
+ * Source: 2,000 reads of 1 MB held up the event loop for 1.4 s, each with a copy of its own.
+ */
+const COPIED_RECORD_BYTES_MAX = 64 * 1024;
+
 const NO_BYTES = new Uint8Array(0);
 
-const record: LatestRecord = { bytes: new Uint8Array(0), start: 0, end: 0 };
+const record: LatestRecord = {
+  bytes: NO_BYTES,
+  start: 0,
+  end: 0,
+  bytesMax: COPIED_RECORD_BYTES_MAX,
+};
 
 /** What differs between a range and a read-only transaction. */
 interface Query<Request> {
