@@ -1,6 +1,7 @@
 import type { Gap, ReplyTaker } from "@kvorum/api";
 import { assert, type Clock } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
+import type { WorkTurns } from "../work-turns.js";
 import { Pace } from "./pace.js";
 import { RecordsSource } from "./records-source.js";
 
@@ -16,12 +17,13 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
 /**
  * Sends the reply at the client's pace. A reply that is too long for the call is refused before any
  * more of it is read.
+ * @param options.turns bound the reading in one turn, in which many clients may want more
  * @throws as `UnreadList.batches`
  */
 export async function sendLongReply(
   call: UnaryCall,
   reply: LongReply,
-  clock: Clock,
+  { clock, turns }: { readonly clock: Clock; readonly turns: WorkTurns },
 ): Promise<void> {
   let length = 0;
   for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
@@ -39,12 +41,26 @@ export async function sendLongReply(
     return;
   }
   const pace = new Pace(pieces);
-  // Leaving the loop closes the generator, which releases the revisions.
-  for (const part of partsOf(reply, call)) {
-    await (pieces.writePieces([part]) ? turn() : pace.drained());
-    if (pace.isOver) return;
+  const parts = partsOf(reply, call);
+  let mayGoOn: Promise<void> | undefined;
+  const sendNext = (): void => {
+    const part = pace.isOver ? undefined : parts.next().value;
+    // Asked for at once: the queue may drain before the loop goes on.
+    if (part === undefined) mayGoOn = undefined;
+    else mayGoOn = pieces.writePieces([part]) ? turn() : pace.drained();
+  };
+  try {
+    // The first part pins the revisions, which can't wait; it has no unread record.
+    sendNext();
+    while (mayGoOn !== undefined && !pace.isOver) {
+      await mayGoOn;
+      await pace.until(turns.run(call, sendNext));
+    }
+    if (!pace.isOver) pieces.end();
+  } finally {
+    // That releases the revisions.
+    parts.return();
   }
-  pieces.end();
 }
 
 function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, void, void> {

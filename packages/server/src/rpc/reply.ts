@@ -17,6 +17,7 @@ import {
   type UnaryCall,
 } from "@kvorum/grpc";
 import { type LatestRecord, MvccError } from "@kvorum/mvcc";
+import { WorkTurns } from "../work-turns.js";
 import { type LongReply, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
@@ -37,6 +38,8 @@ export class Replier {
   readonly #writer = new WireWriter();
   readonly #recordReply = new RecordReply();
   readonly #clock: Clock;
+  /** Not those of reads: a reply that has begun must not wait for a place among them. */
+  readonly #turns: WorkTurns;
   readonly #header: HeaderEncoder;
   readonly #term: () => Term;
   readonly #revision: () => MainRevision;
@@ -52,6 +55,7 @@ export class Replier {
     readonly revision: () => MainRevision;
   }) {
     this.#clock = options.clock;
+    this.#turns = new WorkTurns(options.clock);
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;
@@ -91,7 +95,8 @@ export class Replier {
   }
 
   #respondLong(call: UnaryCall, reply: LongReply, kind: RawResponse["kind"]): void {
-    sendLongReply(call, reply, this.#clock).catch((error: unknown) => {
+    const options = { clock: this.#clock, turns: this.#turns };
+    sendLongReply(call, reply, options).catch((error: unknown) => {
       const mayHaveWritten = kind !== "range" && error instanceof ApiError;
       failRead(call, mayHaveWritten ? apiError("timeout") : error);
     });

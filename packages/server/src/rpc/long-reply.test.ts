@@ -1,0 +1,38 @@
+import type { Gap } from "@kvorum/api";
+import { nodeClock } from "@kvorum/base/node";
+import type { UnaryCall } from "@kvorum/grpc";
+import { expect, test, vi } from "vitest";
+import { WorkTurns } from "../work-turns.js";
+import { sendLongReply } from "./long-reply.js";
+
+test("replies that may go on together are read in several turns", async () => {
+  const BATCH_MS = 20;
+  let [nowMs, pins] = [0, 0];
+  const clock = { ...nodeClock, nowMs: () => nowMs };
+  const unread = {
+    ...{ count: 1, listBytes: 3 },
+    keep() {
+      pins++;
+      return () => void pins--;
+    },
+    *batches() {
+      nowMs += BATCH_MS;
+      yield [Buffer.alloc(1)];
+    },
+  };
+  const gap: Gap = { at: 1, tag: 0x12, unread };
+  const [end, turns] = [vi.fn(), new WorkTurns(clock)];
+  const sent = Array.from({ length: 30 }, () => {
+    const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
+    const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
+    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, turns });
+  });
+  expect(pins).toBe(30);
+  while (pins > 0) {
+    const beforeMs = nowMs;
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    expect(nowMs - beforeMs).toBeLessThanOrEqual(2 * BATCH_MS);
+  }
+  await Promise.all(sent);
+  expect(end).toHaveBeenCalledTimes(30);
+});
