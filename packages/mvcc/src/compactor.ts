@@ -209,11 +209,12 @@ export class Compactor {
   }
 
   async #deleteRecords(dead: DeadRevisions, pace: CompactionPace): Promise<void> {
-    const { clock, timings, counters, records } = this.#state;
+    const { clock, timings, counters, records, pins } = this.#state;
     const forget = (main: number, sub: number, isTombstone: boolean): void =>
       records.deleteRecord(main, sub, isTombstone);
+    const saving = pins.save(dead);
     await pace.repeat(
-      () => dead.sortSome(limits.compactionSortStep),
+      () => dead.sortSome(limits.compactionSortStep) && saving.next().done === true,
       () => this.#checkRunning(),
     );
     const { batchLimit, sleepMs: shortestMs } = this.#options;

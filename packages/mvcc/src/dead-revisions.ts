@@ -46,7 +46,7 @@ export class DeadRevisions implements DeadRevisionSink {
       group = { leasts: [0], parts: [{ firstMain, items: new Float64Array(8), count: 0 }] };
       this.#groups.set(firstMain, group);
     }
-    const item = (main - firstMain) * PLACES + 2 * sub + Number(isTombstone);
+    const item = itemOf(main, sub) + Number(isTombstone);
     const place = lastAtOrBelow(group.leasts, group.leasts.length, item);
     const part = group.parts[place]!;
     if (part.count === part.items.length) {
@@ -70,6 +70,15 @@ export class DeadRevisions implements DeadRevisionSink {
     return this.#sortedParts === this.#ordered.length;
   }
 
+  /** Whether the put of this revision is among them, once all are sorted. */
+  hasPut(main: number, sub: number): boolean {
+    const group = this.#groups.get(main - (main % GROUP_MAINS));
+    if (group === undefined) return false;
+    const item = itemOf(main, sub);
+    const { items, count } = group.parts[lastAtOrBelow(group.leasts, group.leasts.length, item)]!;
+    return items[lastAtOrBelow(items, count, item)] === item;
+  }
+
   /** Tells `visitor` the next `count` of them, once all are sorted. */
   take(count: number, visitor: (main: number, sub: number, isTombstone: boolean) => void): void {
     const next = this.#next;
@@ -84,6 +93,10 @@ export class DeadRevisions implements DeadRevisionSink {
       next.item = 0;
     }
   }
+}
+
+function itemOf(main: number, sub: number): number {
+  return (main % GROUP_MAINS) * PLACES + 2 * sub;
 }
 
 function split({ leasts, parts }: Group, place: number): void {

@@ -1,5 +1,5 @@
 /** Index of the last of `count` ascending elements that is at or below `at`; -1 if none is. */
-export function lastAtOrBelow(numbers: readonly number[], count: number, at: number): number {
+export function lastAtOrBelow(numbers: ArrayLike<number>, count: number, at: number): number {
   let low = 0;
   let high = count;
   while (low < high) {

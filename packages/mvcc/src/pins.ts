@@ -1,4 +1,5 @@
 import type { Clock } from "@kvorum/base";
+import type { DeadRevisions } from "./dead-revisions.js";
 import { limits } from "./limits.js";
 
 /** A pin of a reader that goes at its client's pace. */
@@ -14,6 +15,8 @@ export interface LentPin {
  * forgets anything, so that a long range or hash finds its revision whole to the end.
  */
 export class Pins {
+  /** Readers that may outlast their pins. Each reads, in steps, what it needs of the dead records. */
+  readonly savers = new Set<(dead: DeadRevisions) => Generator<void, void, void>>();
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
   readonly #lent = new Map<LentPin, number>();
@@ -64,6 +67,11 @@ export class Pins {
     return new Promise<void>((resolve) => {
       this.#waiters.push({ below: revision, resolve });
     }).finally(() => patience.clear());
+  }
+
+  /** Before a compaction deletes these records. */
+  *save(dead: DeadRevisions): Generator<void, void, void> {
+    for (const saver of [...this.savers]) if (this.savers.has(saver)) yield* saver(dead);
   }
 
   /** Tells long readers to end. */

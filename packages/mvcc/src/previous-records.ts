@@ -1,9 +1,10 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
+import type { ReplyRoom } from "./reply-room.js";
 import type { StoreState } from "./store-state.js";
 import type { Revision } from "./types.js";
-import { type ReplyRoom, UnreadRecords } from "./unread-records.js";
+import { UnreadRecords } from "./unread-records.js";
 
 /** The old records of a deletion or a put, for `prev_kv`. */
 export interface PreviousRecords {

@@ -12,10 +12,10 @@ import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { type RangeAt, RangeRead } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
+import { portionOf, type ReplyRoom, replyRoom } from "./reply-room.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
-import { portionOf, type ReplyRoom, replyRoom } from "./unread-records.js";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {

@@ -17,10 +17,11 @@ import {
   passesFilters,
   withoutValue,
 } from "./range-options.js";
+import { type ReplyRoom, replyRoom, takeRoom } from "./reply-room.js";
 import { type StoreState, toKeyOrRange } from "./store-state.js";
 import { type RangeReader, readAtOnce, readInStretches, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
-import { type ReplyRoom, replyRoom, UnreadRecords } from "./unread-records.js";
+import { UnreadRecords } from "./unread-records.js";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
@@ -49,7 +50,7 @@ export function rangeNow(
 ): RawRangeResponse {
   if (request.rangeEnd.length === 0 && room.bytesLeft > 0) {
     const response = rangeOneKey(state, request, when);
-    room.bytesLeft -= response.kvs[0]?.length ?? 0;
+    takeRoom(room, response.kvs[0]?.length ?? 0);
     return response;
   }
   return readAtOnce(new RangeRead(state, request, when, { room }));
@@ -190,7 +191,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
 
   #list(main: number, sub: number, isScan: boolean): void {
     if (this.#room.bytesLeft <= 0) {
-      this.#unread ??= new UnreadRecords(this.#state, this.#when.at);
+      this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#room);
       this.#unread.add(main, sub);
       return;
     }
@@ -198,12 +199,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const before = reader.engineBytes;
     const record = reader.read(main, sub, isScan);
     this.#kvs.push(record);
-    const room = this.#room;
-    const engineBytes = reader.engineBytes - before;
-    room.bytesLeft -= (this.#sparesCached ? engineBytes : record.length) + this.#objectRoom;
-    if (room.engineBytesLeft === undefined) return;
-    room.engineBytesLeft -= engineBytes;
-    if (room.engineBytesLeft <= 0) room.bytesLeft = 0;
+    this.#room.bytesLeft -= this.#objectRoom;
+    takeRoom(this.#room, this.#sparesCached ? reader.engineBytes - before : record.length);
   }
 
   #listBare(record: RawKeyValue): void {

@@ -8,12 +8,12 @@ import {
 import type { MainRevision } from "@kvorum/base";
 import { limits } from "./limits.js";
 import { RangeRead, rangeNow } from "./range.js";
+import { type ReplyRoom, replyRoom } from "./reply-room.js";
 import type { StoreState } from "./store-state.js";
 import type { SteppedRead } from "./stretches.js";
 import { checkRangeRevision } from "./txn-apply.js";
 import { CompareRead, holds } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
-import { type ReplyRoom, replyRoom } from "./unread-records.js";
 
 /**
  * A transaction of ranges only, under way: its compares, then the chosen ranges. All of it sees the

@@ -97,6 +97,36 @@ test("one that takes a record of it fails it", async () => {
   expect(() => [...batches]).toThrow("required revision has been compacted");
 });
 
+test("a reply that is put off only for its portion outlasts compactions of all its records", async () => {
+  const { store } = opened;
+  const [request, reader] = [requestOf({ limit: 180 }), { cancelled: false, portionBytes: 1_000 }];
+  const whole = await store.range(request);
+  const { kvs, unread } = await store.range(request, reader);
+  const longer = (await store.range(requestOf(), reader)).unread!;
+  expect(kvs.length).toBeLessThan(3);
+  for (const list of [unread!, longer]) list.keep();
+  const batches = unread!.batches(reader);
+  const first = batches.next().value!;
+  for (const key of ["k200", "k"]) {
+    store.deleteRange(deleteOf({ key, rangeEnd: "l" }));
+    await store.compact(store.currentRevision).done;
+  }
+  expect(isSame([...kvs, ...first, ...[...batches].flat()], whole.kvs)).toBe(true);
+  expect(() => [...longer.batches()]).toThrow("compacted");
+});
+
+test("a transaction's portion counts single keys and records in memory, which it copies", async () => {
+  const keys = Array.from({ length: 20 }, (_, i) => `m${i}`);
+  for (const key of keys) opened.store.put(putOf(key, "x".repeat(1_000)));
+  const reader = { cancelled: false, portionBytes: 2_000 };
+  for (const ranges of [keys.map((key) => ({ key })), [{ key: "m", rangeEnd: "n" }]]) {
+    const success = ranges.map((range) => op.range(rangeOf(range)));
+    const lists = listsOf(await opened.store.readTxn(txnOf(success), reader));
+    expect(lists.flatMap(({ read }) => read)).toHaveLength(2);
+    expect(lists.flatMap(({ whole }) => whole)).toHaveLength(20);
+  }
+});
+
 test("nothing is read of a store that was closed", async () => {
   const [begun, waiting] = [(await begin()).unread!.batches(), (await begin()).unread!.batches()];
   begun.next();

@@ -1,27 +1,14 @@
 import { apiError, type RawKeyValue, type ReplyTaker } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
+import type { DeadRevisions } from "./dead-revisions.js";
 import type { FoundRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { NumberList } from "./packed/number-list.js";
+import { portionOf, type ReplyRoom } from "./reply-room.js";
 import { storedBytes } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 import type { Revision, UnreadKeyValues } from "./types.js";
-
-/** What the lists of one reply may still read at once; their later records stay unread. */
-export interface ReplyRoom {
-  bytesLeft: number;
-  /** How many of those its ranges may still take from the engine; all where absent. */
-  engineBytesLeft?: number | undefined;
-}
-
-export function replyRoom(taker: ReplyTaker | undefined): ReplyRoom {
-  return { bytesLeft: limits.replyReadBytes, engineBytesLeft: taker?.portionBytes };
-}
-
-export function portionOf(taker: ReplyTaker | undefined, usualBytes: number): number {
-  return Math.min(usualBytes, taker?.portionBytes ?? usualBytes);
-}
 
 /**
  * The later records of a long reply, known by revision and length alone. They are read as the client
@@ -32,10 +19,19 @@ export class UnreadRecords implements UnreadKeyValues {
   readonly #at: number;
   readonly #mains = new NumberList();
   readonly #subs = new NumberList();
+  readonly #room: ReplyRoom | undefined;
   #listBytes = 0;
+  /** How many records have left in batches. */
+  #taken = 0;
+  /** Records that were read before a compaction deleted them, by their places. */
+  #saved: Map<number, RawKeyValue> | undefined;
 
-  /** @param at the revision that is read */
-  constructor(state: StoreState, at: number) {
+  /**
+   * @param at the revision that is read
+   * @param room of a reply that takes the records once
+   */
+  constructor(state: StoreState, at: number, room?: ReplyRoom) {
+    this.#room = room;
     this.#state = state;
     // What a transaction reads it may replace later, so that a compaction at its revision deletes it.
     this.#at = Math.min(at, state.currentRevision);
@@ -66,7 +62,14 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 
   keep(): () => void {
-    return this.#state.pins.lend(this.#at).release;
+    const { pins } = this.#state;
+    const { release } = pins.lend(this.#at);
+    const saver = (dead: DeadRevisions) => this.#save(dead);
+    pins.savers.add(saver);
+    return () => {
+      pins.savers.delete(saver);
+      release();
+    };
   }
 
   *batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void> {
@@ -78,6 +81,7 @@ export class UnreadRecords implements UnreadKeyValues {
       if (this.#state.pins.isClosed) throw apiError("timeout");
       const batch = this.#readFrom(from, fetch, taker);
       from += batch.length;
+      this.#taken = from;
       yield batch;
     }
   }
@@ -90,15 +94,33 @@ export class UnreadRecords implements UnreadKeyValues {
     const batch: RawKeyValue[] = [];
     for (let i = from, bytes = 0; i < this.count && bytes < bytesMax; i++) {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
-      if (mayBeGone && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
+      const saved = this.#saved?.get(i);
+      if (mayBeGone && !saved && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
       fetch(i);
-      const record = reader.read(main, sub, true);
+      const record = saved ?? reader.read(main, sub, true);
       batch.push(record);
       bytes += record.length;
       const isTimeToLook = batch.length % limits.rangeStallRecords === 0;
       if (isTimeToLook && clock.nowMs() >= stallsAtMs) break;
     }
     return batch;
+  }
+
+  /** A short portion must not break a reply that would otherwise have been read at once. */
+  *#save(dead: DeadRevisions): Generator<void, void, void> {
+    const room = this.#room;
+    if (room?.sparedBytes === undefined || this.#at >= this.#state.compactRevision) return;
+    for (let i = this.#taken; i < this.count && room.sparedBytes > 0; i++) {
+      const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
+      const isDead = dead.hasPut(main, sub);
+      if (isDead) {
+        const record = this.#state.reader.readOnce(main, sub);
+        this.#saved ??= new Map();
+        this.#saved.set(i, record);
+        room.sparedBytes -= record.length;
+      }
+      if (isDead || i % limits.indexCompactionUnits === 0) yield;
+    }
   }
 
   /** @returns the first record that it has left on the disk */

@@ -18,9 +18,9 @@ import {
 } from "./key-value.js";
 import { limits } from "./limits.js";
 import { readPrevious } from "./previous-records.js";
+import type { ReplyRoom } from "./reply-room.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 import type { Revision, StoreEvent } from "./types.js";
-import type { ReplyRoom } from "./unread-records.js";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads

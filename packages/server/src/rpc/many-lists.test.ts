@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "../embed.js";
 
 const { RangeRequest, TxnRequest } = etcdserverpb;
-const [KEYS, VALUE_BYTES, LISTS] = [300, 20_000, 12];
+const [KEYS, VALUE_BYTES, LISTS] = [300, 20_000, 24];
 const value = RangeRequest.fromPartial({ key: Buffer.from("k"), rangeEnd: Buffer.from("l") });
 const success = [{ request: { $case: "requestRange", value } } as const];
 
