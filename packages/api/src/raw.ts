@@ -21,7 +21,7 @@ export interface UnreadList {
    */
   keep(): () => void;
   /**
-   * The records in order, about a mebibyte at a time.
+   * The records in order, about a mebibyte at a time. Each array is the caller's.
    * @param taker asked before each batch that has to be read
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */

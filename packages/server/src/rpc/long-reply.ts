@@ -79,7 +79,8 @@ function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, v
 function* sourcesOf({ unread, tag }: Gap, taker: ReplyTaker): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches(taker)) {
-    const source = new RecordsSource(batch, tag);
+    // Emptied, or this generator would keep the records while it waits for its next turn.
+    const source = new RecordsSource(batch.splice(0), tag);
     left -= source.length;
     assert(left >= 0, "records are no longer than their sizes say");
     yield source;
