@@ -3,6 +3,7 @@ export { checkOptions, type OptionKinds, warnOfMisuse } from "./node/check-optio
 export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
+export { memoryLimitBytes } from "./node/memory-limit.js";
 export { findReplacedText } from "./node/replaced-text.js";
 export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";
 export { onThreadMessage } from "./node/thread-messages.js";

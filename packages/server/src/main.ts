@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
 import { messageOf } from "@kvorum/base";
-import { findReplacedText, nodeClock } from "@kvorum/base/node";
+import { findReplacedText, memoryLimitBytes, nodeClock } from "@kvorum/base/node";
 import type { Config, LoggingConfig } from "./config/config.js";
 import { detectDefaultHost } from "./config/default-host.js";
 import { hideSecrets } from "./config/hide-secrets.js";
@@ -16,7 +16,6 @@ import { releaseAtRest } from "./process/release-at-rest.js";
 import { openServiceManager } from "./process/service-manager.js";
 import { Stopper } from "./process/stopper.js";
 import { trimHeap } from "./process/trim-heap.js";
-import { memoryLimitBytes } from "./serve/memory-shares.js";
 import { type RunningNode, startNode } from "./serve/start-node.js";
 import { StartError } from "./start-error.js";
 

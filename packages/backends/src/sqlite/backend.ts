@@ -1,7 +1,7 @@
 import { closeSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { asBuffer } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { memoryLimitBytes, nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { ColdReads } from "../common/cold-reads.js";
@@ -30,6 +30,7 @@ import {
 import type { Connection, Statement } from "./connection.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
 import {
+  SQLITE_CACHED_SHARE,
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
   SQLITE_VACUUM_JOURNAL_BYTES_MAX,
@@ -83,6 +84,7 @@ export class SqliteBackend implements FastBackend {
   readonly #end: Statement;
   readonly #health: Health;
   readonly #coldReads: ColdReads;
+  readonly #smallBytesMax = Math.min(SQLITE_MMAP_BYTES, memoryLimitBytes() * SQLITE_CACHED_SHARE);
   #pagedTables: PagedTables | undefined;
   readonly #views = new Set<ThreadView>();
   readonly #viewPlaces = new Places(VIEWS_MAX);
@@ -142,7 +144,7 @@ export class SqliteBackend implements FastBackend {
    * Source: of 1 GB 14,000 records a second were read that way, and 10,000 with reading ahead.
    */
   get isCold(): boolean {
-    return this.#coldReads.isCold && this.#stat.sizeBytes > SQLITE_MMAP_BYTES;
+    return this.#coldReads.isCold && this.#stat.sizeBytes > this.#smallBytesMax;
   }
 
   readAhead(keys: readonly Buffer[]): void {

@@ -86,6 +86,12 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
 export const SQLITE_MMAP_BYTES = 0x7fff0000;
 
 /**
+ * A store above this share of the process's memory limit may not stay in the system's cache. Source:
+ * 0.9 GB under a limit of 0.6 were listed five times as fast with reading ahead as through the map alone.
+ */
+export const SQLITE_CACHED_SHARE = 1 / 4;
+
+/**
  * The largest value, with its checksum, that stands with its key in SQLite; longer ones stand in a
  * table of their own. Source: with small values that takes more time than it saves. The smallest of
  * Kubernetes' objects are somewhat longer, and in a tree of keys without them a compaction changes

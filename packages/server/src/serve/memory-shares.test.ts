@@ -1,8 +1,9 @@
 import { totalmem } from "node:os";
+import { memoryLimitBytes } from "@kvorum/base/node";
 import { mvccLimits } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
 import { serverLimits } from "../limits.js";
-import { memoryLimitBytes, memorySharesOf, sharedMemoryBytes } from "./memory-shares.js";
+import { memorySharesOf, sharedMemoryBytes } from "./memory-shares.js";
 
 const MIB = 1024 ** 2;
 

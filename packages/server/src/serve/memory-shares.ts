@@ -1,5 +1,5 @@
-import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { memoryLimitBytes } from "@kvorum/base/node";
 import { transportLimits } from "@kvorum/grpc";
 import { mvccLimits } from "@kvorum/mvcc";
 import { serverLimits } from "../limits.js";
@@ -20,12 +20,6 @@ export interface MemoryShares {
 
 /** Node gives the heap at least this part of the memory, unless --max-old-space-size says less. */
 const HEAP_SHARE = 4;
-
-/** What the process may have: the limit of its control group, or the memory of the machine. */
-export function memoryLimitBytes(): number {
-  // Without a limit Node answers 0, or more than there is.
-  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
-}
 
 /**
  * The memory that caches and buffers take their shares of: the limit, or less if the heap is small.
