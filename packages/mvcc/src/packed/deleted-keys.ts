@@ -19,9 +19,9 @@ export function* compactDeletedKeys(
     else leaf.setValue(i, handle);
     return dead.count - before;
   });
-  for (const _ of steps) {
+  for (const hasMore of steps) {
     for (const key of gone.splice(0)) tree.delete(key);
-    yield;
+    if (hasMore) yield;
   }
 }
 
@@ -50,12 +50,13 @@ export function* tombstonesBetween(
  * these. Only marked leaves are searched, and a leaf without such a key is unmarked.
  * @param unitsMax keys and revisions that end a step
  * @param visitor returns how many revisions it has handled
+ * @returns after each step, whether another follows
  */
 function* visitDeletedKeys(
   { tree, entries }: Index,
   unitsMax: number,
   visitor: (leaf: KeyLeaf, i: number) => number,
-): Generator<void, void, void> {
+): Generator<boolean, void, void> {
   for (let next: string | undefined = ""; next !== undefined; ) {
     const range = { start: next, end: undefined };
     let left = unitsMax;
@@ -78,7 +79,7 @@ function* visitDeletedKeys(
       if (left <= 0) next = leaf.high;
       return left > 0;
     });
-    yield;
+    yield next !== undefined;
   }
 }
 
