@@ -112,6 +112,14 @@ test("so does a compare of many values", () => {
   expect([fetched.flat().length, readUnfetched]).toEqual([KEYS, []]);
 });
 
+test("a reply in portions fetches each portion when it is taken", async () => {
+  const reader = { cancelled: false, portionBytes: 200 };
+  const { unread } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
+  fetched = [];
+  const lengths = [...unread!.batches(reader)].map(({ length }) => length);
+  expect([fetched.map(({ length }) => length), readUnfetched]).toEqual([lengths, []]);
+});
+
 test("nothing is fetched of a store that is in memory", async () => {
   engine.isCold = false;
   expect(await read(keyOf(500))).toBe(false);

@@ -19,7 +19,8 @@ import { keyAfter } from "./tree-index.js";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {
-  readonly kvs: readonly RawKeyValue[];
+  /** The caller may empty it; otherwise the generator keeps the records until the next chunk. */
+  readonly kvs: RawKeyValue[];
   /** Only the last message has a header, more and count. */
   readonly last:
     | { readonly revision: number; readonly more: boolean; readonly count: number }
@@ -58,10 +59,10 @@ export function* rangeChunks(
       // Only now, since a long read may be given up and made again.
       state.counters.ranges++;
       if (unread !== undefined) {
-        yield { kvs, last: undefined };
+        yield { kvs: [...kvs], last: undefined };
         for (const later of unread.batches(taker)) yield { kvs: later, last: undefined };
       }
-      yield { kvs: unread === undefined ? kvs : [], last: { revision, more, count } };
+      yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
       return;
     }
     state.counters.ranges++;
@@ -126,13 +127,13 @@ function* chunksOf(
       yield { kvs: chunk.kvs, last: { revision, more, count } };
       return;
     }
-    yield { kvs: chunk.kvs, last: undefined };
     from = chunk.next;
     // It has fewer than were asked for when it has waited for the disk, or reached its bytes.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
     chunkLimit = Math.min(chunkLimit, limit - sent, limits.rangeStreamKeysMax);
+    yield { kvs: chunk.kvs, last: undefined };
   }
 }
 

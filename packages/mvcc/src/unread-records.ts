@@ -73,30 +73,26 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 
   *batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void> {
-    let fetchedEnd = 0;
-    const fetch = (i: number): void => {
-      if (i >= fetchedEnd && this.#state.records.isCold) fetchedEnd = this.#fetchFrom(i);
-    };
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
-      const batch = this.#readFrom(from, fetch, taker);
+      const batch = this.#readFrom(from, portionOf(taker, limits.unreadBatchBytes));
       from += batch.length;
       this.#taken = from;
       yield batch;
     }
   }
 
-  #readFrom(from: number, fetch: (i: number) => void, taker?: ReplyTaker): RawKeyValue[] {
-    const { clock, reader, compactRevision } = this.#state;
+  #readFrom(from: number, bytesMax: number): RawKeyValue[] {
+    const { clock, reader, records, compactRevision } = this.#state;
     const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
     const mayBeGone = this.#at < compactRevision;
-    const bytesMax = portionOf(taker, limits.unreadBatchBytes);
+    let fetchedEnd = from;
     const batch: RawKeyValue[] = [];
     for (let i = from, bytes = 0; i < this.count && bytes < bytesMax; i++) {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const saved = this.#saved?.get(i);
       if (mayBeGone && !saved && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
-      fetch(i);
+      if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#fetchFrom(i, bytesMax - bytes);
       const record = saved ?? reader.read(main, sub, true);
       batch.push(record);
       bytes += record.length;
@@ -123,14 +119,20 @@ export class UnreadRecords implements UnreadKeyValues {
     }
   }
 
-  /** @returns the first record that it has left on the disk */
-  #fetchFrom(from: number): number {
+  /**
+   * Fetches no more than the batch takes: among many replies the rest would be evicted unread.
+   * @returns the first record that it has left on the disk
+   */
+  #fetchFrom(from: number, bytesMax: number): number {
     const end = Math.min(this.count, from + limits.readAheadRecords);
     const revisions: Revision[] = [];
-    for (let i = from; i < end; i++)
-      revisions.push({ main: this.#mains.at(i), sub: this.#subs.at(i) });
+    for (let i = from, bytes = 0; i < end && bytes < bytesMax; i++) {
+      const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
+      revisions.push({ main, sub });
+      bytes += this.#lengthOf(main, sub);
+    }
     readAheadRevisions(this.#state, revisions);
-    return end;
+    return from + revisions.length;
   }
 
   /** Negative when a compaction has deleted it. */

@@ -75,7 +75,7 @@ export class ChunkSender {
     const { kvs, last } = this.#chunks!.next().value!;
     if (kvs.length === 0 && last === undefined) return false;
     this.#isComplete = last !== undefined;
-    const response = { kind: "range", kvs, ...(last ?? NOT_LAST) } as const;
+    const response = { kind: "range", kvs: kvs.splice(0), ...(last ?? NOT_LAST) } as const;
     // Asked for at once: the queue may drain before `run` goes on.
     if (!replier.sendChunk(this.#call, response, this.#isComplete)) this.#drained = pace.drained();
     return true;

@@ -1,6 +1,8 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type { Gap } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import type { UnaryCall } from "@kvorum/grpc";
+import type { MessageSource, UnaryCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
 import { WorkTurns } from "../work-turns.js";
 import { sendLongReply } from "./long-reply.js";
@@ -35,4 +37,27 @@ test("replies that may go on together are read in several turns", async () => {
   }
   await Promise.all(sent);
   expect(end).toHaveBeenCalledTimes(30);
+});
+
+test("a reply that waits keeps nothing of what it has sent", async () => {
+  let record: WeakRef<Buffer> | undefined;
+  const read = () => {
+    record = new WeakRef(Buffer.alloc(1));
+    return [record.deref()!];
+  };
+  function* batches() {
+    yield read();
+  }
+  const unread = { count: 1, listBytes: 3, keep: () => () => {}, batches };
+  const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
+  const pieces = { cancelled: false, writePieces, onCancel: () => {} };
+  const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
+  const options = { clock: nodeClock, turns: new WorkTurns(nodeClock) };
+  const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
+  await new Promise<void>((resolve) => nodeClock.soon(resolve));
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect(record!.deref()).toBeUndefined();
+  pieces.onCancel();
+  await sent;
 });

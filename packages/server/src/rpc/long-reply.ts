@@ -1,4 +1,4 @@
-import type { Gap, ReplyTaker } from "@kvorum/api";
+import type { Gap, RawKeyValue, ReplyTaker } from "@kvorum/api";
 import { assert, type Clock } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import type { WorkTurns } from "../work-turns.js";
@@ -79,11 +79,15 @@ function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, v
 function* sourcesOf({ unread, tag }: Gap, taker: ReplyTaker): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches(taker)) {
-    // Emptied, or this generator would keep the records while it waits for its next turn.
-    const source = new RecordsSource(batch.splice(0), tag);
+    const source = sourceOf(batch, tag);
     left -= source.length;
     assert(left >= 0, "records are no longer than their sizes say");
     yield source;
   }
   assert(left === 0, "records are no shorter than their sizes say");
+}
+
+/** Empties the batch, which the generators would keep while the reply waits. */
+function sourceOf(batch: RawKeyValue[], tag: number): RecordsSource {
+  return new RecordsSource(batch.splice(0), tag);
 }
