@@ -1,5 +1,5 @@
 import { BatchCursor } from "./batch-cursor.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import { nextBatches } from "./next-batches.js";
@@ -24,7 +24,7 @@ export async function hashCompaction(
   state: StoreState,
   { revision, previousRevision, pause }: CompactionHashOptions,
 ): Promise<number> {
-  const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  const found = emptyRevision();
   const reader = new KeyValueReader();
   const keeps = ({ main, sub, recordBytes, recordStart, recordEnd }: BatchCursor): boolean => {
     const key = reader.readAt(recordBytes, recordStart, recordEnd).keyText();

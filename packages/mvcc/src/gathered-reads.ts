@@ -1,5 +1,5 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { StoreState } from "./store-state.js";
@@ -34,7 +34,7 @@ export class GatheredReads {
     const { bytes, start, end } = read;
     const isFull = this.#reads.length === limits.readAheadRecords;
     if (isFull || reader.latest.find(bytes, start, end)) return false;
-    const found = noRevision();
+    const found = emptyRevision();
     if (!index.find(bytesToLatin1(bytes.subarray(start, end)), currentRevision, found))
       return false;
     if (reader.holds(found)) return false;
@@ -67,7 +67,7 @@ export function readAheadRange(
   { at, keysMax }: { readonly at: number; readonly keysMax: number },
 ): void {
   if (!records.isCold) return;
-  const found = noRevision();
+  const found = emptyRevision();
   const revisions: Revision[] = [];
   let left = Math.min(keysMax, limits.readAheadRecords);
   index.visit(range, at, found, () => {
@@ -82,7 +82,7 @@ export function readAheadKeys(state: StoreState, wanted: readonly KeyAt[]): void
   const { index, compactRevision } = state;
   const revisions: Revision[] = [];
   for (const { key, main } of wanted) {
-    const found = noRevision();
+    const found = emptyRevision();
     if (main >= compactRevision && index.find(key, main, found)) revisions.push(found);
   }
   readAheadRevisions(state, revisions);
@@ -94,8 +94,4 @@ export function readAheadRevisions(
   revisions: readonly Revision[],
 ): void {
   records.readAhead(revisions.filter((revision) => !reader.holds(revision)));
-}
-
-function noRevision(): FoundRevision {
-  return { main: 0, sub: 0, created: 0, version: 0 };
 }

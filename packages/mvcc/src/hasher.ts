@@ -2,7 +2,7 @@ import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { type MainRevision, utf8 } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import { CrcGatherer, RevisionHasher } from "./revision-hasher.js";
@@ -119,7 +119,7 @@ export class Hasher {
     caller: HashCaller | undefined,
   ): Promise<number> {
     const { index, records, pins, clock } = this.#state;
-    const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+    const found = emptyRevision();
     const reader = new KeyValueReader();
     const keeps = ({ main, sub, recordBytes, recordStart, recordEnd }: BatchCursor): boolean =>
       index.keep(reader.readAt(recordBytes, recordStart, recordEnd).keyText(), revision, found) &&

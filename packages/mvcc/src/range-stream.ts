@@ -5,7 +5,7 @@ import {
   type RawRangeResponse,
   type ReplyTaker,
 } from "@kvorum/api";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { encodeIndexedKey } from "./key-value.js";
 import { limits } from "./limits.js";
@@ -163,7 +163,7 @@ function readChunk(
   let bytes = 0;
   let lastKey = "";
   let next: string | undefined;
-  const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  const found = emptyRevision();
   state.index.visit(range, at, found, (key, leaf, place) => {
     if (kvs.length === keysMax) {
       next = keyAfter(lastKey);

@@ -1,7 +1,7 @@
 import { etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { BareRecords } from "./bare-records.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { readAheadRange, readAheadRevisions } from "./gathered-reads.js";
 import { encodeIndexedKey } from "./key-value.js";
 import { limits } from "./limits.js";
@@ -94,7 +94,7 @@ function oneKeyOnly(state: StoreState, request: RangeRequest, item: IndexedItem)
   return isFromIndex ? keyOnly(item) : withoutValue(state.reader.read(item.main, item.sub));
 }
 
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();
 
 /**
  * A range read in progress. The walk covers the whole range, because the count is exact. If the
@@ -114,7 +114,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   /** Undefined if the walk reads the records directly. */
   readonly #items: RangeItems | undefined;
   #isArranged = false;
-  readonly #found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  readonly #found = emptyRevision();
   /** Keys that have passed the filters. */
   #noted = 0;
   readonly #kvs: RawKeyValue[] = [];

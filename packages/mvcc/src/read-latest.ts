@@ -1,5 +1,5 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision, type FoundRevision } from "./found-revision.js";
 import { storedBytes } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 
@@ -58,4 +58,4 @@ export function findNewest(
   return index.find(bytesToLatin1(key), currentRevision, into);
 }
 
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();

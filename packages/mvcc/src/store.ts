@@ -10,7 +10,7 @@ import {
 import type { Clock, MainRevision } from "@kvorum/base";
 import { Checkpointer, type CheckpointOptions } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
 import { HistoryReader } from "./history-reader.js";
@@ -396,4 +396,4 @@ export class Store implements WatchSource {
   }
 }
 
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();

@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
@@ -70,7 +70,7 @@ function holdsForMissing(compare: etcdserverpb.Compare): boolean {
   return compare.target !== Target.VALUE && isSatisfiedBy(compare, orderOfMissing(compare));
 }
 
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();
 const reader = new KeyValueReader();
 const EMPTY = Buffer.alloc(0);
 

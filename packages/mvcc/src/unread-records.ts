@@ -1,7 +1,7 @@
 import { apiError, type RawKeyValue, type ReplyTaker } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
 import type { DeadRevisions } from "./dead-revisions.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { NumberList } from "./packed/number-list.js";
@@ -141,4 +141,4 @@ export class UnreadRecords implements UnreadKeyValues {
   }
 }
 
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();

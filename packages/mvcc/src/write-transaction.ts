@@ -7,7 +7,7 @@ import {
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { DeleteEvent } from "./delete-event.js";
-import type { FoundRevision } from "./found-revision.js";
+import { emptyRevision } from "./found-revision.js";
 import {
   encodeKeyValue,
   KeyValueReader,
@@ -199,4 +199,4 @@ export function checkPut(state: StoreState, request: etcdserverpb.PutRequest): v
 
 const EMPTY = Buffer.alloc(0);
 const previousKv = new KeyValueReader();
-const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+const found = emptyRevision();

@@ -1,6 +1,6 @@
 import { REPLACE_MEMBER } from "@kvorum/base";
 import { MvccError } from "../error.js";
-import type { FoundRevision } from "../found-revision.js";
+import { emptyRevision } from "../found-revision.js";
 import { KeyValueReader } from "../key-value.js";
 import type { RecordStore } from "../record-store.js";
 import type { TreeIndex } from "../tree-index.js";
@@ -17,7 +17,7 @@ export function fits(
   keys: readonly string[],
   revisions: readonly number[],
 ): boolean {
-  const found: FoundRevision = { main: 0, sub: 0, created: 0, version: 0 };
+  const found = emptyRevision();
   const reader = new KeyValueReader();
   const missing: number[] = [];
   let present = 0;
