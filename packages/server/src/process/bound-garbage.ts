@@ -5,7 +5,7 @@ import { residentBytes } from "../observe/process-metrics.js";
 
 /** How often the heap is looked at until it is large. */
 const CHECK_INTERVAL_MS = 2_000;
-/** A heap above this is large: a store of some hundred thousand keys. */
+/** A heap above this is large, as with some hundred thousand leases or watches. */
 const LARGE_HEAP_BYTES = 96 * 1024 ** 2;
 /** A heap is also large above this share of the process's memory limit. */
 const LARGE_HEAP_SHARE = 1 / 16;
