@@ -10,6 +10,7 @@ export interface ReplyRoom {
   sparedBytes?: number;
 }
 
+/** The room of a new reply, with the taker's portion as it is now. */
 export function replyRoom(taker: ReplyTaker | undefined): ReplyRoom {
   return { bytesLeft: limits.replyReadBytes, portionLeft: taker?.portionBytes, sparedBytes: 0 };
 }
@@ -24,6 +25,7 @@ export function takeRoom(room: ReplyRoom, bytes: number): void {
   room.bytesLeft = 0;
 }
 
+/** Bytes to read for the taker now: `usualBytes`, unless its portion is shorter. */
 export function portionOf(taker: ReplyTaker | undefined, usualBytes: number): number {
   return Math.min(usualBytes, taker?.portionBytes ?? usualBytes);
 }

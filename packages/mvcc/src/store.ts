@@ -208,6 +208,7 @@ export class Store implements WatchSource {
    * The chunks of a RangeStream, pulled one by one, all at one revision, which stays pinned until
    * the generator ends. A compaction, or `close`, waits for that at most `limits.lentPinMs`.
    * @param requestBytesMax --max-request-bytes, the size that chunks aim at
+   * @param reader only its portion counts, which may shorten each chunk
    * @throws ApiError streamSortUnsupported | streamFilterUnsupported | futureRevision | compacted,
    *   at the first pull; compacted | timeout at the next one after that wait
    */
