@@ -75,7 +75,7 @@ const SMALLEST = new Map([
     {
       ...{ copyReplyBytesMax: 100, outputHighBytes: 1_000, turnBytesMax: 1_000 },
       ...{ streamHighBytes: 100, feedHighBytes: 100, lightChunkBytes: 10, readTurnBytesMin: 10 },
-      ...{ sharedQueueBytes: 500, portionBytesMin: 50, ownQueueBytes: 100 },
+      ...{ sharedQueueBytes: 500, portionBytesMin: 50, ownQueueBytes: 100, uploadsBytesMax: 1 },
     },
   ],
 ]);

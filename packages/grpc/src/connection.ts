@@ -21,6 +21,7 @@ import { Sender } from "./sender.js";
 import type { ServerContext } from "./server-context.js";
 import type { Stream } from "./stream.js";
 import { StreamTable } from "./stream-table.js";
+import { StreamWindows } from "./stream-windows.js";
 import type { Method, Peer } from "./types.js";
 
 /** Tells the acknowledgement of the drain's PING from that of a keepalive PING. */
@@ -52,6 +53,7 @@ export class Connection implements Reader {
   readonly #parser: FrameParser;
   readonly #requests: RequestReceiver;
   readonly #messages: MessageReceiver;
+  readonly #streamWindows: StreamWindows;
   readonly window: ConnectionWindow;
   /** When the bytes being read arrived. */
   nowMs: number;
@@ -74,10 +76,13 @@ export class Connection implements Reader {
     this.sender = new Sender(this, context);
     this.room = new QueueRoom(this);
     this.peer = { socket, address: formatAddress(socket), room: this.room, state: undefined };
-    this.window = new ConnectionWindow(this.sender.output, context, () => this.wake());
+    const wake = (): void => this.wake();
+    this.window = new ConnectionWindow(this.sender.output, context, wake);
+    this.#streamWindows = new StreamWindows(this.sender.output, context, wake);
     this.#messages = new MessageReceiver(context, this.sender, {
-      wake: () => this.wake(),
+      wake,
       window: this.window,
+      streamWindows: this.#streamWindows,
       onHttp2Request,
     });
     this.#requests = new RequestReceiver(this, this.#messages);
@@ -94,7 +99,7 @@ export class Connection implements Reader {
       output: this.sender.output,
       clock,
       intervalMs: limits.measuringPingIntervalMs,
-      wake: () => this.wake(),
+      wake,
     });
     this.#greet();
     this.#listen();
@@ -350,6 +355,7 @@ export class Connection implements Reader {
     this.#clearTimer();
     this.keepalive.close();
     this.pings.close();
+    this.#streamWindows.close();
     this.#cancelAll();
     this.sender.output.clear();
     this.context.onClosed(this);

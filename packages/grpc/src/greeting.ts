@@ -1,6 +1,7 @@
 import { INITIAL_WINDOW_BYTES, Setting } from "./http2/frame.js";
 import { writeSettings, writeWindowUpdate } from "./http2/frame-writer.js";
 import type { Output } from "./http2/output.js";
+import { firstWindowBytesOf } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 
 /** The server's preface: its settings, and the window of the whole connection. */
@@ -9,7 +10,7 @@ export function writeGreeting(
   { limits, concurrentStreamsMax }: Pick<ServerContext, "limits" | "concurrentStreamsMax">,
 ): void {
   const settings: [number, number][] = [
-    [Setting.INITIAL_WINDOW_SIZE, limits.streamWindowBytes],
+    [Setting.INITIAL_WINDOW_SIZE, firstWindowBytesOf(limits)],
     [Setting.MAX_FRAME_SIZE, limits.receiveFrameBytesMax],
     [Setting.HEADER_TABLE_SIZE, limits.headerTableBytes],
     [Setting.MAX_HEADER_LIST_SIZE, limits.headerListBytesMax],

@@ -11,6 +11,8 @@ import { MethodResolver } from "./method-resolver.js";
 import { ReadingTurns } from "./reading-turns.js";
 import type { Flushable, ServerContext, TransportCounters } from "./server-context.js";
 import type { Method, MethodTable, Peer, TransportStat } from "./types.js";
+import { HeadStarts } from "./uploads/head-starts.js";
+import { UploadRoom } from "./uploads/upload-room.js";
 
 export interface GrpcServerOptions {
   readonly methods: MethodTable;
@@ -65,6 +67,8 @@ export class GrpcServer {
       wheel: new DeadlineWheel(options.clock, limits.deadlineSlotMs),
       pool: new ChunkPool(limits.outputChunkBytes),
       turns: new ReadingTurns(options.clock, limits),
+      uploadRoom: new UploadRoom(options.clock, limits.uploadsBytesMax),
+      headStarts: new HeadStarts(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
       queued: { bytes: 0 },
       keepalive: { ...DEFAULT_KEEPALIVE, ...options.keepalive },

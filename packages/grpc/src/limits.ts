@@ -5,8 +5,13 @@
 export interface TransportLimits {
   /** Largest frame payload accepted: SETTINGS_MAX_FRAME_SIZE, RFC 9113 6.5.2 (its initial value). */
   readonly receiveFrameBytesMax: number;
-  /** Receive window of a stream, announced as SETTINGS_INITIAL_WINDOW_SIZE. */
+  /** Receive window of a stream once it is open, see `StreamWindows`. */
   readonly streamWindowBytes: number;
+  /**
+   * Large requests of all connections that arrive or await their answers, see `UploadRoom`.
+   * Source: twice what a member has in flight of such writes.
+   */
+  readonly uploadsBytesMax: number;
   /**
    * Receive window of a connection, raised from 65,535 by the first WINDOW_UPDATE. It bounds what a
    * client that sends more than is served has under way: some ten thousand small requests.
@@ -150,6 +155,7 @@ const MIB = 1024 * KIB;
 export const defaultLimits: TransportLimits = {
   receiveFrameBytesMax: 16 * KIB,
   streamWindowBytes: MIB,
+  uploadsBytesMax: 128 * MIB,
   connectionWindowBytes: MIB,
   distantWindowBytesMax: 4 * MIB,
   wideWindowBytes: 16 * MIB,
@@ -202,6 +208,24 @@ export const defaultLimits: TransportLimits = {
   feedHighBytes: 4 * MIB,
   requestBodyBytesMax: 16 * MIB,
 };
+
+/**
+ * The window that a stream begins with. Source: about HTTP/2's initial window, which a client may use
+ * before it has the server's settings.
+ */
+export function firstWindowBytesOf({ streamWindowBytes }: TransportLimits): number {
+  return Math.min(streamWindowBytes, 64 * KIB);
+}
+
+/** How large requests take turns, see `uploads/`. Own figures. */
+export const uploads = {
+  /** An admitted one counts for this long at most: more than a member's time-out for a write. */
+  claimMs: 10_000,
+  /** If none was admitted for this long, one is, although the room is full. */
+  stepMs: 100,
+  /** A connection gets no head start this long after a wait, and may lose one unused this long. */
+  calmMs: 10_000,
+} as const;
 
 /** How the window follows a client's distance, see `DistanceCredit`. Own figures. */
 export const distance = {

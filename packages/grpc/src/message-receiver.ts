@@ -1,18 +1,19 @@
 import { Fifo, type GatheredBytes } from "@kvorum/base";
 import type { ConnectionWindow } from "./connection-window.js";
 import { inflateMessage } from "./gzip.js";
-import { writeWindowUpdate } from "./http2/frame-writer.js";
 import { createExchange, type Http2Handler } from "./http2-exchange.js";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.js";
 import type { Sender } from "./sender.js";
 import type { ServerContext } from "./server-context.js";
 import type { Stream } from "./stream.js";
+import type { StreamWindows } from "./stream-windows.js";
 import { Status } from "./types.js";
 
 export interface MessageHost {
   /** There is output. */
   readonly wake: () => void;
   readonly window: ConnectionWindow;
+  readonly streamWindows: StreamWindows;
   /** Answers the connection's requests that are not gRPC. */
   readonly onHttp2Request: Http2Handler | undefined;
 }
@@ -23,6 +24,7 @@ export class MessageReceiver implements MessageSink<Stream> {
   readonly #sender: Sender;
   readonly #wake: () => void;
   readonly #window: ConnectionWindow;
+  readonly #streamWindows: StreamWindows;
   readonly #onHttp2Request: Http2Handler | undefined;
   /** The time at which the current bytes are being read; they may have arrived earlier. */
   nowMs = 0;
@@ -34,6 +36,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     this.#sender = sender;
     this.#wake = host.wake;
     this.#window = host.window;
+    this.#streamWindows = host.streamWindows;
     this.#onHttp2Request = host.onHttp2Request;
   }
 
@@ -77,12 +80,13 @@ export class MessageReceiver implements MessageSink<Stream> {
   onMore(stream: Stream): void {
     const { request } = stream;
     if (request !== undefined && stream.heldBytes === 0) this.#hold(stream, request.length);
-    if (!stream.paused && !stream.closed) this.giveBack(stream);
+    if (!stream.paused && !stream.closed) this.#streamWindows.giveBack(stream);
   }
 
   /** The client has sent its last byte. */
   onEnd(stream: Stream): void {
     stream.remoteDone = true;
+    this.#streamWindows.onEnd(stream);
     if (stream.ended) return;
     const { method } = stream.head;
     if (method === undefined) {
@@ -117,6 +121,8 @@ export class MessageReceiver implements MessageSink<Stream> {
       stream.abort(Status.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
     } else if (stream.request !== undefined) {
       stream.abort(Status.INTERNAL, SECOND_REQUEST_MESSAGE);
+    } else {
+      this.#streamWindows.onMessage(stream, length);
     }
     this.#window.onMessage(length);
     return !stream.ended;
@@ -152,16 +158,8 @@ export class MessageReceiver implements MessageSink<Stream> {
     stream.delivering = false;
     if (stream.paused || stream.closed || stream.ended) return;
     stream.inbox = undefined;
-    if (!stream.remoteDone) this.giveBack(stream);
+    if (!stream.remoteDone) this.#streamWindows.giveBack(stream);
     else tellHalfClose(stream);
-  }
-
-  /** Returns the stream's window to the client once half of it is used up. */
-  giveBack(stream: Stream): void {
-    const update = stream.receiveWindow === undefined ? 0 : stream.receiveWindow.takeUpdate();
-    if (update === 0) return;
-    writeWindowUpdate(this.#sender.output, stream.id, update);
-    this.#wake();
   }
 
   /** The stream is closed: what it held is free. */
@@ -171,6 +169,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     stream.reader = undefined;
     stream.inbox = undefined;
     stream.request = undefined;
+    this.#streamWindows.onClosed(stream);
   }
 
   #takePart(stream: Stream, bytes: Buffer, start: number, end: number): number {

@@ -13,6 +13,11 @@ export class ReceiveWindow {
     this.#available = windowBytes;
   }
 
+  /** Bytes that were received and not yet given back. */
+  get owed(): number {
+    return this.#owed;
+  }
+
   /** False when the client sent more than it was allowed to. */
   receive(bytes: number): boolean {
     this.#available -= bytes;

@@ -7,6 +7,8 @@ import type { TransportLimits } from "./limits.js";
 import type { MethodResolver } from "./method-resolver.js";
 import type { ReadingTurns } from "./reading-turns.js";
 import type { Peer } from "./types.js";
+import type { HeadStarts } from "./uploads/head-starts.js";
+import type { UploadRoom } from "./uploads/upload-room.js";
 
 /** Counters that the connections of a server share. */
 export interface TransportCounters {
@@ -22,6 +24,8 @@ export interface ServerContext {
   readonly wheel: DeadlineWheel;
   readonly pool: ChunkPool;
   readonly turns: ReadingTurns;
+  readonly uploadRoom: UploadRoom;
+  readonly headStarts: HeadStarts;
   readonly counters: TransportCounters;
   /** The bytes in the send queues of all connections. */
   readonly queued: { bytes: number };

@@ -19,6 +19,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "./types.js";
+import type { Upload } from "./uploads/upload-room.js";
 
 const NO_ROOM_TEXT =
   "too many replies wait on this connection; what the request wrote stands. Send fewer at once";
@@ -96,6 +97,10 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   /** How much of the declared body length is still to come; -1 without a declaration. */
   bodyLeft: number;
   receiveWindow: ReceiveWindow | undefined = undefined;
+  /** The window has grown beyond the first one. */
+  isWindowOpen = false;
+  /** Set for a large unary request. */
+  upload: Upload | undefined = undefined;
   /** A message of which only a part has come. */
   reader: MessageReader | undefined = undefined;
   /** The message of a unary call, until the client's END_STREAM. */

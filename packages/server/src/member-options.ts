@@ -1,5 +1,6 @@
 import type { DirectoryLock, Engine } from "@kvorum/backends";
 import type { Clock, FileSystem, Prng } from "@kvorum/base";
+import type { TransportLimits } from "@kvorum/grpc";
 import type { CheckpointOptions } from "@kvorum/mvcc";
 import type { TokenSpec } from "./auth/tokens/token-spec.js";
 import type { AutoCompaction } from "./config/config.js";
@@ -86,8 +87,8 @@ export interface MemberOptions {
   readonly bufferedBytesPressure?: number;
   /** Bytes of requests that wait to be proposed above which more are refused; absent: 256 MiB. */
   readonly proposalsQueuedBytesMax?: number;
-  /** Bytes of replies that wait for all clients, near which they are made in short portions. */
-  readonly sharedQueueBytes?: number;
+  /** The transport's bounds that differ from its defaults. */
+  readonly transportLimits?: Partial<TransportLimits>;
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;
   /** When the store's index is written down; absent: as the store has it. */

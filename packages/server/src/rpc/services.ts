@@ -176,14 +176,13 @@ function serve(
   });
   const messageBytesMax = member.requestBytesMax + limits.grpcOverheadBytes;
   const gateway = new JsonGateway({ methods: guarded, clock, messageBytesMax });
-  const { sharedQueueBytes } = member;
   const grpc = new GrpcServer({
     methods: guarded,
     clock,
     maxReceiveMessageBytes: messageBytesMax,
     concurrentStreamsMax: member.concurrentStreamsMax,
     keepalive: member.keepalive,
-    limits: sharedQueueBytes === undefined ? {} : { sharedQueueBytes },
+    limits: member.transportLimits ?? {},
     onError: (peer, error) => {
       const fields = { remote: peer.address, error: error.message };
       if (error.isOfLimit) logger.warn("closed a client's connection at a limit", fields);

@@ -110,7 +110,7 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
     valueCacheBytes: backend.cacheBytes ?? shares.valueCacheBytes,
     bufferedBytesPressure: shares.bufferedBytesPressure,
     proposalsQueuedBytesMax: shares.proposalsQueuedBytesMax,
-    sharedQueueBytes: shares.sharedQueueBytes,
+    transportLimits: shares.transport,
     txnListsBytesMax: shares.txnListsBytesMax,
     ...compaction,
     ...(featureGates.LeaseCheckpoint

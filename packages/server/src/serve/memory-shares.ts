@@ -1,6 +1,6 @@
 import { getHeapStatistics } from "node:v8";
 import { memoryLimitBytes } from "@kvorum/base/node";
-import { transportLimits } from "@kvorum/grpc";
+import { type TransportLimits, transportLimits } from "@kvorum/grpc";
 import { mvccLimits } from "@kvorum/mvcc";
 import { serverLimits } from "../limits.js";
 
@@ -12,8 +12,11 @@ export interface MemoryShares {
   readonly bufferedBytesPressure: number;
   /** Requests that wait to be proposed, above which more are refused. */
   readonly proposalsQueuedBytesMax: number;
-  /** Replies that wait for all clients, near which they are made in short portions. */
-  readonly sharedQueueBytes: number;
+  /** What all connections share: for replies that wait, large requests, and bytes read ahead. */
+  readonly transport: Pick<
+    TransportLimits,
+    "sharedQueueBytes" | "uploadsBytesMax" | "backlogsBytesMax"
+  >;
   /** Once a transaction's ranges have listed this many bytes, it reads no further range. */
   readonly txnListsBytesMax: number;
 }
@@ -33,14 +36,17 @@ export function sharedMemoryBytes(heapLimitBytes = getHeapStatistics().heap_size
  * code and the threads of a store of 100,000 keys take more than half of it.
  */
 export function memorySharesOf(limitBytes: number): MemoryShares {
+  const share = (bytesMax: number, parts: number): number =>
+    Math.min(bytesMax, Math.floor(limitBytes / parts));
   return {
-    valueCacheBytes: Math.min(mvccLimits.valueCacheBytes, Math.floor(limitBytes / 10)),
-    bufferedBytesPressure: Math.min(mvccLimits.bufferedBytesPressure, Math.floor(limitBytes / 16)),
-    proposalsQueuedBytesMax: Math.min(
-      serverLimits.proposalsQueuedBytesMax,
-      Math.floor(limitBytes / 8),
-    ),
-    sharedQueueBytes: Math.min(transportLimits.sharedQueueBytes, Math.floor(limitBytes / 8)),
+    valueCacheBytes: share(mvccLimits.valueCacheBytes, 10),
+    bufferedBytesPressure: share(mvccLimits.bufferedBytesPressure, 16),
+    proposalsQueuedBytesMax: share(serverLimits.proposalsQueuedBytesMax, 8),
+    transport: {
+      sharedQueueBytes: share(transportLimits.sharedQueueBytes, 8),
+      uploadsBytesMax: share(transportLimits.uploadsBytesMax, 16),
+      backlogsBytesMax: share(transportLimits.backlogsBytesMax, 8),
+    },
     txnListsBytesMax: Math.floor(limitBytes / 8),
   };
 }

@@ -1,0 +1,39 @@
+import { Client, credentials } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import { startHarness } from "../testing/harness.js";
+
+const MIB = 1 << 20;
+const same = (bytes: Buffer) => bytes;
+
+async function echoOf() {
+  const harness = await startHarness({
+    limits: { uploadsBytesMax: 2 * MIB, wideWindowBytes: 2 * MIB },
+  });
+  const client = new Client(`127.0.0.1:${harness.port}`, credentials.createInsecure());
+  onTestFinished(() => {
+    client.close();
+    return harness.close();
+  });
+  return (request: Buffer) =>
+    new Promise((resolve) =>
+      client.makeUnaryRequest("/test.Echo/Unary", same, same, request, (error, reply) =>
+        resolve(error?.message ?? reply?.equals(request)),
+      ),
+    );
+}
+
+test("grpc-js completes its uploads when its head start is withdrawn beneath them", async () => {
+  const echo = await echoOf();
+  expect(await echo(Buffer.alloc(MIB))).toBe(true);
+  const calls = Array.from({ length: 80 }, (_, i) => echo(Buffer.alloc(60_000 + i * 20_000, i)));
+  expect(new Set(await Promise.all(calls))).toEqual(new Set([true]));
+});
+
+test("no length near the first window leaves a request stuck", async () => {
+  const echo = await echoOf();
+  const lengths = [65_015, 65_525].flatMap((from) =>
+    Array.from({ length: 15 }, (_, i) => from + i),
+  );
+  const calls = [...lengths, ...lengths, ...lengths].map((length) => echo(Buffer.alloc(length)));
+  expect(new Set(await Promise.all(calls))).toEqual(new Set([true]));
+});

@@ -1,0 +1,117 @@
+import { Setting } from "../http2/frame.js";
+import { writeSettings } from "../http2/frame-writer.js";
+import type { Output } from "../http2/output.js";
+import { firstWindowBytesOf, uploads } from "../limits.js";
+import type { ServerContext } from "../server-context.js";
+import type { HeadStarter } from "./head-starts.js";
+import type { Upload, Uploader } from "./upload-room.js";
+
+type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadRoom" | "headStarts">;
+
+/**
+ * The large requests of one connection, in the order in which they began.
+ *
+ *     prefix read --> waiting --admitted--> arriving --END_STREAM--> with its handler --> closed
+ *                     holds a first window  `------------ counts in the `UploadRoom` ------------'
+ *
+ * Only their streams' windows hold them back, so small requests pass. No more arrive at once than
+ * fill the connection's window: clients interleave them, and would complete none until the end.
+ */
+export class UploadLine implements Uploader, HeadStarter {
+  readonly #context: LineContext;
+  readonly #output: Output;
+  readonly #wake: () => void;
+  /** Each with its `onAdmitted`; bounded by `heldReceiveBytesMax`. */
+  readonly #waiting = new Map<Upload, () => void>();
+  readonly #arriving = new Set<Upload>();
+  #arrivingBytes = 0;
+  #crowdedMs = Number.NEGATIVE_INFINITY;
+
+  /** @param wake there is output */
+  constructor(output: Output, context: LineContext, wake: () => void) {
+    this.#context = context;
+    this.#output = output;
+    this.#wake = wake;
+  }
+
+  get isReady(): boolean {
+    return this.#waiting.size > 0 && !this.#isBusy;
+  }
+
+  /** @param onAdmitted opens the stream's window, now or later */
+  begin(bytes: number, onAdmitted: () => void): Upload {
+    const { uploadRoom, headStarts, clock } = this.#context;
+    const upload = { owner: this, bytes };
+    const nowMs = clock.nowMs();
+    uploadRoom.expire(nowMs);
+    if (this.#isBusy || uploadRoom.isFull) {
+      this.#crowdedMs = nowMs;
+      headStarts.withdraw(this);
+      this.#waiting.set(upload, onAdmitted);
+      uploadRoom.countWaiting(1);
+      uploadRoom.update(this);
+    } else {
+      if (nowMs - this.#crowdedMs >= uploads.calmMs) headStarts.ask(this, nowMs);
+      this.#admit(upload, onAdmitted);
+    }
+    return upload;
+  }
+
+  /** The request is complete; with a head start that may be before its admission. */
+  onArrived(upload: Upload): void {
+    if (this.#stopWaiting(upload)) this.#context.uploadRoom.enter(upload);
+    else this.#stopArriving(upload);
+    this.#context.uploadRoom.update(this);
+  }
+
+  /** The request's stream is closed. */
+  onClosed(upload: Upload): void {
+    if (this.#stopWaiting(upload)) this.#context.uploadRoom.update(this);
+    else this.#context.uploadRoom.leave(upload);
+  }
+
+  /** The connection is closed. */
+  close(): void {
+    this.#context.headStarts.forget(this);
+  }
+
+  // What the room and the head starts ask for.
+
+  admitFirst(): void {
+    const [upload, onAdmitted] = this.#waiting.entries().next().value!;
+    this.#stopWaiting(upload);
+    this.#admit(upload, onAdmitted);
+  }
+
+  onLeft(upload: Upload): void {
+    this.#stopArriving(upload);
+  }
+
+  announceHeadStart(isGiven: boolean): void {
+    const { limits } = this.#context;
+    const bytes = isGiven ? limits.streamWindowBytes : firstWindowBytesOf(limits);
+    writeSettings(this.#output, [[Setting.INITIAL_WINDOW_SIZE, bytes]]);
+    this.#wake();
+  }
+
+  get #isBusy(): boolean {
+    return this.#arrivingBytes >= this.#context.limits.wideWindowBytes;
+  }
+
+  #admit(upload: Upload, onAdmitted: () => void): void {
+    this.#arriving.add(upload);
+    this.#arrivingBytes += upload.bytes;
+    this.#context.uploadRoom.enter(upload);
+    onAdmitted();
+  }
+
+  #stopWaiting(upload: Upload): boolean {
+    if (!this.#waiting.delete(upload)) return false;
+    this.#context.uploadRoom.countWaiting(-1);
+    return true;
+  }
+
+  #stopArriving(upload: Upload): void {
+    if (this.#arriving.delete(upload)) this.#arrivingBytes -= upload.bytes;
+  }
+}

@@ -1,0 +1,99 @@
+import type { Clock, Timer } from "@kvorum/base";
+import { uploads } from "../limits.js";
+
+/** A connection's line of uploads, as the room sees it. */
+export interface Uploader {
+  /** Whether an upload waits for nothing but the room. */
+  readonly isReady: boolean;
+  /** Lets the first one in, by `UploadRoom.enter`. */
+  admitFirst(): void;
+  /** An upload has stopped counting, before or after it arrived. */
+  onLeft(upload: Upload): void;
+}
+
+/** A unary request that is longer than its stream's first window. */
+export interface Upload {
+  readonly owner: Uploader;
+  readonly bytes: number;
+}
+
+/**
+ * Bounds the bytes of the large requests that all clients are sending, or that await their answers.
+ * Further ones stay with their clients, and connections take turns. Slow clients can't stop the
+ * others: an upload counts only for `uploads.claimMs`, and the line moves every `uploads.stepMs`.
+ */
+export class UploadRoom {
+  readonly #clock: Clock;
+  readonly #bytesMax: number;
+  /** When each upload entered, oldest first. */
+  readonly #inside = new Map<Upload, number>();
+  /** In the order of their turns. */
+  readonly #ready = new Set<Uploader>();
+  #bytes = 0;
+  #hasMoved = false;
+  /** Runs while uploads wait. */
+  #timer: Timer | undefined;
+  #waitingCount = 0;
+
+  constructor(clock: Clock, bytesMax: number) {
+    this.#clock = clock;
+    this.#bytesMax = bytesMax;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= this.#bytesMax;
+  }
+
+  enter(upload: Upload): void {
+    this.#inside.set(upload, this.#clock.nowMs());
+    this.#bytes += upload.bytes;
+    this.#hasMoved = true;
+  }
+
+  /** Does nothing for an upload that no longer counts. */
+  leave(upload: Upload): void {
+    if (!this.#inside.delete(upload)) return;
+    this.#bytes -= upload.bytes;
+    upload.owner.onLeft(upload);
+    this.update(upload.owner);
+  }
+
+  /** Stops counting the uploads that have had their time. */
+  expire(nowMs: number): void {
+    for (const [upload, enteredMs] of this.#inside) {
+      if (nowMs - enteredMs < uploads.claimMs) return;
+      this.leave(upload);
+    }
+  }
+
+  /** An upload has joined a line (1), or left it (-1). */
+  countWaiting(change: 1 | -1): void {
+    this.#waitingCount += change;
+    if (this.#waitingCount > 0) {
+      this.#timer ??= this.#clock.every(uploads.stepMs, () => this.#step());
+      return;
+    }
+    this.#timer?.clear();
+    this.#timer = undefined;
+  }
+
+  /** The uploader's `isReady` may have changed. Admits all that there is room for. */
+  update(uploader: Uploader): void {
+    if (uploader.isReady) this.#ready.add(uploader);
+    else this.#ready.delete(uploader);
+    while (this.#ready.size > 0 && !this.isFull) this.#admitNext();
+  }
+
+  #admitNext(): void {
+    const uploader = this.#ready.values().next().value!;
+    this.#ready.delete(uploader);
+    uploader.admitFirst();
+    if (uploader.isReady) this.#ready.add(uploader);
+  }
+
+  #step(): void {
+    this.expire(this.#clock.nowMs());
+    if (!this.#hasMoved && this.#ready.size > 0) this.#admitNext();
+    this.#hasMoved = false;
+  }
+}
