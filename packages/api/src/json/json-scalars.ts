@@ -57,6 +57,9 @@ export function parseQuotedInteger(text: string, range: IntegerRange): bigint | 
 
 /** Base64 with either alphabet, padded to four characters or not at all; undefined: it is none. */
 export function parseBase64(text: string): Buffer | undefined {
+  // The usual form is recognized natively, many times faster than by the patterns below.
+  const bytes = Buffer.from(text, "base64");
+  if (bytes.toString("base64") === text) return bytes;
   const isPadded = text.length % 4 === 0;
   const joined = text.replace(/[\r\n]/g, "");
   const alphabet = /[-_]/.test(joined) ? /^[-_A-Za-z0-9]*(=*)$/ : /^[+/A-Za-z0-9]*(=*)$/;

@@ -301,7 +301,9 @@ export class JsonValues {
 /** Where the string that goes on at `i` has its next quotation mark, backslash or control byte. */
 function endOfPlain(chunk: Buffer, i: number): number {
   let at = i;
-  while (at < chunk.length) {
+  // Read once: in Node 24 the getter took more time than the rest of the loop.
+  const { length } = chunk;
+  while (at < length) {
     const byte = chunk[at]!;
     if (byte === 0x22 || byte === 0x5c || byte < 0x20) break;
     at++;
