@@ -24,3 +24,4 @@ export {
   type TransportStat,
   type UnaryCall,
 } from "./types.js";
+export { type Upload, type Uploader, UploadRoom } from "./uploads/upload-room.js";

@@ -10,7 +10,7 @@ const SLACK_BYTES = 512;
 
 /**
  * What a client may send on each stream of a connection. A stream begins with a small window, which
- * opens to `streamWindowBytes` when it is used up, or for a large unary request when that is admitted.
+ * opens to `streamWindowBytes` when it is used up, or for a large request when that is admitted.
  *
  * A head start adds the same amount to all windows, and may be withdrawn at any time. So updates are
  * sent as if the client had none, and its bytes are accepted as if it had one.
@@ -36,9 +36,8 @@ export class StreamWindows {
 
   /** A message of this length has begun. */
   onMessage(stream: Stream, bytes: number): void {
-    if (bytes <= this.#shortBytesMax || stream.head.method!.kind !== "unary") return;
-    this.#line ??= new UploadLine(this.#output, this.#context, this.#wake);
-    stream.upload = this.#line.begin(bytes, () => this.#open(stream));
+    if (bytes > this.#shortBytesMax && stream.head.method!.kind === "unary")
+      this.#lineUp(stream, bytes);
   }
 
   /** Returns the stream's window to the client once half of it is used up. */
@@ -46,7 +45,8 @@ export class StreamWindows {
     const window = stream.receiveWindow;
     if (window === undefined) return;
     if (stream.isWindowOpen) this.#grant(stream, window.takeUpdate());
-    else if (stream.upload === undefined && window.owed > this.#shortBytesMax) this.#open(stream);
+    else if (stream.upload === undefined && window.owed > this.#shortBytesMax)
+      this.#onUsedUp(stream);
   }
 
   /** The client has sent its last byte. */
@@ -61,6 +61,20 @@ export class StreamWindows {
   /** The connection is closed. */
   close(): void {
     this.#line?.close();
+  }
+
+  /** A request that is not gRPC is gathered whole, too, but need not declare its length. */
+  #onUsedUp(stream: Stream): void {
+    const { contentLength, method } = stream.head;
+    const { requestBodyBytesMax, streamWindowBytes } = this.#context.limits;
+    if (method !== undefined) this.#open(stream);
+    else if (contentLength < 0) this.#lineUp(stream, streamWindowBytes);
+    else this.#lineUp(stream, Math.min(contentLength, requestBodyBytesMax));
+  }
+
+  #lineUp(stream: Stream, bytes: number): void {
+    this.#line ??= new UploadLine(this.#output, this.#context, this.#wake);
+    stream.upload = this.#line.begin(bytes, () => this.#open(stream));
   }
 
   #open(stream: Stream): void {

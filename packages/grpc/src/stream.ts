@@ -99,7 +99,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   receiveWindow: ReceiveWindow | undefined = undefined;
   /** The window has grown beyond the first one. */
   isWindowOpen = false;
-  /** Set for a large unary request. */
+  /** Set for a large request that is no stream of messages. */
   upload: Upload | undefined = undefined;
   /** A message of which only a part has come. */
   reader: MessageReader | undefined = undefined;

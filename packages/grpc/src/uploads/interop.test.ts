@@ -1,6 +1,8 @@
+import { connect } from "node:http2";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import { startHarness } from "../testing/harness.js";
+import type { Http2Exchange } from "../http2-exchange.js";
+import { FakeClock, startHarness } from "../testing/harness.js";
 
 const MIB = 1 << 20;
 const same = (bytes: Buffer) => bytes;
@@ -37,3 +39,28 @@ test("no length near the first window leaves a request stuck", async () => {
   const calls = [...lengths, ...lengths, ...lengths].map((length) => echo(Buffer.alloc(length)));
   expect(new Set(await Promise.all(calls))).toEqual(new Set([true]));
 });
+
+test.each([{}, { "content-length": 2 * MIB }])(
+  "plain requests with %o take turns",
+  async (fields) => {
+    const kept: Http2Exchange[] = [];
+    const harness = await startHarness({
+      ...{ clock: new FakeClock(), limits: { uploadsBytesMax: MIB } },
+      onHttp2Request: (exchange) => kept.push(exchange),
+    });
+    const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
+    onTestFinished(() => {
+      session.destroy();
+      return harness.close();
+    });
+    for (let i = 0; i < 4; i++)
+      session.request({ ":method": "POST", ...fields }).end(Buffer.alloc(2 * MIB));
+    for (let i = 0; i < 4; i++) {
+      await expect.poll(() => kept.length).toBeGreaterThan(i);
+      await new Promise((resolve) => session.ping(resolve));
+      expect(kept.map(({ body }) => body.length)).toEqual(Array(i + 1).fill(2 * MIB));
+      kept[i]!.begin(200, []);
+      kept[i]!.end();
+    }
+  },
+);

@@ -8,10 +8,10 @@ export interface Uploader {
   /** Lets the first one in, by `UploadRoom.enter`. */
   admitFirst(): void;
   /** An upload has stopped counting, before or after it arrived. */
-  onLeft(upload: Upload): void;
+  onLeft?(upload: Upload): void;
 }
 
-/** A unary request that is longer than its stream's first window. */
+/** A large request, whose handler takes it whole. */
 export interface Upload {
   readonly owner: Uploader;
   readonly bytes: number;
@@ -54,7 +54,7 @@ export class UploadRoom {
   leave(upload: Upload): void {
     if (!this.#inside.delete(upload)) return;
     this.#bytes -= upload.bytes;
-    upload.owner.onLeft(upload);
+    upload.owner.onLeft?.(upload);
     this.update(upload.owner);
   }
 

@@ -1,8 +1,8 @@
 import { apiError } from "@kvorum/api";
 import { type Clock, waitForSign } from "@kvorum/base";
-import { type MethodTable, type Peer, Status } from "@kvorum/grpc";
+import { type MethodTable, type Peer, Status, UploadRoom } from "@kvorum/grpc";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
-import { WorkTurns } from "../work-turns.js";
+import { type Waiter, WorkTurns } from "../work-turns.js";
 import type { CallContext, Traffic } from "./call-context.js";
 import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
 import { type GatewayLimits, gatewayLimits } from "./limits.js";
@@ -20,7 +20,7 @@ export interface JsonGatewayOptions {
   readonly clock: Clock;
   /** Encoded bytes of one message of a client. */
   readonly messageBytesMax: number;
-  /** Overrides, for tests. */
+  /** Those that differ from the defaults. */
   readonly limits?: Partial<GatewayLimits>;
 }
 
@@ -30,7 +30,7 @@ export interface JsonGatewayOptions {
  *
  * ```
  *  body -> JSON values -> message -> Method (guard, service) -> message -> JSON -> response
- *  request-messages.ts               unary-json-call.ts, stream-json-call.ts, long-json.ts
+ *  paced-body.ts, request-messages.ts      unary-json-call.ts, stream-json-call.ts, long-json.ts
  * ```
  */
 export class JsonGateway {
@@ -41,6 +41,9 @@ export class JsonGateway {
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
+  /** Apart from `#turns`, so that short requests don't wait behind long bodies. */
+  readonly #bodyTurns: WorkTurns;
+  readonly #uploadRoom: UploadRoom;
   readonly #longAnswers: LongJson;
   /** A separate queue: streams never wait for room, and would leave none for the reads. */
   readonly #longLines: LongJson;
@@ -56,6 +59,8 @@ export class JsonGateway {
     this.#options = options;
     this.#turns = new WorkTurns(options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
+    this.#bodyTurns = new WorkTurns(options.clock);
+    this.#uploadRoom = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);
   }
@@ -140,7 +145,7 @@ export class JsonGateway {
       if (end.cancel(Status.CANCELLED)) response.destroy();
     });
     const stopReading = readMessages(request, route.json, {
-      ...this.#reading(),
+      ...this.#reading(call, this.#uploadRoom),
       onMessage: (found) => {
         message = found;
       },
@@ -179,7 +184,7 @@ export class JsonGateway {
     const call = new StreamJsonCall({ ...context, onOver });
     this.#add(call, route);
     const stopReading = readMessages(request, route.json, {
-      ...this.#reading(),
+      ...this.#reading(call, undefined),
       onMessage: (message) => call.receive(message),
       onEnd: () => call.halfClose(),
       onRefusal: () => call.halfClose(),
@@ -188,9 +193,10 @@ export class JsonGateway {
     if (call.callEnd.begin() && route.method.kind === "stream") route.method.open(call);
   }
 
-  #reading() {
+  #reading(call: Waiter, room: UploadRoom | undefined) {
     const { messageBytesMax } = this.#options;
-    return { held: this.#held, limits: this.#limits, messageBytesMax };
+    const turns = this.#bodyTurns;
+    return { call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
   #hasRoom(route: Route): boolean {

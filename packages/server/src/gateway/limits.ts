@@ -9,6 +9,12 @@ export interface GatewayLimits {
   readonly lastingCallsMax: number;
   /** Bytes of requests that are not whole yet, of all calls; more are refused. */
   readonly heldBodyBytesMax: number;
+  /** So much of a body is read at once, however much others have sent; see `PacedBody`. */
+  readonly lightChunkBytes: number;
+  /** A longer body waits for room. Source: as over gRPC. */
+  readonly largeBodyBytes: number;
+  /** That room, see `UploadRoom`. Source: half of `heldBodyBytesMax`. */
+  readonly uploadsBytesMax: number;
   /**
    * A message's JSON may be twice the message size limit plus this much, for names and spaces;
    * base64 is a third larger than the bytes it encodes.
@@ -34,6 +40,9 @@ export const gatewayLimits: GatewayLimits = {
   openCallsMax: 4_096,
   lastingCallsMax: 65_536,
   heldBodyBytesMax: 256 * MIB,
+  lightChunkBytes: 4 * KIB,
+  largeBodyBytes: 64 * KIB,
+  uploadsBytesMax: 128 * MIB,
   valueExtraBytes: 64 * KIB,
   bodyTimeoutMs: 300_000,
   jsonPieceBytes: 64 * KIB,

@@ -2,6 +2,7 @@ import { JsonError, type JsonMethod, JsonValues, jsonToMessage } from "@kvorum/a
 import { Status } from "@kvorum/grpc";
 import type { PageRequest } from "../http/page.js";
 import type { GatewayLimits } from "./limits.js";
+import { type BodyPace, PacedBody } from "./paced-body.js";
 import { type Refusal, refusalOf } from "./refusal.js";
 
 /** Bytes of requests that are not whole yet, of all calls. */
@@ -9,7 +10,7 @@ export interface HeldBodies {
   bytes: number;
 }
 
-export interface RequestMessagesOptions {
+export interface RequestMessagesOptions extends BodyPace {
   readonly held: HeldBodies;
   readonly limits: GatewayLimits;
   /** Encoded bytes of one message. */
@@ -39,11 +40,7 @@ export function readMessages(
     refusal = found;
     return new JsonError(found.message);
   };
-  const tooLong = (bytes: number) =>
-    refuse({
-      code: Status.RESOURCE_EXHAUSTED,
-      message: `grpc: received message larger than max (${bytes} vs. ${messageBytesMax})`,
-    });
+  const tooLong = (bytes: number) => refuse(tooLongOf(bytes, messageBytesMax));
   const hold = (bytes: number) => {
     held.bytes += bytes - heldBytes;
     heldBytes = bytes;
@@ -52,8 +49,9 @@ export function readMessages(
     isOver = true;
     hold(0);
   };
+  const valueBytesMax = 2 * messageBytesMax + limits.valueExtraBytes;
   const values = new JsonValues({
-    valueBytesMax: 2 * messageBytesMax + limits.valueExtraBytes,
+    valueBytesMax,
     isOne: !method.takesStream,
     onValue: (text) => {
       if (isOver) return;
@@ -73,22 +71,31 @@ export function readMessages(
       onRefusal(refusal ?? refusalOf(error));
     }
   };
-  request.on("data", (chunk: Buffer) =>
-    guarded(() => {
-      values.push(chunk);
-      if (!isOver) hold(values.heldBytes);
-    }),
-  );
-  request.on("end", () =>
-    guarded(() => {
-      values.end();
-      close();
-      onEnd();
-    }),
-  );
-  // A connection that broke is told by the response.
-  request.on("error", () => {});
-  return close;
+  const body = new PacedBody(request, options, {
+    bytesMax: valueBytesMax,
+    onChunk: (chunk) =>
+      guarded(() => {
+        values.push(chunk);
+        if (!isOver) hold(values.heldBytes);
+      }),
+    onEnd: () =>
+      guarded(() => {
+        values.end();
+        close();
+        onEnd();
+      }),
+  });
+  return () => {
+    close();
+    body.close();
+  };
+}
+
+function tooLongOf(bytes: number, bytesMax: number): Refusal {
+  return {
+    code: Status.RESOURCE_EXHAUSTED,
+    message: `grpc: received message larger than max (${bytes} vs. ${bytesMax})`,
+  };
 }
 
 const TOO_MANY_HELD: Refusal = {

@@ -16,6 +16,8 @@ export interface PageRequest {
   };
   /** A TLSSocket when the client came over TLS. */
   readonly socket: Socket;
+  pause(): unknown;
+  resume(): unknown;
   on(event: "data", listener: (chunk: Buffer) => void): unknown;
   on(event: "end", listener: () => void): unknown;
   on(event: "error", listener: (error: Error) => void): unknown;

@@ -1,6 +1,6 @@
 import { type HeaderEncoder, limits } from "@kvorum/api";
 import type { MemberId, Term } from "@kvorum/base";
-import { GrpcServer, type Method } from "@kvorum/grpc";
+import { GrpcServer, type Method, transportLimits } from "@kvorum/grpc";
 import type { Passwords } from "../auth/passwords.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
 import type { Consensus } from "../consensus/consensus.js";
@@ -175,14 +175,20 @@ function serve(
     },
   });
   const messageBytesMax = member.requestBytesMax + limits.grpcOverheadBytes;
-  const gateway = new JsonGateway({ methods: guarded, clock, messageBytesMax });
+  const transport = { ...transportLimits, ...member.transportLimits };
+  const gateway = new JsonGateway({
+    methods: guarded,
+    clock,
+    messageBytesMax,
+    limits: { uploadsBytesMax: transport.uploadsBytesMax },
+  });
   const grpc = new GrpcServer({
     methods: guarded,
     clock,
     maxReceiveMessageBytes: messageBytesMax,
     concurrentStreamsMax: member.concurrentStreamsMax,
     keepalive: member.keepalive,
-    limits: member.transportLimits ?? {},
+    limits: transport,
     onError: (peer, error) => {
       const fields = { remote: peer.address, error: error.message };
       if (error.isOfLimit) logger.warn("closed a client's connection at a limit", fields);

@@ -1,0 +1,121 @@
+import type { Upload, Uploader, UploadRoom } from "@kvorum/grpc";
+import type { PageRequest } from "../http/page.js";
+import type { Waiter, WorkTurns } from "../work-turns.js";
+import type { GatewayLimits } from "./limits.js";
+
+export interface BodyPace {
+  readonly call: Waiter;
+  readonly turns: WorkTurns;
+  /** Absent for a stream of messages, whose body may never end. */
+  readonly room: UploadRoom | undefined;
+  readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes">;
+}
+
+/** Its functions must not throw. */
+export interface BodySink {
+  /** What a body of unknown length counts for; no body counts for more. */
+  readonly bytesMax: number;
+  onChunk(chunk: Buffer): void;
+  onEnd(): void;
+}
+
+/**
+ * Hands a request's body on no faster than the member can take it. Node would deliver the bodies of
+ * all connections in one turn of the event loop. Here long chunks wait for their turn, and a large
+ * body for room. The request is paused meanwhile, so the rest stays with the client.
+ */
+export class PacedBody implements Uploader {
+  readonly #request: PageRequest;
+  readonly #pace: BodyPace;
+  readonly #sink: BodySink;
+  /** The one that waits. A paused request delivers no other, but may still end. */
+  #chunk: Buffer | undefined;
+  #bytes = 0;
+  #upload: Upload | undefined;
+  #state: "reading" | "awaitsRoom" | "awaitsTurn" | "closed" = "reading";
+  #hasEnded = false;
+
+  constructor(request: PageRequest, pace: BodyPace, sink: BodySink) {
+    this.#request = request;
+    this.#pace = pace;
+    this.#sink = sink;
+    request.on("data", (chunk: Buffer) => this.#onChunk(chunk));
+    request.on("end", () => {
+      this.#hasEnded = true;
+      if (this.#state === "reading") sink.onEnd();
+    });
+    // A connection that broke is told by the response.
+    request.on("error", () => {});
+  }
+
+  /** The call is over: frees its room, and discards the rest of the body. */
+  close(): void {
+    const { room } = this.#pace;
+    const { isReady } = this;
+    this.#state = "closed";
+    this.#chunk = undefined;
+    if (isReady) {
+      room!.countWaiting(-1);
+      room!.update(this);
+    } else if (this.#upload !== undefined) room!.leave(this.#upload);
+    this.#request.resume();
+  }
+
+  // What the room asks for.
+
+  get isReady(): boolean {
+    return this.#state === "awaitsRoom";
+  }
+
+  admitFirst(): void {
+    const room = this.#pace.room!;
+    room.countWaiting(-1);
+    room.enter(this.#upload!);
+    this.#state = "awaitsTurn";
+    // The sink may end the call, and the room is in the middle of admitting.
+    queueMicrotask(() => this.#deliverInTurn());
+  }
+
+  #onChunk(chunk: Buffer): void {
+    if (this.#state === "closed") return;
+    const { room, limits } = this.#pace;
+    this.#bytes += chunk.length;
+    const needsRoom =
+      room !== undefined && this.#upload === undefined && this.#bytes > limits.largeBodyBytes;
+    if (!needsRoom && this.#isLight(chunk)) {
+      this.#sink.onChunk(chunk);
+      return;
+    }
+    this.#chunk = chunk;
+    this.#request.pause();
+    this.#state = needsRoom ? "awaitsRoom" : "awaitsTurn";
+    if (needsRoom) this.#askFor(room);
+    else this.#deliverInTurn();
+  }
+
+  /** The last chunk of a long body is not light: with it all of the body is converted. */
+  #isLight(chunk: Buffer): boolean {
+    const { room, limits } = this.#pace;
+    return (room === undefined ? chunk.length : this.#bytes) < limits.lightChunkBytes;
+  }
+
+  #askFor(room: UploadRoom): void {
+    const { bytesMax } = this.#sink;
+    const declared = Number(this.#request.headers["content-length"]);
+    this.#upload = { owner: this, bytes: declared < bytesMax ? declared : bytesMax };
+    room.countWaiting(1);
+    room.update(this);
+  }
+
+  #deliverInTurn(): void {
+    void this.#pace.turns.run(this.#pace.call, () => {
+      const chunk = this.#chunk;
+      if (chunk === undefined) return;
+      this.#chunk = undefined;
+      this.#state = "reading";
+      this.#sink.onChunk(chunk);
+      if (this.#hasEnded) this.#sink.onEnd();
+      else this.#request.resume();
+    });
+  }
+}
