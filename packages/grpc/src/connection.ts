@@ -78,7 +78,7 @@ export class Connection implements Reader {
     this.peer = { socket, address: formatAddress(socket), room: this.room, state: undefined };
     const wake = (): void => this.wake();
     this.window = new ConnectionWindow(this.sender.output, context, wake);
-    this.#streamWindows = new StreamWindows(this.sender.output, context, wake);
+    this.#streamWindows = new StreamWindows(this);
     this.#messages = new MessageReceiver(context, this.sender, {
       wake,
       window: this.window,

@@ -223,6 +223,15 @@ export const uploads = {
   claimMs: 10_000,
   /** If none was admitted for this long, one is, although the room is full. */
   stepMs: 100,
+  /** One of which nothing has come for so many steps stops counting. */
+  silentStepsMax: 10,
+  /** The share of the room that may be arriving on one connection. */
+  connectionShare: 1 / 4,
+  /** Lines are long when first windows of this share of the room wait in all, and so many in one. */
+  longLinesShare: 1 / 4,
+  longLineUploads: 8,
+  /** The first window behind a long line. Source: `heldReceiveBytesMax` over `openStreamsMax`. */
+  narrowWindowBytes: 4 * KIB,
   /** A connection gets no head start this long after a wait, and may lose one unused this long. */
   calmMs: 10_000,
 } as const;

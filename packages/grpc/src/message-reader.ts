@@ -18,7 +18,8 @@ export interface MessageSink<Target> {
   onMessage(target: Target, flag: number, message: Buffer): boolean;
 }
 
-const FIRST_ALLOCATION_BYTES_MAX = 16 * 1024;
+/** A message up to this length gets all its memory at once. */
+const WHOLE_BYTES_MAX = 16 * 1024;
 
 /**
  * A partly received message. Memory grows with the bytes that have arrived, not with the length in
@@ -56,7 +57,7 @@ export class MessageReader {
       this.#flag = this.#prefix[0]!;
       this.#length = this.#prefix.readUInt32BE(1);
       if (!sink.onPrefix(target, this.#flag, this.#length)) return -1;
-      const first = Math.max(FIRST_ALLOCATION_BYTES_MAX, end - offset);
+      const first = this.#length <= WHOLE_BYTES_MAX ? this.#length : stepOf(end - offset);
       this.#body = Buffer.allocUnsafe(Math.min(this.#length, first));
     }
     return this.#takeBody(bytes, offset, end, sink, target);
@@ -86,7 +87,7 @@ export class MessageReader {
   #growTo(needed: number): void {
     const body = this.#body!;
     if (needed <= body.length) return;
-    const grown = Buffer.allocUnsafe(Math.min(this.#length, Math.max(needed, body.length * 2)));
+    const grown = Buffer.allocUnsafe(Math.min(this.#length, stepOf(needed)));
     body.copy(grown, 0, 0, this.#bodyFilled);
     this.#body = grown;
   }
@@ -100,4 +101,9 @@ export class MessageReader {
     this.#body = undefined;
     this.#bodyFilled = 0;
   }
+}
+
+/** The next power of two, so that a full window takes no more memory than its size. */
+function stepOf(bytes: number): number {
+  return 2 ** (32 - Math.clz32(Math.max(bytes, 1) - 1));
 }

@@ -1,9 +1,18 @@
-import { writeWindowUpdate } from "./http2/frame-writer.js";
+import { Setting } from "./http2/frame.js";
+import { writeSettings, writeWindowUpdate } from "./http2/frame-writer.js";
 import type { Output } from "./http2/output.js";
 import { firstWindowBytesOf } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 import type { Stream } from "./stream.js";
 import { UploadLine } from "./uploads/upload-line.js";
+
+interface WindowsHost {
+  readonly context: ServerContext;
+  readonly sender: { readonly output: Output };
+  readonly streams: { values(): Iterable<Stream> };
+  /** There is output. */
+  wake(): void;
+}
 
 /** A first window counts as used up with this much left: room for a prefix and a frame's padding. */
 const SLACK_BYTES = 512;
@@ -12,26 +21,27 @@ const SLACK_BYTES = 512;
  * What a client may send on each stream of a connection. A stream begins with a small window, which
  * opens to `streamWindowBytes` when it is used up, or for a large request when that is admitted.
  *
- * A head start adds the same amount to all windows, and may be withdrawn at any time. So updates are
- * sent as if the client had none, and its bytes are accepted as if it had one.
+ * The `UploadLine` may change the first window, which moves all windows alike (RFC 9113 6.9.2). An
+ * open window has enough left either way. Bytes are accepted as if the client had the widest one,
+ * so it doesn't matter when the client learns of a change.
  */
 export class StreamWindows {
-  readonly #output: Output;
-  readonly #context: ServerContext;
-  readonly #wake: () => void;
-  /** A request up to this length needs no update. */
+  readonly #host: WindowsHost;
+  /** A longer request is an upload. */
   readonly #shortBytesMax: number;
+  /** A stream that has received more has used up its first window. */
+  #usableBytes: number;
   /** Most connections never need one. */
   #line: UploadLine | undefined;
 
-  /** @param wake there is output */
-  constructor(output: Output, context: ServerContext, wake: () => void) {
-    this.#output = output;
-    this.#context = context;
-    this.#wake = wake;
-    const { limits } = context;
-    const usableBytes = firstWindowBytesOf(limits) - SLACK_BYTES;
-    this.#shortBytesMax = Math.min(usableBytes, limits.streamWindowBytes / 2);
+  constructor(host: WindowsHost) {
+    this.#host = host;
+    const { limits } = host.context;
+    this.#shortBytesMax = Math.min(
+      firstWindowBytesOf(limits) - SLACK_BYTES,
+      limits.streamWindowBytes / 2,
+    );
+    this.#usableBytes = this.#shortBytesMax;
   }
 
   /** A message of this length has begun. */
@@ -40,13 +50,13 @@ export class StreamWindows {
       this.#lineUp(stream, bytes);
   }
 
-  /** Returns the stream's window to the client once half of it is used up. */
+  /** Bytes have come, and more are wanted: returns the window to the client once half is used up. */
   giveBack(stream: Stream): void {
-    const window = stream.receiveWindow;
+    const { receiveWindow: window, upload } = stream;
     if (window === undefined) return;
+    if (upload !== undefined) upload.silentSteps = 0;
     if (stream.isWindowOpen) this.#grant(stream, window.takeUpdate());
-    else if (stream.upload === undefined && window.owed > this.#shortBytesMax)
-      this.#onUsedUp(stream);
+    else if (upload === undefined && window.owed > this.#usableBytes) this.#onUsedUp(stream);
   }
 
   /** The client has sent its last byte. */
@@ -66,21 +76,39 @@ export class StreamWindows {
   /** A request that is not gRPC is gathered whole, too, but need not declare its length. */
   #onUsedUp(stream: Stream): void {
     const { contentLength, method } = stream.head;
-    const { requestBodyBytesMax, streamWindowBytes } = this.#context.limits;
-    if (method !== undefined) this.#open(stream);
-    else if (contentLength < 0) this.#lineUp(stream, streamWindowBytes);
-    else this.#lineUp(stream, Math.min(contentLength, requestBodyBytesMax));
+    const { requestBodyBytesMax, streamWindowBytes } = this.#host.context.limits;
+    const bytes =
+      contentLength < 0 ? streamWindowBytes : Math.min(contentLength, requestBodyBytesMax);
+    if (method === undefined && bytes > this.#shortBytesMax) this.#lineUp(stream, bytes);
+    else this.#open(stream);
   }
 
   #lineUp(stream: Stream, bytes: number): void {
-    this.#line ??= new UploadLine(this.#output, this.#context, this.#wake);
+    this.#line ??= new UploadLine(this.#host.context, (first) => this.#announce(first));
     stream.upload = this.#line.begin(bytes, () => this.#open(stream));
+  }
+
+  #announce(firstBytes: number): void {
+    const { sender, context } = this.#host;
+    writeSettings(sender.output, [[Setting.INITIAL_WINDOW_SIZE, firstBytes]]);
+    this.#host.wake();
+    this.#usableBytes = Math.min(this.#shortBytesMax, firstBytes - SLACK_BYTES);
+    // Later, since the stream that caused this is not marked as an upload yet.
+    if (this.#usableBytes < this.#shortBytesMax) context.clock.soon(() => this.#openUsedUp());
+  }
+
+  /** A stream that had used more than a narrow window, as a watch may have, could send no more. */
+  #openUsedUp(): void {
+    for (const stream of this.#host.streams.values()) {
+      if (stream.upload === undefined && !stream.remoteDone && !stream.paused)
+        this.giveBack(stream);
+    }
   }
 
   #open(stream: Stream): void {
     if (stream.isWindowOpen) return;
     stream.isWindowOpen = true;
-    const { limits } = this.#context;
+    const { limits } = this.#host.context;
     const more = limits.streamWindowBytes - firstWindowBytesOf(limits);
     const window = stream.window();
     window.adjust(more);
@@ -89,7 +117,7 @@ export class StreamWindows {
 
   #grant(stream: Stream, bytes: number): void {
     if (bytes === 0) return;
-    writeWindowUpdate(this.#output, stream.id, bytes);
-    this.#wake();
+    writeWindowUpdate(this.#host.sender.output, stream.id, bytes);
+    this.#host.wake();
   }
 }

@@ -1,8 +1,10 @@
+import { once } from "node:events";
 import { connect } from "node:http2";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import type { Http2Exchange } from "../http2-exchange.js";
 import { FakeClock, startHarness } from "../testing/harness.js";
+import { grpcMessage, requestFields } from "../testing/raw-client.js";
 
 const MIB = 1 << 20;
 const same = (bytes: Buffer) => bytes;
@@ -64,3 +66,22 @@ test.each([{}, { "content-length": 2 * MIB }])(
     }
   },
 );
+
+test("streams and short requests go on through narrow windows", async () => {
+  const harness = await startHarness({ clock: new FakeClock(), limits: { uploadsBytesMax: 1 } });
+  const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
+  onTestFinished(() => {
+    session.destroy();
+    return harness.close();
+  });
+  const open = (name: string) =>
+    session.request(Object.fromEntries(requestFields(`/test.Echo/${name}`)));
+  const message = grpcMessage(Buffer.alloc(10_000, 1));
+  const stream = open("Bidi");
+  stream.write(message);
+  await once(stream, "response");
+  for (let i = 0; i < 12; i++) open("Hang").end(grpcMessage(Buffer.alloc(2 * MIB)));
+  await expect.poll(() => session.remoteSettings.initialWindowSize).toBe(4_096);
+  expect(Buffer.concat(await open("Unary").end(message).toArray()).length).toBe(message.length);
+  expect(Buffer.concat(await stream.end(message).toArray()).length).toBe(2 * message.length);
+});

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Flag, FrameType, Setting } from "../http2/frame.js";
 import { defaultLimits, type TransportLimits, uploads } from "../limits.js";
 import { FakeClock, startHarness } from "../testing/harness.js";
@@ -16,7 +16,9 @@ const BYTES = 100_000;
 const FIRST = 65_536;
 const FULL = defaultLimits.streamWindowBytes;
 
-async function serve(limits: Partial<TransportLimits>) {
+async function serve(limits: Partial<TransportLimits>, connectionShare = 100) {
+  const share = vi.spyOn(uploads, "connectionShare", "get").mockReturnValue(connectionShare);
+  onTestFinished(() => share.mockRestore());
   const clock = new FakeClock();
   const harness = await startHarness({ clock, limits });
   onTestFinished(() => harness.close());
@@ -51,6 +53,7 @@ function uploaderOf(client: RawClient) {
       return send(...tenths, dataFrame(ids[nth]!, Buffer.alloc(0), Flag.END_STREAM));
     },
     cancel: (nth: number) => send(frame(FrameType.RST_STREAM, 0, ids[nth]!, uint32(8))),
+    trickle: (nth: number) => send(dataFrame(ids[nth]!, Buffer.alloc(1))),
     close: () => client.close(),
     async admitted() {
       const updates = await framesOf(FrameType.WINDOW_UPDATE);
@@ -77,32 +80,41 @@ test("uploads count until their calls end, and connections take turns", async ()
   expect([await bulk.admitted(), await other.admitted()]).toEqual([[0, 1, 3], [0]]);
 });
 
-test("a slow connection takes no more of the room than its window", async () => {
-  const { connect, clock } = await serve({
-    uploadsBytesMax: 4 * BYTES,
-    wideWindowBytes: 2 * BYTES,
-  });
+test("a slow connection takes only its share of the room, and a silent upload loses its place", async () => {
+  const { connect, clock } = await serve({ uploadsBytesMax: 8 * BYTES }, 1 / 4);
   const [slow, other] = [await connect(), await connect()];
-  await slow.begin(6);
+  await slow.begin(9);
   await other.begin(1);
-  clock.advance(uploads.claimMs / 2);
-  expect([await slow.admitted(), await other.admitted()]).toEqual([[0, 1], [0]]);
   await slow.complete(0);
-  expect(await slow.admitted()).toEqual([0, 1, 2]);
-  clock.advance(uploads.claimMs / 2);
+  clock.advance(uploads.silentStepsMax * uploads.stepMs);
+  expect([await slow.admitted(), await other.admitted()]).toEqual([[0, 1, 2], [0]]);
+  await slow.trickle(1);
+  clock.advance(uploads.stepMs);
   expect(await slow.admitted()).toEqual([0, 1, 2, 3]);
 });
 
-test("the line moves behind stalled uploads, which later stop counting", async () => {
+test("the line moves behind calls that last, which later stop counting", async () => {
   const { connect, clock } = await serve({ uploadsBytesMax: 3 * BYTES });
-  const [stalled, other] = [await connect(), await connect()];
-  await stalled.begin(3);
-  await other.begin(2);
-  clock.advance(2 * uploads.stepMs);
-  expect(await other.admitted()).toEqual([0]);
+  const [lasting, other] = [await connect(), await connect()];
+  await lasting.begin(3);
+  for (const nth of [0, 1, 2]) await lasting.complete(nth);
+  await other.begin(20);
+  clock.advance(16 * uploads.stepMs);
+  expect(await other.admitted()).toHaveLength(15);
   clock.advance(2 * uploads.claimMs);
   await other.begin(4);
-  expect(await other.admitted()).toEqual([0, 1, 2, 3, 4]);
+  expect(await other.admitted()).toHaveLength(23);
+});
+
+test("windows are narrow from a long line until it is empty", async () => {
+  const { connect } = await serve({ uploadsBytesMax: BYTES });
+  const client = await connect();
+  await client.begin(1 + uploads.longLineUploads);
+  for (let nth = 0; nth < uploads.longLineUploads; nth++) {
+    expect(await client.initialWindows()).toEqual([FIRST, FULL, FIRST, uploads.narrowWindowBytes]);
+    await client.cancel(nth);
+  }
+  expect((await client.initialWindows()).at(-1)).toBe(FIRST);
 });
 
 test("an upload that arrives unadmitted counts, too", async () => {

@@ -1,6 +1,3 @@
-import { Setting } from "../http2/frame.js";
-import { writeSettings } from "../http2/frame-writer.js";
-import type { Output } from "../http2/output.js";
 import { firstWindowBytesOf, uploads } from "../limits.js";
 import type { ServerContext } from "../server-context.js";
 import type { HeadStarter } from "./head-starts.js";
@@ -19,19 +16,19 @@ type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadRoom" | "head
  */
 export class UploadLine implements Uploader, HeadStarter {
   readonly #context: LineContext;
-  readonly #output: Output;
-  readonly #wake: () => void;
+  readonly #announce: (windowBytes: number) => void;
   /** Each with its `onAdmitted`; bounded by `heldReceiveBytesMax`. */
   readonly #waiting = new Map<Upload, () => void>();
   readonly #arriving = new Set<Upload>();
   #arrivingBytes = 0;
+  /** From a long line until it is empty. */
+  #isNarrow = false;
   #crowdedMs = Number.NEGATIVE_INFINITY;
 
-  /** @param wake there is output */
-  constructor(output: Output, context: LineContext, wake: () => void) {
+  /** @param announce tells the client the window that its streams begin with */
+  constructor(context: LineContext, announce: (windowBytes: number) => void) {
     this.#context = context;
-    this.#output = output;
-    this.#wake = wake;
+    this.#announce = announce;
   }
 
   get isReady(): boolean {
@@ -41,7 +38,7 @@ export class UploadLine implements Uploader, HeadStarter {
   /** @param onAdmitted opens the stream's window, now or later */
   begin(bytes: number, onAdmitted: () => void): Upload {
     const { uploadRoom, headStarts, clock } = this.#context;
-    const upload = { owner: this, bytes };
+    const upload = { owner: this, bytes, silentSteps: 0 };
     const nowMs = clock.nowMs();
     uploadRoom.expire(nowMs);
     if (this.#isBusy || uploadRoom.isFull) {
@@ -50,6 +47,7 @@ export class UploadLine implements Uploader, HeadStarter {
       this.#waiting.set(upload, onAdmitted);
       uploadRoom.countWaiting(1);
       uploadRoom.update(this);
+      this.#narrowIfLong();
     } else {
       if (nowMs - this.#crowdedMs >= uploads.calmMs) headStarts.ask(this, nowMs);
       this.#admit(upload, onAdmitted);
@@ -59,6 +57,7 @@ export class UploadLine implements Uploader, HeadStarter {
 
   /** The request is complete; with a head start that may be before its admission. */
   onArrived(upload: Upload): void {
+    upload.silentSteps = undefined;
     if (this.#stopWaiting(upload)) this.#context.uploadRoom.enter(upload);
     else this.#stopArriving(upload);
     this.#context.uploadRoom.update(this);
@@ -89,13 +88,24 @@ export class UploadLine implements Uploader, HeadStarter {
 
   announceHeadStart(isGiven: boolean): void {
     const { limits } = this.#context;
-    const bytes = isGiven ? limits.streamWindowBytes : firstWindowBytesOf(limits);
-    writeSettings(this.#output, [[Setting.INITIAL_WINDOW_SIZE, bytes]]);
-    this.#wake();
+    this.#announce(isGiven ? limits.streamWindowBytes : firstWindowBytesOf(limits));
   }
 
   get #isBusy(): boolean {
-    return this.#arrivingBytes >= this.#context.limits.wideWindowBytes;
+    const { wideWindowBytes, uploadsBytesMax } = this.#context.limits;
+    return (
+      this.#arrivingBytes >= Math.min(wideWindowBytes, uploadsBytesMax * uploads.connectionShare)
+    );
+  }
+
+  /** Thousands of first windows would take the memory that the room is to save. */
+  #narrowIfLong(): void {
+    if (this.#isNarrow || this.#waiting.size < uploads.longLineUploads) return;
+    const { uploadRoom, limits } = this.#context;
+    const heldBytes = uploadRoom.waitingCount * firstWindowBytesOf(limits);
+    if (heldBytes < limits.uploadsBytesMax * uploads.longLinesShare) return;
+    this.#isNarrow = true;
+    this.#announce(uploads.narrowWindowBytes);
   }
 
   #admit(upload: Upload, onAdmitted: () => void): void {
@@ -108,6 +118,10 @@ export class UploadLine implements Uploader, HeadStarter {
   #stopWaiting(upload: Upload): boolean {
     if (!this.#waiting.delete(upload)) return false;
     this.#context.uploadRoom.countWaiting(-1);
+    if (this.#isNarrow && this.#waiting.size === 0) {
+      this.#isNarrow = false;
+      this.#announce(firstWindowBytesOf(this.#context.limits));
+    }
     return true;
   }
 

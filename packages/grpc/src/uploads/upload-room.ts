@@ -15,12 +15,15 @@ export interface Uploader {
 export interface Upload {
   readonly owner: Uploader;
   readonly bytes: number;
+  /** Counted by the room, and reset by the owner when bytes come; undefined while none are due. */
+  silentSteps: number | undefined;
 }
 
 /**
  * Bounds the bytes of the large requests that all clients are sending, or that await their answers.
  * Further ones stay with their clients, and connections take turns. Slow clients can't stop the
- * others: an upload counts only for `uploads.claimMs`, and the line moves every `uploads.stepMs`.
+ * others: an upload counts only while it makes progress and for `uploads.claimMs` at most, and the
+ * line moves every `uploads.stepMs`.
  */
 export class UploadRoom {
   readonly #clock: Clock;
@@ -42,6 +45,10 @@ export class UploadRoom {
 
   get isFull(): boolean {
     return this.#bytes >= this.#bytesMax;
+  }
+
+  get waitingCount(): number {
+    return this.#waitingCount;
   }
 
   enter(upload: Upload): void {
@@ -93,6 +100,11 @@ export class UploadRoom {
 
   #step(): void {
     this.expire(this.#clock.nowMs());
+    // Steps and not time: while this process stands still, all clients seem silent.
+    for (const upload of this.#inside.keys()) {
+      if (upload.silentSteps === undefined) continue;
+      if (++upload.silentSteps > uploads.silentStepsMax) this.leave(upload);
+    }
     if (!this.#hasMoved && this.#ready.size > 0) this.#admitNext();
     this.#hasMoved = false;
   }

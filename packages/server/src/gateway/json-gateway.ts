@@ -194,9 +194,9 @@ export class JsonGateway {
   }
 
   #reading(call: Waiter, room: UploadRoom | undefined) {
-    const { messageBytesMax } = this.#options;
+    const { clock, messageBytesMax } = this.#options;
     const turns = this.#bodyTurns;
-    return { call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
+    return { clock, call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
   #hasRoom(route: Route): boolean {

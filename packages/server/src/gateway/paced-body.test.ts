@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test } from "vitest";
-import { ask, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
+import { ask, begin, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
 
 afterEach(stopServing);
 
@@ -51,6 +51,21 @@ test("a body that is refused, or whose deadline passes in the line, keeps no roo
     for (const call of kept.splice(0)) call.respond(EMPTY);
     await Promise.all(answers);
   }
+});
+
+test("a request whose client left while it waited is not run", async () => {
+  const kept = await serveKeeping();
+  const answers = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
+  await expect.poll(() => kept.length).toBe(2);
+  for (const bytes of [110_000, 150_000, 190_000]) {
+    const { sent, answer } = begin(PATH);
+    sent.end(bodyOf(bytes), () => sent.destroy());
+    await expect(answer).rejects.toThrow("socket hang up");
+  }
+  await ask(PATH, "{}");
+  for (const call of kept.splice(0)) call.respond(EMPTY);
+  await Promise.all([...answers, ask(PATH, bodyOf(90_000))]);
+  expect(kept).toHaveLength(0);
 });
 
 test("bodies that take long to convert get a turn each, and end behind their messages", async () => {

@@ -1,9 +1,11 @@
+import type { Clock } from "@kvorum/base";
 import type { Upload, Uploader, UploadRoom } from "@kvorum/grpc";
 import type { PageRequest } from "../http/page.js";
 import type { Waiter, WorkTurns } from "../work-turns.js";
 import type { GatewayLimits } from "./limits.js";
 
 export interface BodyPace {
+  readonly clock: Clock;
   readonly call: Waiter;
   readonly turns: WorkTurns;
   /** Absent for a stream of messages, whose body may never end. */
@@ -34,6 +36,7 @@ export class PacedBody implements Uploader {
   #upload: Upload | undefined;
   #state: "reading" | "awaitsRoom" | "awaitsTurn" | "closed" = "reading";
   #hasEnded = false;
+  #hasWaited = false;
 
   constructor(request: PageRequest, pace: BodyPace, sink: BodySink) {
     this.#request = request;
@@ -42,7 +45,7 @@ export class PacedBody implements Uploader {
     request.on("data", (chunk: Buffer) => this.#onChunk(chunk));
     request.on("end", () => {
       this.#hasEnded = true;
-      if (this.#state === "reading") sink.onEnd();
+      if (this.#state === "reading") this.#end();
     });
     // A connection that broke is told by the response.
     request.on("error", () => {});
@@ -87,6 +90,7 @@ export class PacedBody implements Uploader {
       return;
     }
     this.#chunk = chunk;
+    this.#awaitClient(false);
     this.#request.pause();
     this.#state = needsRoom ? "awaitsRoom" : "awaitsTurn";
     if (needsRoom) this.#askFor(room);
@@ -102,7 +106,9 @@ export class PacedBody implements Uploader {
   #askFor(room: UploadRoom): void {
     const { bytesMax } = this.#sink;
     const declared = Number(this.#request.headers["content-length"]);
-    this.#upload = { owner: this, bytes: declared < bytesMax ? declared : bytesMax };
+    const bytes = declared < bytesMax ? declared : bytesMax;
+    this.#upload = { owner: this, bytes, silentSteps: undefined };
+    this.#hasWaited = room.isFull;
     room.countWaiting(1);
     room.update(this);
   }
@@ -114,8 +120,27 @@ export class PacedBody implements Uploader {
       this.#chunk = undefined;
       this.#state = "reading";
       this.#sink.onChunk(chunk);
-      if (this.#hasEnded) this.#sink.onEnd();
+      this.#awaitClient(true);
+      if (this.#hasEnded) this.#end();
       else this.#request.resume();
     });
+  }
+
+  #awaitClient(isAwaited: boolean): void {
+    if (this.#upload !== undefined) this.#upload.silentSteps = isAwaited ? 0 : undefined;
+  }
+
+  /**
+   * If a client gave up while its body waited, the end of its connection comes right behind the body.
+   * So the socket is polled once more; its closing then cancels the call.
+   */
+  #end(): void {
+    this.#awaitClient(false);
+    const { clock } = this.#pace;
+    const endIfConnected = (): void => {
+      if (this.#request.socket.readable) this.#sink.onEnd();
+    };
+    if (this.#hasWaited) clock.soon(() => clock.soon(endIfConnected));
+    else this.#sink.onEnd();
   }
 }
