@@ -212,7 +212,16 @@ async function stop(status) {
   }
 }
 
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => void stop(0));
+/** npm forwards a signal that was sent to its whole group; the duplicate comes within this time. */
+const ECHO_MS = process.env.npm_lifecycle_event ? 500 : 0;
+for (const signal of ["SIGINT", "SIGTERM"]) {
+  let echoEndMs = 0;
+  process.on(signal, () => {
+    if (performance.now() < echoEndMs) return;
+    echoEndMs = performance.now() + ECHO_MS;
+    void stop(0);
+  });
+}
 process.on("SIGHUP", () => {
   if (!isUnderNohup()) void stop(0);
 });

@@ -69,6 +69,8 @@ const MAY_TOUCH_THE_WORLD = [
 const MAY_SET_TIMERS = [
   "packages/base/src/node/clock.ts",
   "packages/ui/src/browser/browser-clock.ts",
+  // Its timer must not keep the process alive.
+  "packages/base/src/node/signal-echo.ts",
   // Have no clock, as an engine of somebody else.
   "packages/rocksdb/src/database.ts",
   "packages/rocksdb/src/held-files.ts",

@@ -1,5 +1,8 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { connect } from "node:http2";
-import { afterEach, describe, expect, test } from "vitest";
+import { fileURLToPath } from "node:url";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { lastingPort } from "../support/cluster-ports.js";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";
@@ -13,6 +16,7 @@ let nodes: ServerProcess[] = [];
 afterEach(async () => {
   await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
   nodes = [];
+  vi.unstubAllEnvs();
 });
 
 async function start(engine: string, dataDir?: string): Promise<ServerProcess> {
@@ -73,7 +77,12 @@ describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))("on %s", (engin
   });
 });
 
-test("a second signal ends a node at once that waits for its clients", async () => {
+test.each([
+  ["ends a node at once", "", 0, false],
+  ["under npm is ignored at first", "start", 0, true],
+  ["under npm counts later", "start", 1_000, false],
+])("a second signal %s", async (_, script, delayMs, isGraceful) => {
+  vi.stubEnv("npm_lifecycle_event", script);
   const node = await start("memory");
   // A request whose end never comes holds up the graceful stop.
   const session = connect(`http://${node.endpoint}`);
@@ -90,12 +99,30 @@ test("a second signal ends a node at once that waits for its clients", async () 
   while (!node.log().includes("closing etcd server")) {
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
+  await new Promise((resolve) => setTimeout(resolve, delayMs));
   node.process.kill("SIGTERM");
+  session.destroy();
   expect(await node.exited).toBe(null);
   expect(node.process.signalCode).toBe("SIGTERM");
-  expect(messages(node)).not.toContain("closed etcd server");
-  session.destroy();
+  expect(messages(node).includes("closed etcd server")).toBe(isGraceful);
   rpc.close();
+});
+
+test("kvorumctl releases its lock although npx doubles Ctrl-C", async () => {
+  vi.stubEnv("npm_lifecycle_event", "npx");
+  const node = await start("memory");
+  const command = fileURLToPath(new URL("../../dist/bin/kvorumctl.cjs", import.meta.url));
+  const holder = spawn(process.execPath, [command, "--endpoints", node.endpoint, "lock", "a"]);
+  onTestFinished(() => void holder.kill("SIGKILL"));
+  const exited = once(holder, "exit");
+  await once(holder.stdout, "data");
+  // Keeps the release from ending before the second signal.
+  node.process.kill("SIGSTOP");
+  holder.kill("SIGINT");
+  await new Promise((resolve) => setTimeout(resolve, 50));
+  holder.kill("SIGINT");
+  node.process.kill("SIGCONT");
+  expect(await exited).toEqual([0, null]);
 });
 
 test("a signal ends a node that still waits for the other members", async () => {

@@ -1,12 +1,6 @@
-import { nodeClock } from "@kvorum/base/node";
+import { nodeClock, SIGNAL_ECHO_MS } from "@kvorum/base/node";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
-
-/**
- * npm and other parents forward a signal sent to the process group; the duplicate arrives within
- * this time.
- */
-const ECHO_MS = 500;
 
 /** Takes the signals that end a process, so that a long run can end in good order. */
 export interface Interruption {
@@ -22,7 +16,7 @@ export function catchInterruption(): Interruption {
   for (const signal of SIGNALS) process.removeAllListeners(signal);
   let firstMs = 0;
   const note = (): void => {
-    if (isInterrupted && nodeClock.nowMs() - firstMs < ECHO_MS) return;
+    if (isInterrupted && nodeClock.nowMs() - firstMs < SIGNAL_ECHO_MS) return;
     if (isInterrupted) process.exit(130);
     firstMs = nodeClock.nowMs();
     isInterrupted = true;

@@ -5,6 +5,7 @@ export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
 export { findReplacedText } from "./node/replaced-text.js";
+export { ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signal-echo.js";
 export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";
 export { onThreadMessage } from "./node/thread-messages.js";
 export { asTrustAnchors } from "./node/trust-anchors.js";

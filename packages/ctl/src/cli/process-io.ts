@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import { isatty } from "node:tty";
 import { decodeText } from "@kvorum/base";
+import { ignoreSignalEcho } from "@kvorum/base/node";
 import { CtlError, ExitCode } from "./ctl-error.js";
 import type { Io, Sink } from "./io.js";
 import { takeLine } from "./take-line.js";
@@ -46,7 +47,11 @@ function endWithOutput(error: NodeJS.ErrnoException): never {
 function onInterrupt(): AbortSignal {
   const interrupted = new AbortController();
   for (const signal of INTERRUPTS) {
-    process.once(signal, () => interrupted.abort(signal));
+    process.on(signal, function interrupt() {
+      ignoreSignalEcho(signal);
+      process.off(signal, interrupt);
+      interrupted.abort(signal);
+    });
   }
   return interrupted.signal;
 }

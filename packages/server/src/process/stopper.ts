@@ -1,4 +1,4 @@
-import { nodeClock } from "@kvorum/base/node";
+import { ignoreSignalEcho, nodeClock } from "@kvorum/base/node";
 import type { NodeLogger } from "../observe/logger.js";
 import type { RunningNode } from "../serve/start-node.js";
 import type { Exit } from "./prepare-exit.js";
@@ -64,13 +64,16 @@ export class Stopper {
     // The kernel shields process 1 from signals that it doesn't handle.
     const isInit = process.pid === 1;
     for (const each of STOP_SIGNALS) {
-      process.removeAllListeners(each);
+      const listeners = process.listeners(each);
+      if (each === signal) ignoreSignalEcho(signal);
+      for (const listener of listeners) process.off(each, listener);
       if (isInit) process.once(each, () => exit(0));
     }
     logger.info("received signal; shutting down", { signal: GO_NAMES[signal] });
     await this.#stop();
     logger.close();
     if (isInit) exit(0);
+    process.removeAllListeners(signal);
     process.kill(process.pid, signal);
   }
 
