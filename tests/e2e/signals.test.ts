@@ -11,6 +11,8 @@ import { sampleOf } from "../support/sample.js";
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
 
 const PENDING = 200;
+/** A busy machine may miss the half second within which a signal counts as an echo. */
+const WITHIN_ECHO = { retry: 2 };
 
 let nodes: ServerProcess[] = [];
 afterEach(async () => {
@@ -81,7 +83,7 @@ test.each([
   ["ends a node at once", "", 0, false],
   ["under npm is ignored at first", "start", 0, true],
   ["under npm counts later", "start", 1_000, false],
-])("a second signal %s", async (_, script, delayMs, isGraceful) => {
+])("a second signal %s", WITHIN_ECHO, async (_, script, delayMs, isGraceful) => {
   vi.stubEnv("npm_lifecycle_event", script);
   const node = await start("memory");
   // A request whose end never comes holds up the graceful stop.
@@ -101,14 +103,15 @@ test.each([
   }
   await new Promise((resolve) => setTimeout(resolve, delayMs));
   node.process.kill("SIGTERM");
-  session.destroy();
+  if (isGraceful) session.destroy();
   expect(await node.exited).toBe(null);
   expect(node.process.signalCode).toBe("SIGTERM");
   expect(messages(node).includes("closed etcd server")).toBe(isGraceful);
+  session.destroy();
   rpc.close();
 });
 
-test("kvorumctl releases its lock although npx doubles Ctrl-C", async () => {
+test("kvorumctl releases its lock although npx doubles Ctrl-C", WITHIN_ECHO, async () => {
   vi.stubEnv("npm_lifecycle_event", "npx");
   const node = await start("memory");
   const command = fileURLToPath(new URL("../../dist/bin/kvorumctl.cjs", import.meta.url));

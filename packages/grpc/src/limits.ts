@@ -227,12 +227,15 @@ export const uploads = {
   silentStepsMax: 10,
   /** The share of the room that may be arriving on one connection. */
   connectionShare: 1 / 4,
-  /** Lines are long when first windows of this share of the room wait in all, and so many in one. */
+  /** A connection on which all have been silent for so many steps gets that share anew. */
+  blockedSteps: 2,
+  /** Windows narrow only while the first windows of all that wait exceed this share of the room. */
   longLinesShare: 1 / 4,
+  /** They narrow on the connections where at least so many wait. */
   longLineUploads: 8,
   /** The first window behind a long line. Source: `heldReceiveBytesMax` over `openStreamsMax`. */
   narrowWindowBytes: 4 * KIB,
-  /** A connection gets no head start this long after a wait, and may lose one unused this long. */
+  /** A head start is denied for this long after a wait, and may pass on after this long unused. */
   calmMs: 10_000,
 } as const;
 

@@ -31,6 +31,7 @@ export class StreamWindows {
   readonly #shortBytesMax: number;
   /** A stream that has received more has used up its first window. */
   #usableBytes: number;
+  #isLookDue = false;
   /** Most connections never need one. */
   #line: UploadLine | undefined;
 
@@ -93,12 +94,15 @@ export class StreamWindows {
     writeSettings(sender.output, [[Setting.INITIAL_WINDOW_SIZE, firstBytes]]);
     this.#host.wake();
     this.#usableBytes = Math.min(this.#shortBytesMax, firstBytes - SLACK_BYTES);
+    if (this.#isLookDue || this.#usableBytes === this.#shortBytesMax) return;
+    this.#isLookDue = true;
     // Later, since the stream that caused this is not marked as an upload yet.
-    if (this.#usableBytes < this.#shortBytesMax) context.clock.soon(() => this.#openUsedUp());
+    context.clock.soon(() => this.#openUsedUp());
   }
 
   /** A stream that had used more than a narrow window, as a watch may have, could send no more. */
   #openUsedUp(): void {
+    this.#isLookDue = false;
     for (const stream of this.#host.streams.values()) {
       if (stream.upload === undefined && !stream.remoteDone && !stream.paused)
         this.giveBack(stream);

@@ -86,11 +86,24 @@ test("a slow connection takes only its share of the room, and a silent upload lo
   await slow.begin(9);
   await other.begin(1);
   await slow.complete(0);
-  clock.advance(uploads.silentStepsMax * uploads.stepMs);
+  for (let step = 0; step < uploads.silentStepsMax; step++) {
+    await slow.trickle(1);
+    clock.advance(uploads.stepMs);
+  }
   expect([await slow.admitted(), await other.admitted()]).toEqual([[0, 1, 2], [0]]);
   await slow.trickle(1);
   clock.advance(uploads.stepMs);
   expect(await slow.admitted()).toEqual([0, 1, 2, 3]);
+});
+
+test("a connection that stands still soon gets more admitted, within the room", async () => {
+  const { connect, clock } = await serve({ uploadsBytesMax: 8 * BYTES }, 1 / 4);
+  const blocked = await connect();
+  await blocked.begin(20);
+  for (const count of [4, 6, 8, 9]) {
+    clock.advance(uploads.blockedSteps * uploads.stepMs);
+    expect(await blocked.admitted()).toHaveLength(count);
+  }
 });
 
 test("the line moves behind calls that last, which later stop counting", async () => {

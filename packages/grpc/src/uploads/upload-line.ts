@@ -11,8 +11,8 @@ type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadRoom" | "head
  *     prefix read --> waiting --admitted--> arriving --END_STREAM--> with its handler --> closed
  *                     holds a first window  `------------ counts in the `UploadRoom` ------------'
  *
- * Only their streams' windows hold them back, so small requests pass. No more arrive at once than
- * fill the connection's window: clients interleave them, and would complete none until the end.
+ * Only their streams' windows hold them back, so small requests pass. Only a share of the room
+ * arrives at once, so that a client on a slow link leaves the rest to others.
  */
 export class UploadLine implements Uploader, HeadStarter {
   readonly #context: LineContext;
@@ -86,16 +86,25 @@ export class UploadLine implements Uploader, HeadStarter {
     this.#stopArriving(upload);
   }
 
+  /**
+   * The admitted uploads may be stuck behind one that waits: HAProxy 2.6 reads no more of a client
+   * while it can't pass on one of its streams.
+   */
+  onSilence(): void {
+    for (const { silentSteps = 0 } of this.#arriving)
+      if (silentSteps < uploads.blockedSteps) return;
+    this.#arriving.clear();
+    this.#arrivingBytes = 0;
+    this.#context.uploadRoom.update(this);
+  }
+
   announceHeadStart(isGiven: boolean): void {
     const { limits } = this.#context;
     this.#announce(isGiven ? limits.streamWindowBytes : firstWindowBytesOf(limits));
   }
 
   get #isBusy(): boolean {
-    const { wideWindowBytes, uploadsBytesMax } = this.#context.limits;
-    return (
-      this.#arrivingBytes >= Math.min(wideWindowBytes, uploadsBytesMax * uploads.connectionShare)
-    );
+    return this.#arrivingBytes >= this.#context.limits.uploadsBytesMax * uploads.connectionShare;
   }
 
   /** Thousands of first windows would take the memory that the room is to save. */

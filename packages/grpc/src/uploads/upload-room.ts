@@ -9,6 +9,8 @@ export interface Uploader {
   admitFirst(): void;
   /** An upload has stopped counting, before or after it arrived. */
   onLeft?(upload: Upload): void;
+  /** An upload has been silent for `uploads.blockedSteps`. */
+  onSilence?(): void;
 }
 
 /** A large request, whose handler takes it whole. */
@@ -101,9 +103,10 @@ export class UploadRoom {
   #step(): void {
     this.expire(this.#clock.nowMs());
     // Steps and not time: while this process stands still, all clients seem silent.
-    for (const upload of this.#inside.keys()) {
+    for (const upload of [...this.#inside.keys()]) {
       if (upload.silentSteps === undefined) continue;
       if (++upload.silentSteps > uploads.silentStepsMax) this.leave(upload);
+      else if (upload.silentSteps === uploads.blockedSteps) upload.owner.onSilence?.();
     }
     if (!this.#hasMoved && this.#ready.size > 0) this.#admitNext();
     this.#hasMoved = false;

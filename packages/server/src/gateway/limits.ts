@@ -13,6 +13,8 @@ export interface GatewayLimits {
   readonly lightChunkBytes: number;
   /** A longer body waits for room. Source: as over gRPC. */
   readonly largeBodyBytes: number;
+  /** What such a body counts for if it does not declare its length. Source: as over HTTP/2. */
+  readonly unknownBodyBytes: number;
   /** That room, see `UploadRoom`. Source: half of `heldBodyBytesMax`. */
   readonly uploadsBytesMax: number;
   /**
@@ -42,6 +44,7 @@ export const gatewayLimits: GatewayLimits = {
   heldBodyBytesMax: 256 * MIB,
   lightChunkBytes: 4 * KIB,
   largeBodyBytes: 64 * KIB,
+  unknownBodyBytes: MIB,
   uploadsBytesMax: 128 * MIB,
   valueExtraBytes: 64 * KIB,
   bodyTimeoutMs: 300_000,

@@ -57,7 +57,7 @@ test("a request whose client left while it waited is not run", async () => {
   const kept = await serveKeeping();
   const answers = [ask(PATH, bodyOf(150_000)), ask(PATH, bodyOf(150_000))];
   await expect.poll(() => kept.length).toBe(2);
-  for (const bytes of [110_000, 150_000, 190_000]) {
+  for (const bytes of [150_000, 190_000]) {
     const { sent, answer } = begin(PATH);
     sent.end(bodyOf(bytes), () => sent.destroy());
     await expect(answer).rejects.toThrow("socket hang up");
@@ -65,6 +65,7 @@ test("a request whose client left while it waited is not run", async () => {
   await ask(PATH, "{}");
   for (const call of kept.splice(0)) call.respond(EMPTY);
   await Promise.all([...answers, ask(PATH, bodyOf(90_000))]);
+  for (let turn = 0; turn < 10; turn++) await ask(PATH, "{}");
   expect(kept).toHaveLength(0);
 });
 

@@ -10,12 +10,12 @@ export interface BodyPace {
   readonly turns: WorkTurns;
   /** Absent for a stream of messages, whose body may never end. */
   readonly room: UploadRoom | undefined;
-  readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes">;
+  readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;
 }
 
 /** Its functions must not throw. */
 export interface BodySink {
-  /** What a body of unknown length counts for; no body counts for more. */
+  /** It keeps no more of a body than this. */
   readonly bytesMax: number;
   onChunk(chunk: Buffer): void;
   onEnd(): void;
@@ -104,9 +104,8 @@ export class PacedBody implements Uploader {
   }
 
   #askFor(room: UploadRoom): void {
-    const { bytesMax } = this.#sink;
     const declared = Number(this.#request.headers["content-length"]);
-    const bytes = declared < bytesMax ? declared : bytesMax;
+    const bytes = Math.min(declared || this.#pace.limits.unknownBodyBytes, this.#sink.bytesMax);
     this.#upload = { owner: this, bytes, silentSteps: undefined };
     this.#hasWaited = room.isFull;
     room.countWaiting(1);

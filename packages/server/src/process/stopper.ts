@@ -58,7 +58,7 @@ export class Stopper {
     exit(0);
   }
 
-  /** Stops, then dies of the signal as etcd does; a second signal ends at once. */
+  /** Stops, then dies of the signal as etcd does; a second signal ends at once, unless it is npm's echo. */
   async #stopAt(signal: StopSignal): Promise<void> {
     const { logger, exit } = this.#options;
     // The kernel shields process 1 from signals that it doesn't handle.
