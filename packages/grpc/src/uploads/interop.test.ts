@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
+import { setImmediate } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import type { Http2Exchange } from "../http2-exchange.js";
-import { FakeClock, startHarness } from "../testing/harness.js";
+import { FakeClock, type Harness, startHarness } from "../testing/harness.js";
 import { grpcMessage, requestFields } from "../testing/raw-client.js";
 
 const MIB = 1 << 20;
@@ -24,6 +25,17 @@ async function echoOf() {
         resolve(error?.message ?? reply?.equals(request)),
       ),
     );
+}
+
+function sessionOf(harness: Harness) {
+  const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
+  onTestFinished(async () => {
+    // Node 20 corrupts its memory if a stream is reset within a read: nodejs/node#64113.
+    await setImmediate();
+    session.destroy();
+    await harness.close();
+  });
+  return session;
 }
 
 test("grpc-js completes its uploads when its head start is withdrawn beneath them", async () => {
@@ -50,11 +62,7 @@ test.each([{}, { "content-length": 2 * MIB }])(
       ...{ clock: new FakeClock(), limits: { uploadsBytesMax: MIB } },
       onHttp2Request: (exchange) => kept.push(exchange),
     });
-    const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
-    onTestFinished(() => {
-      session.destroy();
-      return harness.close();
-    });
+    const session = sessionOf(harness);
     for (let i = 0; i < 4; i++)
       session.request({ ":method": "POST", ...fields }).end(Buffer.alloc(2 * MIB));
     for (let i = 0; i < 4; i++) {
@@ -69,11 +77,7 @@ test.each([{}, { "content-length": 2 * MIB }])(
 
 test("streams and short requests go on through narrow windows", async () => {
   const harness = await startHarness({ clock: new FakeClock(), limits: { uploadsBytesMax: 1 } });
-  const session = connect(`http://127.0.0.1:${harness.port}`, { maxSessionMemory: 100 });
-  onTestFinished(() => {
-    session.destroy();
-    return harness.close();
-  });
+  const session = sessionOf(harness);
   const open = (name: string) =>
     session.request(Object.fromEntries(requestFields(`/test.Echo/${name}`)));
   const message = grpcMessage(Buffer.alloc(10_000, 1));
