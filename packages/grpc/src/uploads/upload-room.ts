@@ -49,10 +49,12 @@ export class UploadRoom {
     return this.#bytes >= this.#bytesMax;
   }
 
+  /** The uploads in all lines. */
   get waitingCount(): number {
     return this.#waitingCount;
   }
 
+  /** Counts the upload, even in a full room. Its owner calls `leave` when the call is over. */
   enter(upload: Upload): void {
     this.#inside.set(upload, this.#clock.nowMs());
     this.#bytes += upload.bytes;

@@ -4,6 +4,7 @@ import type { PageRequest } from "../http/page.js";
 import type { Waiter, WorkTurns } from "../work-turns.js";
 import type { GatewayLimits } from "./limits.js";
 
+/** What a body waits for. All requests of a gateway share the turns and the room. */
 export interface BodyPace {
   readonly clock: Clock;
   readonly call: Waiter;
@@ -13,7 +14,7 @@ export interface BodyPace {
   readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;
 }
 
-/** Its functions must not throw. */
+/** Takes a body, and may keep its chunks. Its functions must not throw. */
 export interface BodySink {
   /** It keeps no more of a body than this. */
   readonly bytesMax: number;
