@@ -56,4 +56,5 @@ export type {
   RawTxnResponse,
   ReplyTaker,
   UnreadList,
+  WriteTaker,
 } from "./raw.js";

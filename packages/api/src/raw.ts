@@ -22,7 +22,7 @@ export interface UnreadList {
   keep(): () => void;
   /**
    * The records in order, about a mebibyte at a time. Each array is the caller's.
-   * @param taker asked before each batch that has to be read
+   * @param taker asked before each batch that has to be read; a batch is empty if it refuses
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
   batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void>;
@@ -32,7 +32,14 @@ export interface UnreadList {
 export interface ReplyTaker {
   /** How many bytes of records to read for it now, if fewer than usual; above 0. */
   readonly portionBytes?: number | undefined;
+  /** Large records stay unread for now; each is read once `admitsLarge` agrees. */
+  readonly defersLarge?: boolean | undefined;
+  /** After false, the taker decides when the read goes on. */
+  admitsLarge?(bytes: number): boolean;
 }
+
+/** Who gets the reply of a write; false if nobody waits for it on this member. */
+export type WriteTaker = ReplyTaker | false;
 
 export interface RawRangeResponse {
   readonly kind: "range";
@@ -49,7 +56,7 @@ export interface RawPutResponse {
   readonly kind: "put";
   readonly revision: MainRevision;
   readonly prevKv: RawKeyValue | undefined;
-  /** In place of `prevKv`, in a transaction with a long reply. */
+  /** In place of `prevKv`, if the reply had no room for it. */
   readonly unread?: UnreadList;
 }
 

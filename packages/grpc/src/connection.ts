@@ -221,7 +221,7 @@ export class Connection implements Reader {
     stream.promise(0);
     this.#messages.onClosed(stream);
     this.context.wheel.remove(stream);
-    this.room.look(0);
+    this.room.onClosed(stream);
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 

@@ -277,6 +277,8 @@ export const portions = {
    * reads would begin at once, share the link, and miss their deadlines together.
    */
   promisedBytesMax: 8 * MIB,
+  /** A large part holds up no others once its stream's window is closed at two checks so far apart. */
+  stalledMs: 100,
 } as const;
 
 /** When a connection is crowded, so that its watches get short responses. */

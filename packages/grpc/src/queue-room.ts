@@ -1,4 +1,5 @@
 import { type Timer, waitForSign } from "@kvorum/base";
+import { isSharedRoomSpent, LargeParts, type PartMaker } from "./large-parts.js";
 import { crowding, portions, QUEUE_CEILING_FACTOR } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 import type { ConnectionRoom } from "./types.js";
@@ -22,6 +23,8 @@ export class QueueRoom implements ConnectionRoom {
   readonly #waiting: (() => void)[] = [];
   #timer: Timer | undefined;
   #hasSent = false;
+  /** Most connections never need one. */
+  #large: LargeParts | undefined;
 
   constructor(host: QueueRoomHost) {
     this.#host = host;
@@ -57,6 +60,23 @@ export class QueueRoom implements ConnectionRoom {
     return Math.max(limits.portionBytesMin, ownBytes, sharedBytes * portions.freeShare);
   }
 
+  /** See `UnaryCall.defersLarge`. */
+  defersLarge(stream: PartMaker): boolean {
+    return isSharedRoomSpent(this.#host.context) || this.#large?.expects(stream) === true;
+  }
+
+  /** See `UnaryCall.admitsLarge`. */
+  admitsLarge(stream: PartMaker, bytes: number): boolean {
+    this.#large ??= new LargeParts(this.#host.context);
+    return this.#large.admits(stream, bytes);
+  }
+
+  /** The stream is closed, and its queue dropped. */
+  onClosed(stream: PartMaker): void {
+    this.#large?.remove(stream);
+    this.look(0);
+  }
+
   whenFree(callback: () => void): void {
     this.#waiting.push(callback);
   }
@@ -64,6 +84,7 @@ export class QueueRoom implements ConnectionRoom {
   /** The queues may have shrunk. @param sentBytes queued bytes that went to the client */
   look(sentBytes: number): void {
     if (sentBytes > 0) this.#hasSent = true;
+    this.#large?.look(sentBytes > 0);
     if ((this.#waiting.length === 0 && this.#timer === undefined) || this.isShort) return;
     this.#timer?.clear();
     this.#timer = undefined;

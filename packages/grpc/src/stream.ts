@@ -51,7 +51,7 @@ export interface StreamSender {
 export interface StreamHost {
   readonly peer: Peer;
   readonly sender: StreamSender;
-  readonly room: Pick<QueueRoom, "portionBytes" | "promisedBytes">;
+  readonly room: Pick<QueueRoom, "portionBytes" | "promisedBytes" | "defersLarge" | "admitsLarge">;
   readonly context: ServerContext;
   /** Ends a stream whose answer nobody takes any more. */
   abandon(stream: Stream): void;
@@ -162,6 +162,15 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
 
   get portionBytes(): number {
     return this.#host.room.portionBytes;
+  }
+
+  get defersLarge(): boolean {
+    return this.#host.room.defersLarge(this);
+  }
+
+  admitsLarge(bytes: number): boolean {
+    // A call that is over must not take a place, nor wait for one.
+    return this.ended || this.cancelled || this.#host.room.admitsLarge(this, bytes);
   }
 
   /** Sets how much of the connection's room is kept for pieces that are still to come. */

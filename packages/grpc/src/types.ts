@@ -72,6 +72,10 @@ interface Call {
    * memory. Absent where replies share no queue.
    */
   readonly portionBytes?: number;
+  /** Memory for replies is short: ask `admitsLarge` before making a large part that can't be cut. */
+  readonly defersLarge?: boolean;
+  /** True: queue that part at once. False: ask again after `onDrain`. */
+  admitsLarge?(bytes: number): boolean;
   /** Milliseconds on the server clock's `nowMs` at which the client gives up, or Infinity. */
   readonly deadlineMs: number;
   /**

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { limits } from "./limits.js";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "./restore.js";
 import { decodeMetaRevision } from "./revision-key.js";
-import type { StoreOptions } from "./store.js";
+import type { StoreOptions } from "./store-options.js";
 import { type OpenedStore, openStore } from "./testing/open-store.js";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
 

@@ -28,7 +28,8 @@ export type { RecordStore } from "./record-store.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
 export { Slab } from "./slab.js";
-export { Store, type StoreOptions, type StoreStat } from "./store.js";
+export { Store, type StoreStat } from "./store.js";
+export type { StoreOptions } from "./store-options.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
 export type {
   History,

@@ -111,6 +111,8 @@ export const limits = {
    * Source: twice what a socket is handed in a turn.
    */
   unreadBatchBytes: 1024 ** 2,
+  /** A longer record may be put off, see `ReplyTaker`. Source: the transport's shortest portion. */
+  largeRecordBytes: 64 * 1024,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
   /** The same for one key of a sorted range. Source: three numbers, and two places in the sort. */

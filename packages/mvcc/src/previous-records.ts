@@ -1,7 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
-import type { ReplyRoom } from "./reply-room.js";
+import { hasRoomFor, type ReplyRoom, takeRoom } from "./reply-room.js";
 import type { StoreState } from "./store-state.js";
 import type { Revision } from "./types.js";
 import { UnreadRecords } from "./unread-records.js";
@@ -24,16 +24,18 @@ export function readPrevious(
 ): PreviousRecords {
   const prevKvs: RawKeyValue[] = [];
   let i = 0;
-  for (; i < revisions.length && room.bytesLeft > 0; i++) {
+  for (; i < revisions.length; i++) {
+    const { main, sub } = revisions[i]!;
+    if (!hasRoomFor(state, room, main, sub)) break;
     if (i % limits.readAheadRecords === 0 && state.records.isCold) {
       readAheadRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
     }
-    const record = state.reader.readOnce(revisions[i]!.main, revisions[i]!.sub);
-    room.bytesLeft -= record.length;
+    const record = state.reader.readOnce(main, sub);
+    takeRoom(room, record.length);
     prevKvs.push(record);
   }
   if (i === revisions.length) return { prevKvs };
-  const unread = new UnreadRecords(state, state.currentRevision);
+  const unread = new UnreadRecords(state, state.currentRevision, room);
   for (const { main, sub } of revisions.slice(i)) unread.add(main, sub);
   return { prevKvs, unread };
 }

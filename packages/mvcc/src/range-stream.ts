@@ -4,6 +4,7 @@ import {
   type RawKeyValue,
   type RawRangeResponse,
   type ReplyTaker,
+  type UnreadList,
 } from "@kvorum/api";
 import { emptyRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
@@ -12,7 +13,7 @@ import { limits } from "./limits.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import { type RangeAt, RangeRead } from "./range.js";
 import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
-import { portionOf, type ReplyRoom, replyRoom } from "./reply-room.js";
+import { endsBatch, portionOf, type ReplyRoom, replyRoom } from "./reply-room.js";
 import { readableRevision, type StoreState, toKeyRange } from "./store-state.js";
 import { workAStretch } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
@@ -25,6 +26,8 @@ export interface RangeChunk {
   readonly last:
     | { readonly revision: number; readonly more: boolean; readonly count: number }
     | undefined;
+  /** It is empty because the taker did not admit the next record. */
+  readonly isPutOff?: boolean;
 }
 
 /**
@@ -58,10 +61,7 @@ export function* rangeChunks(
       const { kvs, unread, more, count } = yield* readWhole(state, read);
       // Only now, since a long read may be given up and made again.
       state.counters.ranges++;
-      if (unread !== undefined) {
-        yield { kvs: [...kvs], last: undefined };
-        for (const later of unread.batches(taker)) yield { kvs: later, last: undefined };
-      }
+      if (unread !== undefined) yield* chunksOfList(kvs, unread, taker);
       yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
       return;
     }
@@ -74,6 +74,24 @@ export function* rangeChunks(
     pin.release();
   }
 }
+
+function* chunksOfList(
+  kvs: readonly RawKeyValue[],
+  unread: UnreadList,
+  taker: ReplyTaker | undefined,
+): Generator<RangeChunk, void, void> {
+  const release = unread.keep();
+  try {
+    if (kvs.length > 0) yield { kvs: [...kvs], last: undefined };
+    for (const later of unread.batches(taker)) {
+      yield later.length > 0 ? { kvs: later, last: undefined } : PUT_OFF;
+    }
+  } finally {
+    release();
+  }
+}
+
+const PUT_OFF: RangeChunk = { kvs: [], last: undefined, isPutOff: true };
 
 /** Yields only empty chunks, so it never waits for the client. */
 function* readWhole(
@@ -108,16 +126,15 @@ function* chunksOf(
     readonly taker: ReplyTaker | undefined;
   },
 ): Generator<RangeChunk, void, void> {
-  const { request, at, revision, requestBytesMax } = options;
+  const { request, at, revision, requestBytesMax, taker } = options;
   const { start, end } = toKeyRange(request.key, request.rangeEnd);
   const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let from = start;
   let sent = 0;
   let chunkLimit = Math.min(limits.rangeStreamFirstKeys, limit);
   for (;;) {
-    const bytesMax = portionOf(options.taker, limits.replyReadBytes);
     const isScan = sent + chunkLimit > limits.rangeScanKeys;
-    const read = { at, request, keysMax: chunkLimit, bytesMax, isScan };
+    const read = { at, request, keysMax: chunkLimit, taker, isScan };
     const chunk = readChunk(state, { start: from, end }, read);
     sent += chunk.kvs.length;
     if (chunk.next === undefined || sent === limit) {
@@ -128,6 +145,10 @@ function* chunksOf(
       return;
     }
     from = chunk.next;
+    if (chunk.kvs.length === 0) {
+      yield PUT_OFF;
+      continue;
+    }
     // It has fewer than were asked for when it has waited for the disk, or reached its bytes.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
@@ -151,11 +172,13 @@ function readChunk(
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
     readonly keysMax: number;
-    readonly bytesMax: number;
+    readonly taker: ReplyTaker | undefined;
     readonly isScan: boolean;
   },
 ): StreamChunk {
-  const { at, request, bytesMax, isScan } = options;
+  const { at, request, taker, isScan } = options;
+  const bytesMax = portionOf(taker, limits.replyReadBytes);
+  const defersLarge = taker?.defersLarge && !request.keysOnly;
   let { keysMax } = options;
   const stallsAtMs = state.clock.nowMs() + limits.rangeStallMs;
   if (!request.keysOnly) readAheadRange(state, range, { at, keysMax });
@@ -167,6 +190,10 @@ function readChunk(
   state.index.visit(range, at, found, (key, leaf, place) => {
     if (kvs.length === keysMax) {
       next = keyAfter(lastKey);
+      return false;
+    }
+    if (defersLarge && endsBatch(taker, kvs, state.records.sizes.of(found.main, found.sub))) {
+      next = key();
       return false;
     }
     const kv = request.keysOnly

@@ -17,7 +17,7 @@ import {
   passesFilters,
   withoutValue,
 } from "./range-options.js";
-import { type ReplyRoom, replyRoom, takeRoom } from "./reply-room.js";
+import { hasRoomFor, type ReplyRoom, replyRoom, takeRoom } from "./reply-room.js";
 import { type StoreState, toKeyOrRange } from "./store-state.js";
 import { type RangeReader, readAtOnce, readInStretches, type SteppedRead } from "./stretches.js";
 import { keyAfter } from "./tree-index.js";
@@ -48,7 +48,7 @@ export function rangeNow(
   when: RangeAt,
   room: ReplyRoom,
 ): RawRangeResponse {
-  if (request.rangeEnd.length === 0 && room.bytesLeft > 0) {
+  if (request.rangeEnd.length === 0 && room.bytesLeft > 0 && !room.defersLarge) {
     const response = rangeOneKey(state, request, when);
     takeRoom(room, response.kvs[0]?.length ?? 0);
     return response;
@@ -63,8 +63,10 @@ export function rangeInChunks(
   when: RangeAt,
   reader?: RangeReader,
 ): RawRangeResponse | Promise<RawRangeResponse> {
-  if (request.rangeEnd.length === 0) return rangeOneKey(state, request, when);
+  if (request.rangeEnd.length === 0 && !reader?.defersLarge)
+    return rangeOneKey(state, request, when);
   const room = reader === undefined ? { bytesLeft: Number.POSITIVE_INFINITY } : replyRoom(reader);
+  if (request.rangeEnd.length === 0) return rangeNow(state, request, when, room);
   const range = new RangeRead(state, request, when, {
     room,
     sparesCached: true,
@@ -190,7 +192,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   #list(main: number, sub: number, isScan: boolean): void {
-    if (this.#room.bytesLeft <= 0) {
+    if (!hasRoomFor(this.#state, this.#room, main, sub)) {
       this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#room);
       this.#unread.add(main, sub);
       return;

@@ -7,8 +7,10 @@ import {
   type RawResponse,
 } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { limits } from "./limits.js";
 import type { LatestRecord } from "./read-latest.js";
+import { storedBytes } from "./revision-key.js";
 import {
   type ModelStore as Model,
   ModelStore,
@@ -28,6 +30,9 @@ const STEPS = 400;
  * repeats it.
  */
 test("agrees with the model", async () => {
+  // Some of the tiny records count as large.
+  vi.spyOn(limits, "largeRecordBytes", "get").mockReturnValue(storedBytes(14, false) as never);
+  onTestFinished(() => void vi.restoreAllMocks());
   const given = process.env.KVORUM_SEED;
   const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
   console.log(`KVORUM_SEED=${first}`);
@@ -75,6 +80,16 @@ function bufferOf(random: RandomRequests) {
   };
 }
 
+/** A client whose replies are often put off. */
+function takerOf(random: RandomRequests) {
+  return {
+    cancelled: false,
+    portionBytes: random.pick([20, 1_000_000]),
+    defersLarge: random.chance(50),
+    admitsLarge: () => random.chance(50),
+  };
+}
+
 function grant(model: Model, leases: FakeLeases, lease: bigint): void {
   model.leases.set(lease, new Set());
   leases.grant(lease);
@@ -97,21 +112,21 @@ function write(opened: OpenedStore, model: Model, random: RandomRequests): void 
   if (kind < 4) {
     const request = random.put();
     same(
-      () => simplify(store.put(request, isAnswered)),
+      () => simplify(store.put(request, isAnswered && takerOf(random))),
       () => inTransaction(model, (transaction) => modelPut(model, transaction, request)),
       options,
     );
   } else if (kind < 6) {
     const request = random.deleteRange();
     same(
-      () => simplify(store.deleteRange(request, isAnswered)),
+      () => simplify(store.deleteRange(request, isAnswered && takerOf(random))),
       () => inTransaction(model, (transaction) => transaction.deleteRange(request)),
       options,
     );
   } else {
     const request = random.txn(model.revision);
     same(
-      () => simplify(store.txn(request, isAnswered)),
+      () => simplify(store.txn(request, isAnswered && takerOf(random))),
       () => {
         const chosen = choose(model, request);
         check(model, chosen);
@@ -150,7 +165,7 @@ async function compareRange(opened: OpenedStore, model: Model, random: RandomReq
   const request = random.range(model.revision);
   same(
     () => {
-      const response = opened.store.range(request);
+      const response = opened.store.range(request, takerOf(random));
       if (response instanceof Promise) throw new Error("a short range took several turns");
       return simplify(response);
     },
@@ -190,7 +205,7 @@ async function compareStream(opened: OpenedStore, model: Model, random: RandomRe
   Object.assign(request, { sortOrder: 0, sortTarget: 0 });
   same(
     () => {
-      const chunks = [...opened.store.rangeChunks(request, 64)];
+      const chunks = [...opened.store.rangeChunks(request, 64, takerOf(random))];
       const kvs = chunks.flatMap((chunk) => chunk.kvs.map(plain));
       return { kvs, ...chunks.at(-1)!.last };
     },
@@ -316,14 +331,15 @@ function apply(model: Model, { succeeded, steps }: Chosen, transaction: ModelTra
 
 /** A reply with its KeyValues decoded and without its kind. */
 function simplify(response: RawResponse): unknown {
-  const { kind, ...rest } = response;
+  const { kind, unread, ...rest } = { unread: undefined, ...response };
+  const later = [...(unread?.batches() ?? [])].flat().map(plain);
   switch (response.kind) {
     case "range":
-      return { ...rest, kvs: response.kvs.map(plain) };
+      return { ...rest, kvs: [...response.kvs.map(plain), ...later] };
     case "put":
-      return { ...rest, prevKv: response.prevKv && plain(response.prevKv) };
+      return { ...rest, prevKv: response.prevKv ? plain(response.prevKv) : later[0] };
     case "deleteRange":
-      return { ...rest, prevKvs: response.prevKvs.map(plain) };
+      return { ...rest, prevKvs: [...response.prevKvs.map(plain), ...later] };
     case "txn":
       return { ...rest, responses: response.responses.map(simplify) };
     default:

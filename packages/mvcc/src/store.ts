@@ -6,9 +6,10 @@ import {
   type RawPutResponse,
   type RawRangeResponse,
   type RawTxnResponse,
+  type WriteTaker,
 } from "@kvorum/api";
-import type { Clock, MainRevision } from "@kvorum/base";
-import { Checkpointer, type CheckpointOptions } from "./checkpoint/checkpointer.js";
+import type { MainRevision } from "@kvorum/base";
+import { Checkpointer } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
 import { emptyRevision } from "./found-revision.js";
 import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
@@ -16,7 +17,6 @@ import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hashe
 import { HistoryReader } from "./history-reader.js";
 import { readIndexedHistory } from "./indexed-history.js";
 import { LargeReads } from "./large-reads.js";
-import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
 import { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
@@ -25,47 +25,16 @@ import { rangeInChunks } from "./range.js";
 import { type RangeChunk, rangeChunks } from "./range-stream.js";
 import { type LatestRecord, readLatest } from "./read-latest.js";
 import { RecordReader } from "./record-reader.js";
-import type { RecordStore } from "./record-store.js";
-import { type RestoredStore, type RestoreOptions, restoreStore } from "./restore.js";
+import { type RestoredStore, restoreStore } from "./restore.js";
 import { Slab } from "./slab.js";
-import {
-  noCounts,
-  readableRevision,
-  type StoreCounters,
-  type StoreState,
-  type StoreTimings,
-} from "./store-state.js";
+import type { StoreOptions } from "./store-options.js";
+import { noCounts, readableRevision, type StoreCounters, type StoreState } from "./store-state.js";
 import { type RangeReader, readAtOnce, readInStretches } from "./stretches.js";
 import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn-apply.js";
 import { TxnRead } from "./txn-read.js";
-import type { History, KeyAt, UnreadKeyValues, WatchSink, WatchSource } from "./types.js";
+import type { History, KeyAt, UnreadKeyValues, WatchSource } from "./types.js";
 import { UnreadRecords } from "./unread-records.js";
 import { checkPut, WriteTransaction } from "./write-transaction.js";
-
-export interface StoreOptions {
-  readonly backend: RecordStore;
-  readonly clock: Clock;
-  readonly leases: LeaseAttachments;
-  readonly watchSink?: WatchSink | undefined;
-  readonly valueCacheBytes?: number;
-  /** See `TxnLists`; absent: only the length of the reply is bounded. */
-  readonly txnListsBytesMax?: number | undefined;
-  /** Records that a compaction deletes between two pauses. */
-  readonly compactionBatchLimit?: number;
-  readonly compactionSleepMs?: number;
-  /** Stored bytes up to which a compaction makes its hash, for which it reads them all. */
-  readonly compactionHashBytes?: number;
-  /**
-   * Where a large store saves its index, so that a start needn't read all values; absent: nowhere.
-   */
-  readonly checkpoints?: CheckpointOptions | undefined;
-  /** The counters of the store that this one replaces; new ones when absent. */
-  readonly counters?: StoreCounters | undefined;
-  readonly timings?: StoreTimings | undefined;
-  readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
-  readonly onGap?: RestoreOptions["onGap"];
-  readonly signal?: RestoreOptions["signal"];
-}
 
 export interface StoreStat extends Readonly<StoreCounters> {
   /** Keys that exist at the current revision. */
@@ -80,7 +49,7 @@ export interface StoreStat extends Readonly<StoreCounters> {
  * synchronous and serial; each write that changes anything creates one main revision.
  *
  * Request objects and their bytes are borrowed for the call. Replies hold stored bytes, which must
- * not be modified, and long replies leave their later records `unread`. If `isAnswered` is false, a
+ * not be modified, and long replies leave their later records `unread`. If `taker` is false, a
  * write's reply omits ranges and old values: most members apply a write with no client waiting.
  */
 export class Store implements WatchSource {
@@ -208,7 +177,7 @@ export class Store implements WatchSource {
    * The chunks of a RangeStream, pulled one by one, all at one revision, which stays pinned until
    * the generator ends. A compaction, or `close`, waits for that at most `limits.lentPinMs`.
    * @param requestBytesMax --max-request-bytes, the size that chunks aim at
-   * @param reader only its portion counts, which may shorten each chunk
+   * @param reader may shorten each chunk, or put it off
    * @throws ApiError streamSortUnsupported | streamFilterUnsupported | futureRevision | compacted,
    *   at the first pull; compacted | timeout at the next one after that wait
    */
@@ -221,16 +190,19 @@ export class Store implements WatchSource {
   }
 
   /** @throws ApiError leaseNotFound | keyNotFound, with nothing changed */
-  put(request: etcdserverpb.PutRequest, isAnswered = true): RawPutResponse {
+  put(request: etcdserverpb.PutRequest, taker?: WriteTaker): RawPutResponse {
     checkPut(this.#state, request);
-    const transaction = new WriteTransaction(this.#state, isAnswered);
+    const transaction = new WriteTransaction(this.#state, taker);
     const response = transaction.put(request);
     transaction.end();
     return response;
   }
 
-  deleteRange(request: etcdserverpb.DeleteRangeRequest, isAnswered = true): RawDeleteRangeResponse {
-    const transaction = new WriteTransaction(this.#state, isAnswered);
+  deleteRange(
+    request: etcdserverpb.DeleteRangeRequest,
+    taker?: WriteTaker,
+  ): RawDeleteRangeResponse {
+    const transaction = new WriteTransaction(this.#state, taker);
     const response = transaction.deleteRange(request);
     transaction.end();
     return response;
@@ -240,11 +212,11 @@ export class Store implements WatchSource {
    * Compares, then the chosen branch, as one revision.
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
-  txn(request: etcdserverpb.TxnRequest, isAnswered = true): RawTxnResponse {
+  txn(request: etcdserverpb.TxnRequest, taker?: WriteTaker): RawTxnResponse {
     const chosen = chooseBranches(this.#state, request);
     checkTxn(this.#state, chosen);
     if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
-    const transaction = new WriteTransaction(this.#state, isAnswered);
+    const transaction = new WriteTransaction(this.#state, taker);
     const response = applyTxn(this.#state, chosen, transaction);
     transaction.end();
     return response;

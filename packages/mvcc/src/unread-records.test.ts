@@ -127,6 +127,30 @@ test("a transaction's portion counts single keys and records in memory, which it
   }
 });
 
+test("a large value that was put off outlasts its compaction", async () => {
+  const { store } = opened;
+  const taker = { cancelled: false, defersLarge: true, admitsLarge: vi.fn(() => false) };
+  const request = rangeOf({ key: "large" });
+  store.put(putOf("large", "x".repeat(100_000)));
+  const { kvs } = await store.range(request);
+  const chunks = store.rangeChunks(request, 1_000, taker);
+  expect(chunks.next().value).toMatchObject({ isPutOff: true });
+  const lists = [
+    (await store.range(request, taker)).unread!,
+    store.put(putOf("large", "", { prevKv: true }), taker).unread!,
+  ];
+  for (const list of lists) list.keep();
+  await store.compact(store.currentRevision).done;
+  taker.admitsLarge.mockReturnValue(true);
+  for (const list of lists) expect(isSame([...list.batches(taker)].flat(), kvs)).toBe(true);
+  expect(
+    isSame(
+      [...chunks].flatMap((chunk) => chunk.kvs),
+      kvs,
+    ),
+  ).toBe(true);
+});
+
 test("nothing is read of a store that was closed", async () => {
   const [begun, waiting] = [(await begin()).unread!.batches(), (await begin()).unread!.batches()];
   begun.next();

@@ -5,7 +5,7 @@ import { emptyRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
 import { limits } from "./limits.js";
 import { NumberList } from "./packed/number-list.js";
-import { portionOf, type ReplyRoom } from "./reply-room.js";
+import { endsBatch, portionOf, type ReplyRoom } from "./reply-room.js";
 import { storedBytes } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 import type { Revision, UnreadKeyValues } from "./types.js";
@@ -75,14 +75,16 @@ export class UnreadRecords implements UnreadKeyValues {
   *batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void> {
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
-      const batch = this.#readFrom(from, portionOf(taker, limits.unreadBatchBytes));
+      const batch = this.#readFrom(from, taker);
       from += batch.length;
       this.#taken = from;
       yield batch;
     }
   }
 
-  #readFrom(from: number, bytesMax: number): RawKeyValue[] {
+  #readFrom(from: number, taker: ReplyTaker | undefined): RawKeyValue[] {
+    const bytesMax = portionOf(taker, limits.unreadBatchBytes);
+    const defersLarge = taker?.defersLarge;
     const { clock, reader, records, compactRevision } = this.#state;
     const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
     const mayBeGone = this.#at < compactRevision;
@@ -92,6 +94,7 @@ export class UnreadRecords implements UnreadKeyValues {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const saved = this.#saved?.get(i);
       if (mayBeGone && !saved && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
+      if (defersLarge && endsBatch(taker, batch, saved?.length ?? this.#lengthOf(main, sub))) break;
       if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#fetchFrom(i, bytesMax - bytes);
       const record = saved ?? reader.read(main, sub, true);
       batch.push(record);

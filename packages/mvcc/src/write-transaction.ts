@@ -4,6 +4,7 @@ import {
   type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
+  type WriteTaker,
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { DeleteEvent } from "./delete-event.js";
@@ -18,7 +19,7 @@ import {
 } from "./key-value.js";
 import { limits } from "./limits.js";
 import { readPrevious } from "./previous-records.js";
-import type { ReplyRoom } from "./reply-room.js";
+import { type ReplyRoom, replyRoom } from "./reply-room.js";
 import { type StoreState, toKeyRange } from "./store-state.js";
 import type { Revision, StoreEvent } from "./types.js";
 
@@ -27,10 +28,9 @@ import type { Revision, StoreEvent } from "./types.js";
  * that follow within the transaction; `end` makes them the current revision and tells the watchers.
  * Nothing here is undone: whatever can be refused is refused before the first change.
  */
-export class WriteTransaction implements ReplyRoom {
-  bytesLeft: number = limits.replyReadBytes;
-  /** If false, nobody waits for the reply, so no records are read for it. */
-  readonly isAnswered: boolean;
+export class WriteTransaction {
+  readonly #taker: WriteTaker;
+  #room: ReplyRoom | undefined;
   readonly #state: StoreState;
   readonly #main: number;
   readonly #isWatched: boolean;
@@ -40,11 +40,22 @@ export class WriteTransaction implements ReplyRoom {
   #sub = 0;
   #deletedKeyBytes = 0;
 
-  constructor(state: StoreState, isAnswered = true) {
-    this.isAnswered = isAnswered;
+  constructor(state: StoreState, taker: WriteTaker = {}) {
+    this.#taker = taker;
     this.#state = state;
     this.#main = state.currentRevision + 1;
     this.#isWatched = state.watchSink?.isWatched ?? false;
+  }
+
+  /** If false, nobody waits for the reply, so no records are read for it. */
+  get isAnswered(): boolean {
+    return this.#taker !== false;
+  }
+
+  /** For the records of the reply; most have none. */
+  get room(): ReplyRoom {
+    this.#room ??= replyRoom(this.#taker || undefined);
+    return this.#room;
   }
 
   /** The revision that reads in the transaction see and report; one higher after any change. */
@@ -57,7 +68,7 @@ export class WriteTransaction implements ReplyRoom {
     let { value, lease } = request;
     const old =
       request.prevKv && this.isAnswered
-        ? readPrevious(this.#state, this.#find(request.key), this)
+        ? readPrevious(this.#state, this.#find(request.key), this.room)
         : undefined;
     const prevKv = old?.prevKvs[0];
     if (request.ignoreValue || request.ignoreLease) {
@@ -97,7 +108,7 @@ export class WriteTransaction implements ReplyRoom {
       });
     }
     const deleted = this.#sub - subBefore;
-    const { prevKvs, unread } = readPrevious(this.#state, previous, this);
+    const { prevKvs, unread } = readPrevious(this.#state, previous, this.room);
     const response = { kind: "deleteRange", revision: this.revision, deleted, prevKvs } as const;
     return unread === undefined ? response : { ...response, unread };
   }

@@ -6,7 +6,8 @@ import type { BufferedBackendOptions } from "../buffered-backend-options.js";
 import type { KeysByLease } from "../lease/keys-by-lease.js";
 import type { LeaseAttachments } from "../lease/lease-attachments.js";
 import { LeasedKeys } from "../lease/leased-keys.js";
-import { Store, type StoreOptions } from "../store.js";
+import { Store } from "../store.js";
+import type { StoreOptions } from "../store-options.js";
 import type { RevisionEvents, WatchSink } from "../types.js";
 
 /** Attachments as the store tells them, by lease. */

@@ -32,7 +32,7 @@ beforeEach(async () => {
     onQuotaExceeded: () => void exceeded++,
     onClusterVersion: (version) => void versions.push(version),
   });
-  applier = { apply: (proposal, isAnswered = true) => real.apply(proposal, 1, isAnswered) };
+  applier = { apply: (proposal, isAnswered = true) => real.apply(proposal, 1, isAnswered && {}) };
 });
 
 const EMPTY: DecodedProposal = {

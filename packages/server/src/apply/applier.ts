@@ -6,6 +6,7 @@ import {
   etcdserverpb,
   limits,
   type raftinternalpb,
+  type WriteTaker,
 } from "@kvorum/api";
 import type { LogIndex } from "@kvorum/base";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
@@ -49,28 +50,28 @@ export class Applier {
   }
 
   /**
-   * @param isAnswered the proposer waits on this member; if not, nothing is read for the response
+   * @param taker if false, nothing is read for the response
    * @throws ApiError the request was refused; nothing was written, unless the error is NOSPACE
    */
-  apply(proposal: DecodedProposal, index: LogIndex, isAnswered: boolean): AppliedResponse {
+  apply(proposal: DecodedProposal, index: LogIndex, taker: WriteTaker): AppliedResponse {
     const { alarms, store, auth } = this.#options.opened;
     if (alarms.has(AlarmType.CORRUPT) && isCorruptCapped(proposal)) throw apiError("corrupt");
     if (proposal.put !== undefined) {
       const cost = putCost(proposal.put);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.put(userOf(proposal), proposal.put));
-      return this.#withinQuota(cost, store.put(proposal.put, isAnswered));
+      return this.#withinQuota(cost, store.put(proposal.put, taker));
     }
     if (proposal.txn !== undefined) {
       const cost = txnCost(proposal.txn);
       this.#refuseWhenCapped(cost);
       if (auth.isEnabled) refuse(this.#refusals.txn(userOf(proposal), proposal.txn));
-      return this.#withinQuota(cost, store.txn(proposal.txn, isAnswered));
+      return this.#withinQuota(cost, store.txn(proposal.txn, taker));
     }
     if (proposal.deleteRange !== undefined) {
       const request = proposal.deleteRange;
       if (auth.isEnabled) refuse(this.#refusals.deleteRange(userOf(proposal), request));
-      return store.deleteRange(request, isAnswered);
+      return store.deleteRange(request, taker);
     }
     if (proposal.other === undefined) return NONE;
     return this.#applyOther(proposal.other, userOf(proposal), index);

@@ -104,8 +104,8 @@ test("an entry is answered only while its proposer waits here", () => {
   const owner = { applied: () => {}, failed: () => {} };
   const owners = [owner, undefined, { ...owner, isOver: true }];
   const answered: boolean[] = [];
-  apply = (_proposal, _index, isAnswered) => {
-    answered.push(isAnswered);
+  apply = (_proposal, _index, taker) => {
+    answered.push(taker !== false);
     return { kind: "none" };
   };
   open(0, { takeOwner: () => owners.shift() }).push(entries(1, 3));

@@ -1,23 +1,22 @@
 // Step 8 of the write path: FIFO apply, skipping what consistentIndex has passed.
 
-import { type ApiError, type DecodedProposal, decodeProposal } from "@kvorum/api";
+import { type ApiError, type DecodedProposal, decodeProposal, type WriteTaker } from "@kvorum/api";
 import { assert, type Clock, Fifo, type LogIndex, type Term, violated } from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import type { AppliedResponse } from "./applied-response.js";
 import { isRefusal } from "./applier.js";
-import type { ProposalOwner } from "./pending-proposals.js";
+import { type ProposalOwner, takerOf } from "./pending-proposals.js";
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
   /** What the engine holds already. */
   readonly consistentIndex: LogIndex;
   readonly consistentTerm: Term;
-  /** @param isAnswered its proposer waits on this member */
   readonly apply: (
     proposal: DecodedProposal,
     index: LogIndex,
-    isAnswered: boolean,
+    taker: WriteTaker,
   ) => AppliedResponse;
   /** The proposer of an entry on this member, if it still waits. */
   readonly takeOwner: (high: number, low: number) => ProposalOwner | undefined;
@@ -233,7 +232,7 @@ export class ApplyLoop {
     if (owner !== undefined) this.#turnBytesLeft -= data.length;
     let response: AppliedResponse;
     try {
-      response = apply(proposal, this.#appliedIndex, owner !== undefined && !owner.isOver);
+      response = apply(proposal, this.#appliedIndex, takerOf(owner));
     } catch (error) {
       if (!isRefusal(error)) throw error;
       this.#measure(proposal, undefined);

@@ -70,6 +70,6 @@ test.each(["authRoleAdd", "authUserAdd"])(
     const added = { name: "\ufffd".repeat(11_000), options: { noPassword: true } };
     const entry = InternalRaftRequest.encode(InternalRaftRequest.fromPartial({ [kind]: added }));
     const { applier } = await openApplier();
-    expect(() => applier.apply(decodeProposal(entry.finish()), 1, true)).toThrow("too large");
+    expect(() => applier.apply(decodeProposal(entry.finish()), 1, {})).toThrow("too large");
   },
 );

@@ -1,4 +1,4 @@
-import type { ApiError } from "@kvorum/api";
+import type { ApiError, ReplyTaker, WriteTaker } from "@kvorum/api";
 import { violated } from "@kvorum/base";
 import type { AppliedResponse } from "./applied-response.js";
 
@@ -8,6 +8,8 @@ export interface ProposalOwner {
   readonly startMs?: number;
   /** Who asks. Requests that wait are served in turns of clients. */
   readonly client?: object;
+  /** Decides how many records are read for the answer at once. */
+  readonly taker?: ReplyTaker;
   /** Nobody waits for the answer any more: what is not proposed yet need not be. */
   readonly isOver?: boolean;
   /** It must not be proposed any more. If it was, it is answered in full, unlike one that `isOver`. */
@@ -26,6 +28,11 @@ export interface ProposalOwner {
 /** Whether a proposal that no leader has is to be dropped. */
 export function isUnwanted(owner: ProposalOwner | undefined): boolean {
   return owner?.isOver === true || owner?.isWithdrawn === true;
+}
+
+/** For whom a proposal's answer is read. */
+export function takerOf(owner: ProposalOwner | undefined): WriteTaker {
+  return owner === undefined || owner.isOver ? false : (owner.taker ?? {});
 }
 
 /** Slots before the oldest proposal are given back in pieces of this many. */

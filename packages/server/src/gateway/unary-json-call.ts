@@ -40,6 +40,10 @@ export class UnaryJsonCall implements UnaryCall {
     return this.callEnd.isCancelled;
   }
 
+  get defersLarge(): boolean {
+    return this.#context.longJson.isShort;
+  }
+
   respond(message: Uint8Array): void {
     if (this.refusesReply(message.length) || this.callEnd.isOver) return;
     const { route, traffic, limits, longJson } = this.#context;

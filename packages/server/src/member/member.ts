@@ -332,7 +332,7 @@ export class Member {
       clock: options.clock,
       consistentIndex: disk.position.index,
       consistentTerm: disk.position.term,
-      apply: (proposal, index, isAnswered) => applier.apply(proposal, index, isAnswered),
+      apply: (proposal, index, taker) => applier.apply(proposal, index, taker),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
       refuse: (owner, error) => this.#noSpace.refuse(owner, error),
       applyConfChange: (change) =>

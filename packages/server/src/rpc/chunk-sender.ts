@@ -72,7 +72,11 @@ export class ChunkSender {
     const { replier, pace } = this.#options;
     this.#drained = undefined;
     if (pace.isOver) return true;
-    const { kvs, last } = this.#chunks!.next().value!;
+    const { kvs, last, isPutOff } = this.#chunks!.next().value!;
+    if (isPutOff) {
+      this.#drained = pace.drained();
+      return true;
+    }
     if (kvs.length === 0 && last === undefined) return false;
     this.#isComplete = last !== undefined;
     const response = { kind: "range", kvs: kvs.splice(0), ...(last ?? NOT_LAST) } as const;

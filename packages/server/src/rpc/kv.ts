@@ -176,6 +176,10 @@ class WriteOwner implements ProposalOwner {
     return this.#call.peer;
   }
 
+  get taker(): ReplyTaker {
+    return this.#call;
+  }
+
   get isOver(): boolean {
     return this.#call.cancelled;
   }
@@ -357,9 +361,9 @@ class StoreRead<Request> implements ReadOwner {
 
   /** Short reads answer at once; long ones give other requests a turn and answer later. */
   #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
-    const { portionBytes } = this.#call;
+    const { portionBytes, defersLarge } = this.#call;
     // As for a caller that has gone, a trial stops where it would first give others a turn.
-    const reader = isTrial ? { cancelled: true, portionBytes } : this.#call;
+    const reader = isTrial ? { cancelled: true, portionBytes, defersLarge } : this.#call;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
     if (!(response instanceof Promise)) return answer(response);
     if (isTrial) return response.then(() => {});

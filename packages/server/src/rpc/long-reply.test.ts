@@ -7,6 +7,8 @@ import { expect, test, vi } from "vitest";
 import { WorkTurns } from "../work-turns.js";
 import { sendLongReply } from "./long-reply.js";
 
+const readTurns = new WorkTurns(nodeClock);
+
 test("replies that may go on together are read in several turns", async () => {
   const BATCH_MS = 20;
   let [nowMs, pins] = [0, 0];
@@ -27,7 +29,7 @@ test("replies that may go on together are read in several turns", async () => {
   const sent = Array.from({ length: 30 }, () => {
     const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
     const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
-    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, turns });
+    return sendLongReply(call, [Buffer.alloc(1), gap], { clock, turns, readTurns });
   });
   expect(pins).toBe(30);
   while (pins > 0) {
@@ -52,7 +54,7 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
   const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
   const pieces = { cancelled: false, writePieces, onCancel: () => {} };
   const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
-  const options = { clock: nodeClock, turns: new WorkTurns(nodeClock) };
+  const options = { clock: nodeClock, turns: new WorkTurns(nodeClock), readTurns };
   const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
   await new Promise<void>((resolve) => nodeClock.soon(resolve));
   setFlagsFromString("--expose-gc");
@@ -61,3 +63,32 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
   pieces.onCancel();
   await sent;
 });
+
+test.each([false, true])(
+  "a whole reply waits unread for room; cancelled: %s",
+  async (cancelled) => {
+    const [release, whenFree, respondParts] = [vi.fn(), vi.fn(), vi.fn()];
+    const batches = vi.fn(function* () {
+      yield [Buffer.alloc(1)];
+    });
+    const unread = { count: 1, listBytes: 3, keep: vi.fn(() => release), batches };
+    const call = {
+      cancelled: false,
+      defersLarge: true,
+      peer: { room: { isShort: true, whenFree } },
+      respondParts,
+    };
+    const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
+    const options = { clock: nodeClock, turns: new WorkTurns(nodeClock), readTurns };
+    const sent = sendLongReply(call as unknown as UnaryCall, reply, options);
+    const counts = () =>
+      [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);
+    await vi.waitUntil(() => whenFree.mock.lastCall);
+    expect(counts()).toEqual([1, 0, 0, 0]);
+    call.cancelled = cancelled;
+    call.peer.room.isShort = false;
+    whenFree.mock.lastCall![0]();
+    await sent;
+    expect(counts()).toEqual(cancelled ? [1, 0, 0, 1] : [1, 1, 1, 1]);
+  },
+);

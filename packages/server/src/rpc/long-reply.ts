@@ -8,6 +8,14 @@ import { RecordsSource } from "./records-source.js";
 /** The parts of a reply, in order. A gap stands for records that are still in the store. */
 export type LongReply = readonly (MessagePart | Gap)[];
 
+export interface LongReplyOptions {
+  readonly clock: Clock;
+  /** Bound the reading of pieces in one turn, in which many clients may want more. */
+  readonly turns: WorkTurns;
+  /** Where reads wait. A reply that has begun must not wait for a place among them. */
+  readonly readTurns: WorkTurns;
+}
+
 /** The encoded reply from `start` on, with its gaps between the bytes. */
 export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): LongReply {
   const reply = gaps.flatMap((gap, i) => [bytes.subarray(gaps[i - 1]?.at ?? start, gap.at), gap]);
@@ -17,29 +25,19 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
 /**
  * Sends the reply at the client's pace. A reply that is too long for the call is refused before any
  * more of it is read.
- * @param options.turns bound the reading in one turn, in which many clients may want more
  * @throws as `UnreadList.batches`
  */
 export async function sendLongReply(
   call: UnaryCall,
   reply: LongReply,
-  { clock, turns }: { readonly clock: Clock; readonly turns: WorkTurns },
+  options: LongReplyOptions,
 ): Promise<void> {
   let length = 0;
   for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
   if (call.cancelled || call.refusesReply?.(length) === true) return;
-  const turn = () => new Promise<void>((resolve) => clock.soon(resolve));
   const pieces = call.respondInPieces?.(length);
-  if (pieces === undefined) {
-    const parts: MessagePart[] = [];
-    for (const part of partsOf(reply, call)) {
-      parts.push(part);
-      await turn();
-      if (call.cancelled) return;
-    }
-    call.respondParts(parts);
-    return;
-  }
+  if (pieces === undefined) return sendWhole(call, reply, options);
+  const { clock, turns } = options;
   const pace = new Pace(pieces);
   const parts = partsOf(reply, call);
   let mayGoOn: Promise<void> | undefined;
@@ -47,7 +45,7 @@ export async function sendLongReply(
     const part = pace.isOver ? undefined : parts.next().value;
     // Asked for at once: the queue may drain before the loop goes on.
     if (part === undefined) mayGoOn = undefined;
-    else mayGoOn = pieces.writePieces([part]) ? turn() : pace.drained();
+    else mayGoOn = part.length > 0 && pieces.writePieces([part]) ? turn(clock) : pace.drained();
   };
   try {
     // The first part pins the revisions, which can't wait; it has no unread record.
@@ -63,6 +61,34 @@ export async function sendLongReply(
   }
 }
 
+/** For a call that takes no pieces, as one in JSON. It waits for room as a read does. */
+async function sendWhole(
+  call: UnaryCall,
+  reply: LongReply,
+  { clock, readTurns }: LongReplyOptions,
+): Promise<void> {
+  const parts = partsOf(reply, call);
+  // That pins the revisions.
+  const read = [parts.next().value!];
+  const readRest = async (): Promise<void> => {
+    if (call.cancelled) return void parts.return();
+    for (const part of parts) {
+      read.push(part);
+      await turn(clock);
+      if (call.cancelled) return;
+    }
+    call.respondParts(read);
+  };
+  if (!call.defersLarge) return turn(clock).then(readRest);
+  // Work for a cancelled waiter would be dropped, and its revisions never released.
+  return readTurns.run({ peer: call.peer, cancelled: false }, readRest, call.peer.room);
+}
+
+function turn(clock: Clock): Promise<void> {
+  return new Promise((resolve) => clock.soon(resolve));
+}
+
+/** An empty part means that the taker has put off a large record. */
 function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, void, void> {
   const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {

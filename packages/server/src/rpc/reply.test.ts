@@ -9,13 +9,15 @@ import {
 import { type ClusterId, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { MessagePart, SplicedMessage, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
+import { WorkTurns } from "../work-turns.js";
 import { Replier } from "./reply.js";
 
 const TERM = 3;
 
 const header = new HeaderEncoder({ clusterId: 7n as ClusterId, memberId: 8n as MemberId });
 const clock = new SimulatedClock();
-const replier = new Replier({ clock, header, term: () => TERM, revision: () => 900 });
+const readTurns = new WorkTurns(clock);
+const replier = new Replier({ clock, readTurns, header, term: () => TERM, revision: () => 900 });
 
 /** Collects what is sent, whichever way it goes. */
 class Recorder {
@@ -89,7 +91,7 @@ test.each([5, 500])("so is each message of a stream, here of %i records", (recor
 
 test("one record is answered in the bytes of its encoding, with a header that is kept", () => {
   let term = TERM;
-  const keeping = new Replier({ clock, header, term: () => term, revision: () => 900 });
+  const keeping = new Replier({ clock, readTurns, header, term: () => term, revision: () => 900 });
   const writer = new WireWriter();
   const records = [undefined, 0, 1, 127, 128, 20_000];
   // The header is made anew when either number changes, and only then.

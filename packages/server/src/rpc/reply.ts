@@ -18,7 +18,7 @@ import {
 } from "@kvorum/grpc";
 import { type LatestRecord, MvccError } from "@kvorum/mvcc";
 import { WorkTurns } from "../work-turns.js";
-import { type LongReply, sendLongReply, withGaps } from "./long-reply.js";
+import { type LongReply, type LongReplyOptions, sendLongReply, withGaps } from "./long-reply.js";
 import { isLongerThan, RecordsSource } from "./records-source.js";
 
 /**
@@ -37,9 +37,7 @@ const CUT_TEXT =
 export class Replier {
   readonly #writer = new WireWriter();
   readonly #recordReply = new RecordReply();
-  readonly #clock: Clock;
-  /** Not those of reads: a reply that has begun must not wait for a place among them. */
-  readonly #turns: WorkTurns;
+  readonly #long: LongReplyOptions;
   readonly #header: HeaderEncoder;
   readonly #term: () => Term;
   readonly #revision: () => MainRevision;
@@ -50,12 +48,13 @@ export class Replier {
    */
   constructor(options: {
     readonly clock: Clock;
+    readonly readTurns: WorkTurns;
     readonly header: HeaderEncoder;
     readonly term: () => Term;
     readonly revision: () => MainRevision;
   }) {
-    this.#clock = options.clock;
-    this.#turns = new WorkTurns(options.clock);
+    const { clock, readTurns } = options;
+    this.#long = { clock, readTurns, turns: new WorkTurns(clock) };
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;
@@ -95,8 +94,7 @@ export class Replier {
   }
 
   #respondLong(call: UnaryCall, reply: LongReply, kind: RawResponse["kind"]): void {
-    const options = { clock: this.#clock, turns: this.#turns };
-    sendLongReply(call, reply, options).catch((error: unknown) => {
+    sendLongReply(call, reply, this.#long).catch((error: unknown) => {
       const mayHaveWritten = kind !== "range" && error instanceof ApiError;
       failRead(call, mayHaveWritten ? apiError("timeout") : error);
     });

@@ -21,7 +21,7 @@ import { ElectionService } from "./election.js";
 import { guardMethods } from "./guard.js";
 import { healthMethods } from "./health.js";
 import { Identities } from "./identities.js";
-import { KvService } from "./kv.js";
+import { KvService, type KvServiceOptions } from "./kv.js";
 import { LeaseService } from "./lease.js";
 import { LocalClient } from "./local-client.js";
 import { LockService } from "./lock.js";
@@ -64,8 +64,10 @@ export interface WiredServices {
 export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids } = options;
   const { proposer, reads } = consensus;
+  const readTurns = new WorkTurns(member.clock);
   const replier = new Replier({
     clock: member.clock,
+    readTurns,
     header: options.header,
     term: options.term,
     revision: () => opened.store.currentRevision,
@@ -77,7 +79,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     takesCommonNames: member.auth?.takesCommonNames ?? false,
   });
   const services = [
-    ...keyServices(options, { identities, replier }),
+    ...keyServices(options, { identities, replier, readTurns }),
     new WatchService({
       auth,
       identities,
@@ -123,12 +125,15 @@ export function wireServices(options: ServicesOptions): WiredServices {
 /** KV, Lease, and the services built on them. */
 function keyServices(
   options: ServicesOptions,
-  { identities, replier }: { readonly identities: Identities; readonly replier: Replier },
+  {
+    identities,
+    replier,
+    readTurns,
+  }: Pick<KvServiceOptions, "identities" | "replier" | "readTurns">,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
   const refusals = new RequestRefusals(opened.auth, () => opened.lessor);
-  const readTurns = new WorkTurns(member.clock);
   const kv = new KvService({
     clock: member.clock,
     readTurns,

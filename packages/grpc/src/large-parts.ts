@@ -1,0 +1,122 @@
+import type { Timer } from "@kvorum/base";
+import { portions } from "./limits.js";
+import type { ServerContext } from "./server-context.js";
+
+/** A stream whose handler makes large parts. */
+export interface PartMaker {
+  readonly queuedBytes: number;
+  readonly sendWindow: number;
+  readonly ended: boolean;
+  readonly onDrain: (() => void) | undefined;
+}
+
+type Context = Pick<ServerContext, "clock" | "limits" | "queued">;
+
+/** Whether the replies of all connections have used up the memory for reading ahead. */
+export function isSharedRoomSpent({ limits, queued }: Context): boolean {
+  return queued.bytes >= limits.sharedQueueBytes * portions.queueShare;
+}
+
+/**
+ * One connection's line for parts of replies that can't be made in portions, such as a large value.
+ * While the shared room is spent, a part is made only when those before it have nearly left. So a
+ * connection waits for its own client, never for another.
+ *
+ *     admits: false --> waiting --> onDrain --> invited --> admits: true --> sending
+ *
+ * A client may leave one stream unread while it waits for another. Such a stream's part stops
+ * counting, and makes room for one more: the parts double until the connection is busy again.
+ */
+export class LargeParts {
+  readonly #context: Context;
+  /** With the bytes of each part; oldest first. */
+  readonly #waiting = new Map<PartMaker, number>();
+  /** Their bytes count as queued, so that the same room is not offered twice. */
+  readonly #invited = new Map<PartMaker, number>();
+  #invitedBytes = 0;
+  /** With whether its window was closed at the last check. */
+  readonly #sending = new Map<PartMaker, boolean>();
+  /** Room that stalled streams have added; it lasts while any part waits. */
+  #extraBytes = 0;
+  #timer: Timer | undefined;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** Whether the stream has asked, and must ask again. */
+  expects(stream: PartMaker): boolean {
+    return this.#waiting.has(stream) || this.#invited.has(stream);
+  }
+
+  /** See `UnaryCall.admitsLarge`. */
+  admits(stream: PartMaker, bytes: number): boolean {
+    if (this.#invited.has(stream) || (this.#waiting.size === 0 && this.#hasRoom())) {
+      this.remove(stream);
+      this.#sending.set(stream, false);
+      return true;
+    }
+    this.#waiting.set(stream, bytes);
+    this.#timer ??= this.#context.clock.every(portions.stalledMs, this.#check);
+    return false;
+  }
+
+  /** The queues may have shrunk. @param hasSent whether bytes went to the client */
+  look(hasSent: boolean): void {
+    if (hasSent) this.#forgetSent();
+    for (const [stream, bytes] of this.#waiting) {
+      if (!this.#hasRoom()) return;
+      this.#waiting.delete(stream);
+      this.#invited.set(stream, bytes);
+      this.#reserve(bytes);
+      stream.onDrain?.();
+    }
+    this.#extraBytes = 0;
+    this.#timer?.clear();
+    this.#timer = undefined;
+  }
+
+  /** Gives up the stream's place; `look` passes it on. */
+  remove(stream: PartMaker): void {
+    this.#reserve(-(this.#invited.get(stream) ?? 0));
+    this.#waiting.delete(stream);
+    this.#invited.delete(stream);
+    this.#sending.delete(stream);
+  }
+
+  #hasRoom(): boolean {
+    if (!isSharedRoomSpent(this.#context)) return true;
+    let left = this.#context.limits.ownQueueBytes + this.#extraBytes - this.#invitedBytes;
+    for (const { queuedBytes } of this.#sending.keys()) {
+      if (left <= 0) break;
+      left -= queuedBytes;
+    }
+    return left > 0;
+  }
+
+  /** A handler goes on at this level, so a long reply's queue may never be empty. */
+  #forgetSent(): void {
+    const drainedBytes = this.#context.limits.streamHighBytes / 2;
+    for (const stream of this.#sending.keys()) {
+      if (stream.queuedBytes <= drainedBytes) this.#sending.delete(stream);
+    }
+  }
+
+  #reserve(bytes: number): void {
+    this.#invitedBytes += bytes;
+    this.#context.queued.bytes += bytes;
+  }
+
+  readonly #check = (): void => {
+    // A call that has failed stays open until its client takes what is queued.
+    for (const stream of this.#invited.keys()) if (stream.ended) this.remove(stream);
+    for (const [stream, wasClosed] of this.#sending) {
+      const isClosed = stream.sendWindow <= 0;
+      if (isClosed && wasClosed) {
+        this.#sending.delete(stream);
+        this.#extraBytes += stream.queuedBytes;
+      } else this.#sending.set(stream, isClosed);
+    }
+    this.look(false);
+  };
+}

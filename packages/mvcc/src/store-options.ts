@@ -1,0 +1,33 @@
+import type { Clock } from "@kvorum/base";
+import type { CheckpointOptions } from "./checkpoint/checkpointer.js";
+import type { LeaseAttachments } from "./lease/lease-attachments.js";
+import type { RecordStore } from "./record-store.js";
+import type { RestoreOptions } from "./restore.js";
+import type { StoreCounters, StoreTimings } from "./store-state.js";
+import type { WatchSink } from "./types.js";
+
+/** What `Store.open` takes. */
+export interface StoreOptions {
+  readonly backend: RecordStore;
+  readonly clock: Clock;
+  readonly leases: LeaseAttachments;
+  readonly watchSink?: WatchSink | undefined;
+  readonly valueCacheBytes?: number;
+  /** See `TxnLists`; absent: only the length of the reply is bounded. */
+  readonly txnListsBytesMax?: number | undefined;
+  /** Records that a compaction deletes between two pauses. */
+  readonly compactionBatchLimit?: number;
+  readonly compactionSleepMs?: number;
+  /** Stored bytes up to which a compaction makes its hash, for which it reads them all. */
+  readonly compactionHashBytes?: number;
+  /**
+   * Where a large store saves its index, so that a start needn't read all values; absent: nowhere.
+   */
+  readonly checkpoints?: CheckpointOptions | undefined;
+  /** The counters of the store that this one replaces; new ones when absent. */
+  readonly counters?: StoreCounters | undefined;
+  readonly timings?: StoreTimings | undefined;
+  readonly log?: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+  readonly onGap?: RestoreOptions["onGap"];
+  readonly signal?: RestoreOptions["signal"];
+}
