@@ -22,7 +22,7 @@ export interface UnreadList {
   keep(): () => void;
   /**
    * The records in order, about a mebibyte at a time. Each array is the caller's.
-   * @param taker asked before each batch that has to be read; a batch is empty if it refuses
+   * @param taker asked before each batch that has to be read; its refusal gives an empty batch
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
   batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void>;
@@ -34,7 +34,7 @@ export interface ReplyTaker {
   readonly portionBytes?: number | undefined;
   /** Large records stay unread for now; each is read once `admitsLarge` agrees. */
   readonly defersLarge?: boolean | undefined;
-  /** After false, the taker decides when the read goes on. */
+  /** Whether to read a large record now. If not, the taker decides when the read goes on. */
   admitsLarge?(bytes: number): boolean;
 }
 

@@ -70,3 +70,21 @@ test("a call that failed while it waited passes its place on", () => {
   check(2);
   expect(made).toEqual([0, 2]);
 });
+
+test("the last call gives its room back if it fails before it asks again", () => {
+  const { parts, streams, queued, clock } = lineOf(2);
+  parts.remove(streams[0]!);
+  parts.look(false);
+  streams[1]!.ended = true;
+  clock.advance(portions.stalledMs);
+  expect(queued.bytes).toBe(SPENT);
+});
+
+test("a stream that is read through a small window keeps its place", () => {
+  const { streams, made, check } = lineOf(2);
+  for (let i = 1; i < 10; i++) {
+    Object.assign(streams[0]!, { sendWindow: 0, queuedBytes: PART - i * 65_535 });
+    check(1);
+  }
+  expect(made).toEqual([0]);
+});

@@ -34,8 +34,8 @@ export class LargeParts {
   /** Their bytes count as queued, so that the same room is not offered twice. */
   readonly #invited = new Map<PartMaker, number>();
   #invitedBytes = 0;
-  /** With whether its window was closed at the last check. */
-  readonly #sending = new Map<PartMaker, boolean>();
+  /** With what it had queued at the last check. */
+  readonly #sending = new Map<PartMaker, number>();
   /** Room that stalled streams have added; it lasts while any part waits. */
   #extraBytes = 0;
   #timer: Timer | undefined;
@@ -53,7 +53,7 @@ export class LargeParts {
   admits(stream: PartMaker, bytes: number): boolean {
     if (this.#invited.has(stream) || (this.#waiting.size === 0 && this.#hasRoom())) {
       this.remove(stream);
-      this.#sending.set(stream, false);
+      this.#sending.set(stream, Number.POSITIVE_INFINITY);
       return true;
     }
     this.#waiting.set(stream, bytes);
@@ -72,6 +72,7 @@ export class LargeParts {
       stream.onDrain?.();
     }
     this.#extraBytes = 0;
+    if (this.#invited.size > 0) return;
     this.#timer?.clear();
     this.#timer = undefined;
   }
@@ -94,7 +95,7 @@ export class LargeParts {
     return left > 0;
   }
 
-  /** A handler goes on at this level, so a long reply's queue may never be empty. */
+  /** A part counts as sent at the threshold of `onDrain`: a long reply's queue is never empty. */
   #forgetSent(): void {
     const drainedBytes = this.#context.limits.streamHighBytes / 2;
     for (const stream of this.#sending.keys()) {
@@ -110,12 +111,12 @@ export class LargeParts {
   readonly #check = (): void => {
     // A call that has failed stays open until its client takes what is queued.
     for (const stream of this.#invited.keys()) if (stream.ended) this.remove(stream);
-    for (const [stream, wasClosed] of this.#sending) {
-      const isClosed = stream.sendWindow <= 0;
-      if (isClosed && wasClosed) {
+    for (const [stream, bytesBefore] of this.#sending) {
+      const isSlow = bytesBefore - stream.queuedBytes < portions.stalledBytes;
+      if (isSlow && stream.sendWindow <= 0) {
         this.#sending.delete(stream);
         this.#extraBytes += stream.queuedBytes;
-      } else this.#sending.set(stream, isClosed);
+      } else this.#sending.set(stream, stream.queuedBytes);
     }
     this.look(false);
   };

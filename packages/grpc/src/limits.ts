@@ -277,8 +277,10 @@ export const portions = {
    * reads would begin at once, share the link, and miss their deadlines together.
    */
   promisedBytesMax: 8 * MIB,
-  /** A large part holds up no others once its stream's window is closed at two checks so far apart. */
+  /** A stream has stalled if its window is closed and it sent less than `stalledBytes` in this time. */
   stalledMs: 100,
+  /** Source: half of HTTP/2's default window. */
+  stalledBytes: 32 * KIB,
 } as const;
 
 /** When a connection is crowded, so that its watches get short responses. */

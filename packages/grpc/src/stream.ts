@@ -331,8 +331,8 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   /**
-   * Unlike a read, a write's reply can't be deferred; without a bound, one batch could use up all
-   * memory.
+   * Unlike a read, a write does not wait for room; without a bound, the replies of one batch could
+   * use up all memory.
    */
   #failsForRoom(length: number): boolean {
     const { sender, context } = this.#host;

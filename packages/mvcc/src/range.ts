@@ -192,7 +192,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   #list(main: number, sub: number, isScan: boolean): void {
-    if (!hasRoomFor(this.#state, this.#room, main, sub)) {
+    if (!this.#hasRoomFor(main, sub)) {
       this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#room);
       this.#unread.add(main, sub);
       return;
@@ -203,6 +203,13 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#kvs.push(record);
     this.#room.bytesLeft -= this.#objectRoom;
     takeRoom(this.#room, this.#sparesCached ? reader.engineBytes - before : record.length);
+  }
+
+  #hasRoomFor(main: number, sub: number): boolean {
+    const { bytesLeft, defersLarge } = this.#room;
+    const mayBeFree = defersLarge && this.#sparesCached && bytesLeft > 0;
+    if (mayBeFree && this.#state.reader.holds({ main, sub })) return true;
+    return hasRoomFor(this.#state, this.#room, main, sub);
   }
 
   #listBare(record: RawKeyValue): void {

@@ -61,8 +61,9 @@ test("what is in memory anyway is not put off", async () => {
   // In a range that took several turns the records would be committed meanwhile.
   const now = vi.spyOn(clock, "nowMs").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
-  for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(50_000)));
-  const { kvs, unread } = await begin();
+  for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(70_000)));
+  const taker = { cancelled: false, defersLarge: true };
+  const { kvs, unread } = await opened.store.range(requestOf(), taker);
   expect([kvs.length, unread]).toEqual([KEYS, undefined]);
 });
 
@@ -149,6 +150,23 @@ test("a large value that was put off outlasts its compaction", async () => {
       kvs,
     ),
   ).toBe(true);
+});
+
+test.each([false, true])("replies for one large value share it; compacted: %s", async (isGone) => {
+  const { store, buffered, close } = await openStore({ store: { clock, valueCacheBytes: 8e6 } });
+  onTestFinished(close);
+  for (let i = 100; i < 200; i++) store.put(putOf(`k${i}`, "x".repeat(100_000)));
+  store.put(putOf("large", "x".repeat(100_000)));
+  await buffered.flush();
+  // That fills the cache with the others.
+  await store.range(requestOf());
+  const reads = vi.spyOn(buffered, "engineRecord");
+  const ask = () => store.range(rangeOf({ key: "large" }), { cancelled: false, defersLarge: true });
+  const replies = await Promise.all([ask(), ask(), ask()]);
+  for (const { unread } of replies) unread!.keep();
+  if (isGone) await store.compact(store.put(putOf("large", "")).revision).done;
+  expect(replies.flatMap(({ unread }) => [...unread!.batches()].flat())).toHaveLength(3);
+  expect(reads).toHaveBeenCalledOnce();
 });
 
 test("nothing is read of a store that was closed", async () => {

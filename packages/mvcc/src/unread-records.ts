@@ -82,6 +82,11 @@ export class UnreadRecords implements UnreadKeyValues {
     }
   }
 
+  /** A single record is cached, since many replies may wait for the same one. */
+  get #isScan(): boolean {
+    return this.count > 1;
+  }
+
   #readFrom(from: number, taker: ReplyTaker | undefined): RawKeyValue[] {
     const bytesMax = portionOf(taker, limits.unreadBatchBytes);
     const defersLarge = taker?.defersLarge;
@@ -96,7 +101,7 @@ export class UnreadRecords implements UnreadKeyValues {
       if (mayBeGone && !saved && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
       if (defersLarge && endsBatch(taker, batch, saved?.length ?? this.#lengthOf(main, sub))) break;
       if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#fetchFrom(i, bytesMax - bytes);
-      const record = saved ?? reader.read(main, sub, true);
+      const record = saved ?? reader.read(main, sub, this.#isScan);
       batch.push(record);
       bytes += record.length;
       const isTimeToLook = batch.length % limits.rangeStallRecords === 0;
@@ -113,7 +118,8 @@ export class UnreadRecords implements UnreadKeyValues {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const isDead = dead.hasPut(main, sub);
       if (isDead) {
-        const record = this.#state.reader.readOnce(main, sub);
+        const { reader } = this.#state;
+        const record = this.#isScan ? reader.readOnce(main, sub) : reader.read(main, sub);
         this.#saved ??= new Map();
         this.#saved.set(i, record);
         room.sparedBytes -= record.length;

@@ -10,9 +10,9 @@ export type LongReply = readonly (MessagePart | Gap)[];
 
 export interface LongReplyOptions {
   readonly clock: Clock;
-  /** Bound the reading of pieces in one turn, in which many clients may want more. */
+  /** Bound the reading of pieces. A reply that has begun must not wait for a place among reads. */
   readonly turns: WorkTurns;
-  /** Where reads wait. A reply that has begun must not wait for a place among them. */
+  /** Where reads wait. A second line for the same room would never get any. */
   readonly readTurns: WorkTurns;
 }
 
