@@ -205,6 +205,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     takeRoom(this.#room, this.#sparesCached ? reader.engineBytes - before : record.length);
   }
 
+  /** Putting off a cached record would save no memory, and let a compaction break a long list. */
   #hasRoomFor(main: number, sub: number): boolean {
     const { bytesLeft, defersLarge } = this.#room;
     const mayBeFree = defersLarge && this.#sparesCached && bytesLeft > 0;
