@@ -61,6 +61,7 @@ export { SimulatedClock } from "./sim/simulated-clock.js";
 export { syncNames, syncPath } from "./sync-names.js";
 export { systemCode } from "./system-code.js";
 export { TimeHeap } from "./time-heap.js";
+export { pause, turn } from "./turn.js";
 export { hasTypographicQuotes, withPlainDashes } from "./typography.js";
 export {
   VARINT_BYTES_MAX,

@@ -1,7 +1,6 @@
-import { ProcessorPace } from "@kvorum/base";
+import { ProcessorPace, pause, turn } from "@kvorum/base";
 import { limits } from "./limits.js";
 import type { StoreState } from "./store-state.js";
-import { pause, turn } from "./turn.js";
 
 interface Asked {
   readonly revision: number;

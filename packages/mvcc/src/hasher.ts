@@ -1,13 +1,12 @@
 import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
-import { type MainRevision, utf8 } from "@kvorum/base";
+import { type MainRevision, turn, utf8 } from "@kvorum/base";
 import { BatchCursor } from "./batch-cursor.js";
 import { emptyRevision } from "./found-revision.js";
 import { KeyValueReader } from "./key-value.js";
 import { limits } from "./limits.js";
 import { CrcGatherer, RevisionHasher } from "./revision-hasher.js";
 import type { StoreState } from "./store-state.js";
-import { turn } from "./turn.js";
 
 /** A hash of the revisions up to `revision`; `compactRevision` is -1 when never compacted. */
 export interface RevisionHash {

@@ -1,4 +1,4 @@
-import { messageOf } from "@kvorum/base";
+import { messageOf, turn } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { BatchMemory } from "../common/batch-memory.js";
 import { CheckedBuilder } from "../common/checked-builder.js";
@@ -84,7 +84,7 @@ export class StoreView implements ServedView {
 
   /** This thread also makes the commits. */
   async #giveWay(): Promise<void> {
-    await new Promise<void>((resolve) => nodeClock.soon(resolve));
+    await turn(nodeClock);
     if (this.#isClosed) throw new BackendError("CLOSED", `${this.#directory}: the view is closed`);
   }
 

@@ -1,7 +1,6 @@
-import { rethrowInvariant } from "@kvorum/base";
+import { pause, rethrowInvariant } from "@kvorum/base";
 import { isLoss } from "../error.js";
 import type { StoreState } from "../store-state.js";
-import { pause } from "../turn.js";
 import { type CheckpointPlace, INDEX_ENDING, removeIfPresent } from "./checkpoint-place.js";
 import { limits } from "./limits.js";
 import { pacedScan } from "./paced-scan.js";

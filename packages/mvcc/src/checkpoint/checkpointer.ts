@@ -1,8 +1,7 @@
-import { rethrowInvariant, type Timer } from "@kvorum/base";
+import { pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
 import { isLoss } from "../error.js";
 import type { RecordTotal } from "../record-sizes.js";
 import type { StoreState } from "../store-state.js";
-import { pause, turn } from "../turn.js";
 import type { Tombstone } from "../types.js";
 import { Appendix, type AppendixEnd } from "./appendix.js";
 import type { AppendixFrame } from "./appendix-frame.js";

@@ -1,9 +1,8 @@
-import { type Clock, ProcessorPace } from "@kvorum/base";
+import { type Clock, ProcessorPace, pause } from "@kvorum/base";
 import { BatchCursor } from "../batch-cursor.js";
 import { checkedView } from "../checked-view.js";
 import type { RecordStore } from "../record-store.js";
 import { encodeRevisionKey } from "../revision-key.js";
-import { pause } from "../turn.js";
 import { limits } from "./limits.js";
 
 export interface PacedScanOptions {

@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, turn } from "@kvorum/base";
 import type { Registry } from "prom-client";
 import {
   type FeatureGates,
@@ -98,7 +98,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   /** Shared by all requests of one turn of the event loop, since it takes milliseconds to build. */
   let page: Promise<string> | undefined;
   const build = async (loaded: Registry) => {
-    await new Promise<void>((resolve) => options.clock.soon(resolve));
+    await turn(options.clock);
     figures = options.figures();
     facts = options.facts();
     return loaded.metrics();

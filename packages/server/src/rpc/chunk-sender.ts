@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, turn } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import type { RangeChunk } from "@kvorum/mvcc";
 import type { WorkTurns } from "../work-turns.js";
@@ -44,7 +44,7 @@ export class ChunkSender {
     try {
       await pace.until(readTurns.runShortFirst(call, (isTrial) => this.#begin(isTrial)));
       while (!this.#isComplete && !pace.isOver) {
-        await (this.#drained ?? this.#turn());
+        await (this.#drained ?? turn(this.#options.clock));
         await pace.until(readTurns.runShortFirst(call, () => void this.#step()));
       }
       return this.#isComplete;
@@ -63,7 +63,7 @@ export class ChunkSender {
   }
 
   async #gather(): Promise<void> {
-    do await this.#turn();
+    do await turn(this.#options.clock);
     while (!this.#step());
   }
 
@@ -83,10 +83,6 @@ export class ChunkSender {
     // Asked for at once: the queue may drain before `run` goes on.
     if (!replier.sendChunk(this.#call, response, this.#isComplete)) this.#drained = pace.drained();
     return true;
-  }
-
-  #turn(): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.soon(resolve));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Gap, RawKeyValue, ReplyTaker } from "@kvorum/api";
-import { assert, type Clock } from "@kvorum/base";
+import { assert, type Clock, turn } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import type { WorkTurns } from "../work-turns.js";
 import { Pace } from "./pace.js";
@@ -82,10 +82,6 @@ async function sendWhole(
   if (!call.defersLarge) return turn(clock).then(readRest);
   // Work for a cancelled waiter would be dropped, and its revisions never released.
   return readTurns.run({ peer: call.peer, cancelled: false }, readRest, call.peer.room);
-}
-
-function turn(clock: Clock): Promise<void> {
-  return new Promise((resolve) => clock.soon(resolve));
 }
 
 /** An empty part means that the taker has put off a large record. */

@@ -1,6 +1,6 @@
 import type { HeaderEncoder } from "@kvorum/api";
 import { type Backend, type FastBackend, REPLACE_MEMBER } from "@kvorum/backends";
-import { type Clock, type LogIndex, type Term, utf8 } from "@kvorum/base";
+import { type Clock, type LogIndex, type Term, turn, utf8 } from "@kvorum/base";
 import {
   BufferedBackend,
   type CheckpointOptions,
@@ -246,7 +246,7 @@ async function openContent(
 }
 
 async function nextTurn(clock: Clock, signal: AbortSignal | undefined): Promise<void> {
-  await new Promise<void>((resolve) => clock.soon(resolve));
+  await turn(clock);
   signal?.throwIfAborted();
 }
 

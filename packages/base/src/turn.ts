@@ -1,10 +1,11 @@
-import type { Clock } from "@kvorum/base";
+import type { Clock } from "./clock.js";
 
 /** Lets the event loop serve what waits; for work that is cut into chunks. */
 export function turn(clock: Clock): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve));
 }
 
+/** Resolves after the delay, on that clock. It can't be cancelled. */
 export function pause(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.after(delayMs, resolve));
 }
