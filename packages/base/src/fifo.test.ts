@@ -13,6 +13,8 @@ test("behaves as an array does", () => {
       model.push(i);
     }
     expect([fifo.first, fifo.length]).toEqual([model[0], model.length]);
+    const place = prng.below(model.length + 2) - 1;
+    expect(fifo.at(place)).toBe(model[place]);
   }
   expect(fifo.takeAll()).toEqual(model);
 });

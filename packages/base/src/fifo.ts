@@ -13,6 +13,13 @@ export class Fifo<Item> {
     return this.#outgoing.length > 0 ? this.#outgoing.at(-1) : this.#incoming[0];
   }
 
+  /** The item that has `place` older ones; undefined outside the queue. */
+  at(place: number): Item | undefined {
+    if (place < 0) return undefined;
+    const { length } = this.#outgoing;
+    return place < length ? this.#outgoing[length - 1 - place] : this.#incoming[place - length];
+  }
+
   push(item: Item): void {
     this.#incoming.push(item);
   }

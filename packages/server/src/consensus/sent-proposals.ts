@@ -29,24 +29,37 @@ export class SentProposals {
   readonly #options: SentProposalsOptions;
   /** Oldest first, so their terms never fall either. */
   readonly #sent = new Fifo<{ readonly term: Term; readonly proposals: Proposals }>();
-  readonly #byFirstData = new Map<Uint8Array, Proposals>();
+  /**
+   * By their first data, how many were added before. Not a `Map` of the proposals: the tables that
+   * it discards would keep their data until a full garbage collection.
+   */
+  readonly #numbers = new WeakMap<Uint8Array, number>();
+  #addedCount = 0;
   #bytes = 0;
 
   constructor(options: SentProposalsOptions) {
     this.#options = options;
   }
 
+  /** Of the data that is kept. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** The core took them in this term. */
   add(proposals: Proposals, term: Term): void {
     this.#sent.push({ term, proposals });
-    this.#byFirstData.set(proposals.data[0]!, proposals);
+    this.#numbers.set(proposals.data[0]!, this.#addedCount++);
     this.#bytes += proposals.bytes;
     while (this.#bytes > this.#options.bytesMax) this.#shift();
   }
 
   /** The proposals of which the core made these entries, if they are still kept. */
   find([first]: readonly Entry[]): Proposals | undefined {
-    return first && this.#byFirstData.get(first.data);
+    const number = first && this.#numbers.get(first.data);
+    if (number === undefined) return undefined;
+    const goneCount = this.#addedCount - this.#sent.length;
+    return this.#sent.at(number - goneCount)?.proposals;
   }
 
   /** Lets go of what nobody waits for. */
@@ -68,13 +81,11 @@ export class SentProposals {
   /** A snapshot stands for entries that this member never sees: any proposal may be among them. */
   forget(): void {
     this.#sent.takeAll();
-    this.#byFirstData.clear();
     this.#bytes = 0;
   }
 
   #shift(): Proposals {
     const { proposals } = this.#sent.shift()!;
-    this.#byFirstData.delete(proposals.data[0]!);
     this.#bytes -= proposals.bytes;
     return proposals;
   }
