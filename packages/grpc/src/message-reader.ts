@@ -16,10 +16,15 @@ export interface MessageSink<Target> {
   onPrefix(target: Target, flag: number, length: number): boolean;
   /** @returns false to stop: the call is over */
   onMessage(target: Target, flag: number, message: Buffer): boolean;
+  /** Whether the message may take memory well ahead of its bytes, which saves copying them. */
+  mayReserve(target: Target): boolean;
 }
 
 /** A message up to this length gets all its memory at once. */
 const WHOLE_BYTES_MAX = 16 * 1024;
+/** One that may reserve takes up to this many times the bytes that have arrived. */
+const RESERVE_FACTOR = 8;
+const NO_BYTES = Buffer.alloc(0);
 
 /**
  * A partly received message. Memory grows with the bytes that have arrived, not with the length in
@@ -57,8 +62,7 @@ export class MessageReader {
       this.#flag = this.#prefix[0]!;
       this.#length = this.#prefix.readUInt32BE(1);
       if (!sink.onPrefix(target, this.#flag, this.#length)) return -1;
-      const first = this.#length <= WHOLE_BYTES_MAX ? this.#length : stepOf(end - offset);
-      this.#body = Buffer.allocUnsafe(Math.min(this.#length, first));
+      this.#body = this.#length <= WHOLE_BYTES_MAX ? Buffer.allocUnsafe(this.#length) : NO_BYTES;
     }
     return this.#takeBody(bytes, offset, end, sink, target);
   }
@@ -71,7 +75,8 @@ export class MessageReader {
     target: Target,
   ): number {
     const count = Math.min(end - start, this.#length - this.#bodyFilled);
-    this.#growTo(this.#bodyFilled + count);
+    const needed = this.#bodyFilled + count;
+    if (needed > this.#body!.length) this.#growTo(needed, sink.mayReserve(target));
     const body = this.#body!;
     bytes.copy(body, this.#bodyFilled, start, start + count);
     this.#bodyFilled += count;
@@ -84,11 +89,10 @@ export class MessageReader {
     return this.#body === undefined && this.#prefixFilled === 0;
   }
 
-  #growTo(needed: number): void {
-    const body = this.#body!;
-    if (needed <= body.length) return;
-    const grown = Buffer.allocUnsafe(Math.min(this.#length, stepOf(needed)));
-    body.copy(grown, 0, 0, this.#bodyFilled);
+  #growTo(needed: number, mayReserve: boolean): void {
+    const step = mayReserve ? longStepOf(needed, this.#length) : stepOf(needed);
+    const grown = Buffer.allocUnsafe(Math.min(this.#length, step));
+    this.#body!.copy(grown, 0, 0, this.#bodyFilled);
     this.#body = grown;
   }
 
@@ -105,5 +109,12 @@ export class MessageReader {
 
 /** The next power of two, so that a full window takes no more memory than its size. */
 function stepOf(bytes: number): number {
-  return 2 ** (32 - Math.clz32(Math.max(bytes, 1) - 1));
+  return 2 ** (32 - Math.clz32(bytes - 1));
+}
+
+/** Counts down from the message's length, so that all steps before the last add only a seventh. */
+function longStepOf(bytes: number, messageBytes: number): number {
+  let step = messageBytes;
+  while (step > bytes * RESERVE_FACTOR) step = Math.ceil(step / RESERVE_FACTOR);
+  return step;
 }

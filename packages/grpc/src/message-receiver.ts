@@ -18,6 +18,9 @@ export interface MessageHost {
   readonly onHttp2Request: Http2Handler | undefined;
 }
 
+/** Above this share of what a connection may hold, messages reserve nothing: calls would fail. */
+const RESERVING_SHARE = 1 / 16;
+
 /** Turns the bodies of one connection's requests into messages for their handlers. */
 export class MessageReceiver implements MessageSink<Stream> {
   readonly #context: ServerContext;
@@ -142,6 +145,12 @@ export class MessageReceiver implements MessageSink<Stream> {
       deliver(stream, message);
     }
     return !stream.ended;
+  }
+
+  mayReserve(stream: Stream): boolean {
+    const waits = stream.upload !== undefined && !stream.isWindowOpen;
+    const { heldReceiveBytesMax } = this.#context.limits;
+    return !waits && this.#heldBytes < heldReceiveBytesMax * RESERVING_SHARE;
   }
 
   /** Delivers what came during a pause, then opens the window again. */
