@@ -6,6 +6,8 @@ export interface File {
   readonly path: string;
   /** Writes all of `bytes` at `position`; `bytes` is borrowed until the promise settles. */
   write(bytes: Uint8Array, position: number): Promise<void>;
+  /** As one `write` of the parts joined, without copying them. */
+  writeParts(parts: readonly Uint8Array[], position: number): Promise<void>;
   /** Reads up to `into.length` bytes at `position`; resolves to the count, 0 at the end. */
   read(into: Uint8Array, position: number): Promise<number>;
   /** Cuts or extends (with zeros) the file to `sizeBytes`. */

@@ -24,6 +24,7 @@ function recorded(fs: FileSystem, events: (string | number)[]): FileSystem {
   const wrap = (file: File): File => ({
     path: file.path,
     write: (bytes, position) => file.write(bytes, position),
+    writeParts: (parts, position) => file.writeParts(parts, position),
     read: (into, position) => file.read(into, position),
     sync: () => file.sync(),
     sizeBytes: () => file.sizeBytes(),

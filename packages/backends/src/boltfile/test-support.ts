@@ -20,6 +20,7 @@ export function memoryFile(bytes: Buffer, path = "test.db"): File {
     },
     sizeBytes: async () => bytes.length,
     write: refuse,
+    writeParts: refuse,
     truncate: refuse,
     sync: refuse,
     close: async () => {},

@@ -1,7 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { fileSystemSuite } from "../sim/test-file-system.js";
 import { nodeFileSystem } from "./file-system.js";
 
@@ -15,6 +16,19 @@ fileSystemSuite("nodeFileSystem", async () => {
     directory,
     cleanUp: async () => rmSync(directory, { recursive: true }),
   };
+});
+
+test("a short write of parts goes on where it ended", async () => {
+  const path = join(base, "short");
+  const handle = await open(path, "w");
+  onTestFinished(() => handle.close());
+  const writev = vi.spyOn(Object.getPrototypeOf(handle), "writev");
+  onTestFinished(() => writev.mockRestore());
+  writev.mockImplementationOnce(() => handle.write("ABCD", 2));
+  const file = await nodeFileSystem.open(path, "read-write-durable");
+  await file.writeParts([Buffer.from("abc"), Buffer.from("def"), Buffer.from("g")], 2);
+  await file.close();
+  expect(String(await nodeFileSystem.readFile(path))).toBe("\0\0ABCDefg");
 });
 
 test("files and directories are the owner's alone", async () => {

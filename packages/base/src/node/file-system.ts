@@ -28,6 +28,12 @@ const FLAGS: Record<OpenMode, number> = {
   "create-durable": constants.O_RDWR | constants.O_CREAT | constants.O_EXCL | constants.O_DSYNC,
 };
 
+/**
+ * libuv splits more parts into several system calls, and reports the failure of a later one as a
+ * short write. Source: IOV_MAX; uv__fs_write_all.
+ */
+const CALL_PARTS_MAX = 1_024;
+
 class NodeFile implements File {
   readonly path: string;
   readonly #handle: FileHandle;
@@ -47,6 +53,17 @@ class NodeFile implements File {
         position + done,
       );
       done += bytesWritten;
+    }
+  }
+
+  async writeParts(parts: readonly Uint8Array[], position: number): Promise<void> {
+    let at = position;
+    for (let first = 0; first < parts.length; first += CALL_PARTS_MAX) {
+      const some = parts.slice(first, first + CALL_PARTS_MAX);
+      const bytes = some.reduce((sum, { length }) => sum + length, 0);
+      const { bytesWritten: done } = await this.#handle.writev(some, at);
+      if (done < bytes) await this.write(Buffer.concat(some).subarray(done), at + done);
+      at += bytes;
     }
   }
 

@@ -31,6 +31,10 @@ export class MemoryFile implements File {
     });
   }
 
+  writeParts(parts: readonly Uint8Array[], position: number): Promise<void> {
+    return this.write(Buffer.concat(parts), position);
+  }
+
   async read(into: Uint8Array, position: number): Promise<number> {
     this.#enter("read");
     const count = this.#node.read(into, position);

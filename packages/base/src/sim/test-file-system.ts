@@ -53,6 +53,14 @@ export function fileSystemSuite(name: string, create: () => Promise<SuiteContext
       await file.close();
     });
 
+    test("writes more parts than one system call takes", async () => {
+      const parts = Array.from({ length: 2_500 }, (_, i) => Buffer.alloc(i % 7, i));
+      const file = await fs.open(at("file"), "create-durable");
+      await file.writeParts(parts, 3);
+      await file.close();
+      expect(await fs.readFile(at("file"))).toEqual(Buffer.concat([Buffer.alloc(3), ...parts]));
+    });
+
     test("truncates to a shorter and to a longer size, with zeros", async () => {
       await fs.writeFile(at("file"), Buffer.alloc(10_000, "x"));
       const file = await fs.open(at("file"), "read-write-durable");

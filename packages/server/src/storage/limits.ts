@@ -24,6 +24,9 @@ export const PREPARE_NEXT_AT_FILL = 0.25;
 /** A batch buffer that grew beyond this is given back after its write. */
 export const BATCH_BUFFER_KEPT_BYTES = 4 * 1024 * 1024;
 
+/** An entry's data of this length or more is written from where it is, not copied into the batch. */
+export const BORROWED_BYTES_MIN = 32 * 1024;
+
 /** First size of a batch buffer: some 400 entries of a small put. */
 export const BATCH_BUFFER_START_BYTES = 256 * 1024;
 

@@ -1,6 +1,7 @@
 import { type CrashMode, createPrng, type MemoryFileSystem, type Prng } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
+import { BORROWED_BYTES_MIN } from "../limits.js";
 import { StorageError } from "../storage-error.js";
 import { hasWal } from "./read-wal.js";
 import {
@@ -75,6 +76,10 @@ function send(wal: Wal, model: Model, prng: Prng): Promise<void> {
   if (from < model.sent.length) model.term++;
   const { term } = model;
   const entries = makeEntries(from + 1, 1 + prng.below(30), { term, bytes: 150, prng });
+  if (prng.below(8) === 0) {
+    const long = { term, bytes: BORROWED_BYTES_MIN, prng };
+    entries.push(...makeEntries(from + 1 + entries.length, 2, long));
+  }
   const state =
     prng.below(3) === 0 ? { term, vote: BigInt(prng.below(3)), commit: from } : undefined;
   const sent = [...model.sent.slice(0, from), ...entries];

@@ -42,13 +42,14 @@ export class LogTail {
     this.#zeroedEnd = end.zeroedEnd;
   }
 
-  /** Resolves when the records are durable; they are borrowed until then. */
-  append(records: Uint8Array): Promise<void> {
+  /** Resolves when the records in `parts` are durable; they are borrowed until then. */
+  append(parts: readonly Uint8Array[]): Promise<void> {
     const position = this.#end;
-    this.#end += records.length;
-    this.#usualBytes += (records.length - this.#usualBytes) / ZEROS_AHEAD.averagedWrites;
+    for (const { length } of parts) this.#end += length;
+    this.#usualBytes += (this.#end - position - this.#usualBytes) / ZEROS_AHEAD.averagedWrites;
     if (this.#end >= this.#options.segmentBytes * PREPARE_NEXT_AT_FILL) this.#pipeline.prepare();
-    return this.#file.write(records, position);
+    if (parts.length === 1) return this.#file.write(parts[0]!, position);
+    return this.#file.writeParts(parts, position);
   }
 
   /** Whether `writeZeros` would pay now: the writes are short, and the next may reach new blocks. */
@@ -67,7 +68,7 @@ export class LogTail {
   }
 
   /** Goes over to a new segment, which gets its name only when its head is on the disk. */
-  async cut(opens: SegmentName, head: Uint8Array): Promise<void> {
+  async cut(opens: SegmentName, head: readonly Uint8Array[]): Promise<void> {
     const { fs, directory, isDurable } = this.#options;
     const old = this.#file;
     // The old segment is complete and durable; only its size is not final yet.

@@ -116,7 +116,7 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   if (!isEmptyHardState(hardState)) encoder.state(hardState);
   const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
   // CIFS renames no directory with an open file. Source: etcd's renameWALUnlock.
-  await file.write(encoder.buffer.subarray(0, encoder.length), 0).finally(() => file.close());
+  await file.write(Buffer.concat(encoder.parts()), 0).finally(() => file.close());
   await fs.syncDirectory(temporary);
   if ((await fs.stat(directory)) !== undefined) await fs.remove(directory, { recursive: true });
   await fs.rename(temporary, directory);

@@ -4,6 +4,7 @@ import type { Entry } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
 import { crc32c } from "../crc32c.js";
 import { decodeEntry } from "../decode-entry.js";
+import { BORROWED_BYTES_MIN } from "../limits.js";
 import { RecordEncoder } from "./record-encoder.js";
 import {
   decodeHardState,
@@ -66,14 +67,21 @@ describe("encoding and decoding", () => {
     const encoder = new RecordEncoder(7, Buffer.alloc(8));
     const entries: Entry[] = [];
     for (let i = 0; i < 2000; i++) {
-      const data = Buffer.from(Array.from({ length: prng.below(400) }, () => prng.below(256)));
+      const short = Buffer.from(Array.from({ length: prng.below(400) }, () => prng.below(256)));
+      const longBytes = i % 10 < 2 ? BORROWED_BYTES_MIN - 200 : 0;
+      const data = Buffer.concat([short, Buffer.alloc(longBytes, i)]);
       const index = prng.below(2) === 0 ? prng.below(1000) : prng.below(2 ** 31) * 2 ** 21;
       entries.push({ type: 0, term: prng.below(2 ** 31) * prng.below(2 ** 21), index, data });
     }
-    encoder.reserve(entries);
-    for (const entry of entries) encoder.entry(entry);
+    for (const some of [entries.slice(0, 100), entries.slice(100)]) {
+      encoder.reserve(some);
+      for (const entry of some) encoder.entry(entry);
+    }
 
-    const { buffer } = encoder;
+    const parts = encoder.parts();
+    const isBorrowed = entries.map(({ data }) => parts.includes(data));
+    expect(isBorrowed).toEqual(entries.map(({ data }) => data.length >= BORROWED_BYTES_MIN));
+    const buffer = Buffer.concat(parts);
     let crc = 7;
     let at = 0;
     let shortChecksums = 0;
@@ -90,7 +98,7 @@ describe("encoding and decoding", () => {
       expect(pad).toBe("00".repeat(padding));
       at += 8 + length + padding;
     }
-    expect(at).toBe(encoder.length);
+    expect([encoder.length, buffer.length]).toEqual([at, at]);
     // The rarer place of the head must have been exercised.
     expect(shortChecksums).toBeGreaterThan(20);
   });

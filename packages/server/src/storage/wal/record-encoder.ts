@@ -1,6 +1,7 @@
 import { varintSize, writeVarint } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { crc32c, crc32cOfRange } from "../crc32c.js";
+import { BORROWED_BYTES_MIN } from "../limits.js";
 import { encodeHardState, RecordType } from "./records.js";
 
 const LENGTH_BYTES = 8;
@@ -11,12 +12,17 @@ const OVERHEAD_BYTES_MAX = 72;
 
 /**
  * Encodes records into a batch buffer and carries the rolling checksum on. This is the hot path of
- * every write: an entry's bytes are read twice (checksum, copy) and nothing is allocated.
+ * every write: an entry's bytes are read twice (checksum, copy) and nothing is allocated. Long data
+ * is borrowed instead of copied, see `parts`.
  */
 export class RecordEncoder {
   #crc: number;
   #buffer: Buffer;
+  /** The used part of the buffer. */
   #length = 0;
+  /** Each belongs before that place of the buffer. */
+  #borrowed: { readonly at: number; readonly data: Uint8Array }[] = [];
+  #borrowedBytes = 0;
 
   /** @param crc what the log so far ends with */
   constructor(crc: number, buffer: Buffer) {
@@ -28,17 +34,32 @@ export class RecordEncoder {
     return this.#crc;
   }
 
+  /** Of all records of the batch. */
   get length(): number {
-    return this.#length;
+    return this.#length + this.#borrowedBytes;
   }
 
   /** Goes on in another buffer, from its start. */
   startBatch(buffer: Buffer): void {
     this.#buffer = buffer;
     this.#length = 0;
+    this.#borrowed = [];
+    this.#borrowedBytes = 0;
   }
 
-  /** What was encoded since the start of the batch: the buffer itself, to be cut at `length`. */
+  /** The batch's records, as views of the buffer with the borrowed data between them. */
+  parts(): Uint8Array[] {
+    const parts: Uint8Array[] = [];
+    let start = 0;
+    for (const { at, data } of this.#borrowed) {
+      parts.push(this.#buffer.subarray(start, at), data);
+      start = at;
+    }
+    if (start < this.#length) parts.push(this.#buffer.subarray(start, this.#length));
+    return parts;
+  }
+
+  /** The batch's buffer, which may have been replaced by a larger one. */
   get buffer(): Buffer {
     return this.#buffer;
   }
@@ -46,7 +67,10 @@ export class RecordEncoder {
   /** Makes room once for all that follows, so that a batch is copied at most here. */
   reserve(entries: readonly Entry[]): void {
     let bytes = 2 * OVERHEAD_BYTES_MAX;
-    for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.length + OVERHEAD_BYTES_MAX;
+    for (let i = 0; i < entries.length; i++) {
+      const { length } = entries[i]!.data;
+      bytes += OVERHEAD_BYTES_MAX + (length < BORROWED_BYTES_MIN ? length : 0);
+    }
     this.#reserveBytes(bytes);
   }
 
@@ -77,8 +101,10 @@ export class RecordEncoder {
     const crcLength = varintSize(crc);
     const shift = CRC_BYTES_MAX - crcLength;
     if (shift > 0) into.copyWithin(start - shift, start, at);
-    if (dataLength > 0) into.set(data, at - shift);
-    this.#frame(RecordType.Entry, crc, length);
+    const isBorrowed = dataLength >= BORROWED_BYTES_MIN;
+    if (isBorrowed) this.#borrowed.push({ at: at - shift, data });
+    else if (dataLength > 0) into.set(data, at - shift);
+    this.#frame(RecordType.Entry, crc, length, isBorrowed ? dataLength : 0);
   }
 
   state(state: HardState): void {
@@ -102,7 +128,7 @@ export class RecordEncoder {
   }
 
   /** Writes what surrounds the data, which is in its place already, and closes the frame. */
-  #frame(type: RecordType, crc: number, dataLength: number): void {
+  #frame(type: RecordType, crc: number, dataLength: number, borrowedBytes = 0): void {
     const into = this.#buffer;
     const start = this.#length;
     let at = start + LENGTH_BYTES;
@@ -112,9 +138,9 @@ export class RecordEncoder {
     at = writeVarint(into, at, crc);
     if (type !== RecordType.Crc) {
       into[at++] = 0x1a;
-      at = writeVarint(into, at, dataLength) + dataLength;
+      at = writeVarint(into, at, dataLength) + dataLength - borrowedBytes;
     }
-    const recordLength = at - start - LENGTH_BYTES;
+    const recordLength = at - start - LENGTH_BYTES + borrowedBytes;
     const padding = (8 - (recordLength % 8)) % 8;
     for (let i = 0; i < padding; i++) into[at++] = 0;
     into[start] = recordLength & 0xff;
@@ -126,6 +152,7 @@ export class RecordEncoder {
     into[start + 6] = 0;
     into[start + 7] = padding === 0 ? 0 : 0x80 | padding;
     this.#length = at;
+    this.#borrowedBytes += borrowedBytes;
     this.#crc = crc;
   }
 

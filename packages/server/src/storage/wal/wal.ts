@@ -27,7 +27,9 @@ export interface OpenedWal extends WalContent {
 
 /** Records that one positioned write puts on the disk, and the promise of those who wait for it. */
 interface Batch {
+  /** This, `parts` and `length` are set when the batch is sealed. */
   buffer: Buffer;
+  parts: readonly Uint8Array[];
   length: number;
   readonly position: number;
   /** Set when the batch opens a new segment; the batch then starts with that segment's head. */
@@ -92,7 +94,7 @@ export class Wal {
     this.#options = options;
     this.#segmentBytes = segmentBytes;
     this.#metadataBytes = end.metadataBytes;
-    this.#encoder = new RecordEncoder(end.crc, Buffer.alloc(0));
+    this.#encoder = new RecordEncoder(end.crc, NO_BYTES);
     this.#tail = new LogTail({ fs, directory, segmentBytes, isDurable }, end);
     this.#held = [...end.segments];
     this.#position = end.position;
@@ -123,8 +125,8 @@ export class Wal {
   /**
    * Appends `entries`, then `hardState`. Entries must follow the last one without a gap, or replace
    * some of the last ones. With `sync` the promise resolves when everything is durable. With
-   * neither `sync` nor entries, the state is only kept in memory (see above). The arguments are no
-   * longer needed once the call returns.
+   * neither `sync` nor entries, the state is only kept in memory (see above). The entries' data
+   * is borrowed until the promise settles.
    * @throws StorageError (by rejection) "NO_SPACE" | "IO"; the log must then be opened again, and
    *   what was rejected may or may not be found in it. "CLOSED" after `close`.
    */
@@ -283,7 +285,7 @@ export class Wal {
       reject = onReject;
     });
     const position = this.#position;
-    const batch = { buffer, length: 0, position, opens, settled, resolve, reject };
+    const batch = { buffer, parts: [], length: 0, position, opens, settled, resolve, reject };
     this.#open = batch;
     this.#queue.push(batch);
     return batch;
@@ -291,11 +293,21 @@ export class Wal {
 
   /** Ends an append: seals the batch when the segment is full, and starts writing when idle. */
   #close(batch: Batch): void {
-    batch.buffer = this.#encoder.buffer;
-    batch.length = this.#encoder.length;
-    this.#position = batch.position + batch.length;
-    if (this.#position >= this.#segmentBytes) this.#startSegment();
+    this.#position = batch.position + this.#encoder.length;
+    if (this.#position >= this.#segmentBytes) {
+      this.#seal(batch);
+      this.#startSegment();
+    }
     this.#writing ??= this.#write();
+  }
+
+  /** The open batch takes no more records, and the encoder lets go of its memory. */
+  #seal(batch: Batch): void {
+    batch.buffer = this.#encoder.buffer;
+    batch.parts = this.#encoder.parts();
+    batch.length = this.#encoder.length;
+    this.#encoder.startBatch(NO_BYTES);
+    this.#open = undefined;
   }
 
   /**
@@ -305,23 +317,20 @@ export class Wal {
   #startSegment(): void {
     const name = segmentName(this.#held.at(-1)!.sequence + 1, this.#lastIndex + 1);
     this.#held.push(name);
-    this.#open = undefined;
     this.#position = 0;
     const batch = this.#openBatch(name);
     this.#encoder.crcRecord();
     this.#encoder.record(RecordType.Metadata, this.#metadataBytes);
     if (!isEmptyHardState(this.#hardState)) this.#encoder.state(this.#hardState);
     this.#isStateDeferred = false;
-    batch.buffer = this.#encoder.buffer;
-    batch.length = this.#encoder.length;
-    this.#position = batch.length;
+    this.#position = this.#encoder.length;
     // Nobody may be waiting for this one; a failure shows at the next append.
     batch.settled.catch(ignore);
   }
 
   async #write(): Promise<void> {
     for (let batch = this.#queue.shift(); batch !== undefined; batch = this.#queue.shift()) {
-      if (batch === this.#open) this.#open = undefined;
+      if (batch === this.#open) this.#seal(batch);
       this.#inFlight = batch;
       try {
         await this.#writeBatch(batch);
@@ -341,9 +350,8 @@ export class Wal {
   async #writeBatch(batch: Batch): Promise<void> {
     const { clock, onWritten } = this.#options;
     const startedMs = clock?.nowMs() ?? 0;
-    const bytes = batch.buffer.subarray(0, batch.length);
-    if (batch.opens === undefined) await this.#tail.append(bytes);
-    else await this.#tail.cut(batch.opens, bytes);
+    if (batch.opens === undefined) await this.#tail.append(batch.parts);
+    else await this.#tail.cut(batch.opens, batch.parts);
     onWritten?.((clock?.nowMs() ?? 0) - startedMs, batch.length);
   }
 
@@ -362,6 +370,7 @@ export class Wal {
   }
 }
 
+const NO_BYTES = Buffer.alloc(0);
 const DONE = Promise.resolve();
 
 function ignore(): void {}
