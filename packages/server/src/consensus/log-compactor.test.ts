@@ -10,6 +10,7 @@ import { LogCompactor } from "./log-compactor.js";
 
 const COUNT = 100;
 const CATCH_UP = 30;
+const PROPOSED_BYTES = 1_234;
 
 let clock: SimulatedClock;
 let events: string[];
@@ -95,6 +96,7 @@ function open(
       isLogNeeded: () => isLogNeeded,
       spareFollowers: (wanted) => Math.min(wanted, laggingAt),
       storeSegments: () => storeSegments,
+      proposedBytes: () => PROPOSED_BYTES,
       flush: () => step("flush"),
       applied: () => applied,
       confState: () => ({
@@ -245,6 +247,17 @@ test("memory keeps a short tail of the log, and on a leader what a follower lack
   // Short entries are bounded by their count.
   compactor.applied(serverLimits.logMemoryEntriesMax + 40);
   expect(unload).toHaveBeenCalledWith(0, 40);
+});
+
+test("a leader does not read back the entries whose proposals it holds", () => {
+  const compactor = open();
+  compactor.applied(20);
+  expect(unload).toHaveBeenCalledWith(serverLimits.logMemoryBytesMax);
+  unload.mockClear();
+  matchedByAll = 25;
+  compactor.applied(30);
+  expect(unload).toHaveBeenCalledWith(serverLimits.logMemoryBytesMax + PROPOSED_BYTES);
+  expect(unload).not.toHaveBeenCalledWith(serverLimits.logMemoryBytesMax);
 });
 
 test("between snapshots memory keeps what a member lacks, and what one that joins may begin with", async () => {

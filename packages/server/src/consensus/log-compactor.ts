@@ -19,6 +19,8 @@ export interface LogCompactorOptions {
   readonly spareFollowers: (wanted: LogIndex) => LogIndex;
   /** How many segments of the log would hold as many bytes as the store's records. */
   readonly storeSegments: () => number;
+  /** Of the proposals that the member holds until they are applied. */
+  readonly proposedBytes: () => number;
   /** Makes all that is applied durable in the engine. */
   readonly flush: () => Promise<void>;
   readonly applied: () => { readonly index: LogIndex; readonly term: Term };
@@ -68,7 +70,9 @@ export class LogCompactor {
     const { member, node, wal, isPersistent } = this.#options;
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
-    node.unload(serverLimits.logMemoryBytesMax);
+    // A leader's entries share the memory of its proposals: read back, they would take it twice.
+    const sharedBytes = node.isLeader ? this.#options.proposedBytes() : 0;
+    node.unload(serverLimits.logMemoryBytesMax + sharedBytes);
     node.unload(0, index - serverLimits.logMemoryEntriesMax);
     if (!isPersistent && !member.isEphemeral) return;
     this.#trim(index);

@@ -187,6 +187,11 @@ export class Proposer {
     return this.#queuedBytes;
   }
 
+  /** Bytes that the core has taken, and that stay in memory until they are applied. */
+  get keptBytes(): number {
+    return this.#sent.bytes;
+  }
+
   /** The owner that waits for an applied entry with this id on this member. */
   take(high: number, low: number): ProposalOwner | undefined {
     if (high !== this.#options.ids.high) return undefined;

@@ -48,6 +48,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
       isLogNeeded: () => peers.needsLog(),
       spareFollowers: (wanted) => lagging.spare(wanted),
       storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / SEGMENT_BYTES),
+      proposedBytes: () => consensus.proposer.keptBytes,
       flush: () => opened.buffered.flush(),
       applied: () => position.current,
       confState: () => consensus.node.status().confState,

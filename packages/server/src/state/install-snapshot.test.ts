@@ -173,6 +173,7 @@ async function install(
         isPersistent: true,
         isLogNeeded: () => false,
         storeSegments: () => 1,
+        proposedBytes: () => 0,
         spareFollowers: (wanted: number) => wanted,
       },
       node: {} as RawNode,
