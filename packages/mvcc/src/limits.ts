@@ -134,7 +134,7 @@ export const limits = {
   /** Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages. */
   listedGapKeysMax: 80_000,
   /**
-   * Records of one range behind which the others don't displace what the value cache holds. Source:
+   * Records of one range behind which the others count as a scan, see `ValueCache`. Source:
    * well below a page of Kubernetes' lists, which has 500.
    */
   rangeScanKeys: 32,

@@ -50,15 +50,13 @@ export class RecordReader {
 
   /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
   readOnce(main: number, sub: number): RawKeyValue {
-    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, true);
+    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub);
     return held ?? this.#stored(main, sub);
   }
 
   /** Whether `read` would find the record without the engine. */
   holds({ main, sub }: Revision): boolean {
-    return (
-      (this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, true)) !== undefined
-    );
+    return (this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub)) !== undefined;
   }
 
   /** Forgets what is only held to be quick. */

@@ -166,7 +166,8 @@ test.each([false, true])("replies for one large value share it; compacted: %s", 
   for (const { unread } of replies) unread!.keep();
   if (isGone) await store.compact(store.put(putOf("large", "")).revision).done;
   expect(replies.flatMap(({ unread }) => [...unread!.batches()].flat())).toHaveLength(3);
-  expect(reads).toHaveBeenCalledOnce();
+  // A full cache takes a large record at its second read.
+  expect(reads).toHaveBeenCalledTimes(2);
 });
 
 test("nothing is read of a store that was closed", async () => {

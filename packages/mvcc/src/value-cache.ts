@@ -1,4 +1,5 @@
 import { limits } from "./limits.js";
+import { RepeatedReads } from "./repeated-reads.js";
 import { Slab } from "./slab.js";
 import type { WriteGeneration } from "./write-generation.js";
 
@@ -19,9 +20,11 @@ export interface ValueCacheOptions {
  *   used, but has no list to relink on every read. Records share slabs, which spares the collector
  *   an ArrayBuffer for each.
  *
- * A long scan only fills free room in *read*. Otherwise scans larger than the cache would evict
- * each record just before they need it again. So that nothing stays forever, the bytes refused to
- * scans are counted, and the old map is dropped when they reach a multiple of this part's size.
+ * Whatever *read* evicts is left to a full garbage collection. So scans and large records evict
+ * others only while they are being read repeatedly, as when several clients list at once
+ * (`RepeatedReads`). Otherwise they fill the cache once, and a scan larger than the cache finds that
+ * part again. So that nothing stays forever, they get another map whenever the bytes refused to
+ * them reach a multiple of this part's size.
  */
 export class ValueCache {
   readonly #recentBytesMax: number;
@@ -33,13 +36,17 @@ export class ValueCache {
   #young = new Map<number, Uint8Array>();
   #old = new Map<number, Uint8Array>();
   #youngBytes = 0;
-  /** Bytes that scans missed and had no room for since the last change of maps. */
+  readonly #repeats: RepeatedReads;
+  /** The young map also takes records that are unlikely to be read again. */
+  #isOpenToAll = true;
+  /** Bytes of such records that were refused since they last got a map. */
   #deniedBytes = 0;
 
   constructor({ recentBytes, readBytes, isWatched }: ValueCacheOptions) {
     this.#recentBytesMax = recentBytes;
     this.#readBytesMax = readBytes;
     this.#isWatched = isWatched;
+    this.#repeats = new RepeatedReads(readBytes);
   }
 
   /** Owns the generation from now on. */
@@ -66,6 +73,7 @@ export class ValueCache {
     this.#young = new Map();
     this.#old = new Map();
     this.#youngBytes = 0;
+    this.#isOpenToAll = true;
     this.#deniedBytes = 0;
   }
 
@@ -76,16 +84,21 @@ export class ValueCache {
 
   /** @param isScan the record is one of many that are read once, in order */
   get(main: number, sub: number, isScan = false): Uint8Array | undefined {
-    const recent = this.#recent;
-    if (recent.length !== 0 && main >= recent[0]!.firstMain!) {
-      const record = recent[lastFrom(recent, main)]!.record(main, sub);
-      if (record !== undefined) return record;
-    }
+    const recent = this.#recentRecord(main, sub);
+    if (recent !== undefined) return recent;
     const id = cacheId(main, sub);
     const young = this.#young.get(id);
-    if (young !== undefined) return young;
-    const old = this.#old.get(id);
-    return old === undefined || isScan ? old : this.#insert(id, old);
+    const record = young ?? this.#old.get(id);
+    if (record === undefined) return undefined;
+    if (isDoubtful(record, isScan)) this.#repeats.note(id, costOf(record));
+    const moves = young === undefined && !isScan && this.#fits(costOf(record));
+    return moves ? this.#insert(id, record) : record;
+  }
+
+  /** As `get`, without an effect on what is kept. */
+  peek(main: number, sub: number): Uint8Array | undefined {
+    const id = cacheId(main, sub);
+    return this.#recentRecord(main, sub) ?? this.#young.get(id) ?? this.#old.get(id);
   }
 
   /**
@@ -93,29 +106,56 @@ export class ValueCache {
    * @returns the same bytes, in the cache's memory if they are kept
    */
   add(main: number, sub: number, record: Uint8Array, isScan = false): Uint8Array {
-    if (sub >= SUBS_CACHED || main >= MAINS_CACHED) return record;
-    return this.#insert(cacheId(main, sub), record, isScan);
-  }
-
-  #insert(id: number, record: Uint8Array, isScan = false): Uint8Array {
-    const bytes = record.length + limits.recordOverheadBytes;
-    // Each map may hold half of this part.
-    if (bytes * 2 > this.#readBytesMax) return record;
-    if ((this.#youngBytes + bytes) * 2 > this.#readBytesMax) {
-      if (isScan && this.#old.size > 0 && this.#deniedBytes < DENIED_FACTOR * this.#readBytesMax) {
-        this.#deniedBytes += bytes;
-        return record;
-      }
+    const bytes = costOf(record);
+    if (sub >= SUBS_CACHED || main >= MAINS_CACHED || bytes * 2 > this.#readBytesMax) return record;
+    const id = cacheId(main, sub);
+    const mayEvict = !isDoubtful(record, isScan) || this.#repeats.note(id, bytes);
+    if (!mayEvict && !this.#admitsAnyway(bytes)) return record;
+    if (!this.#fits(bytes)) {
+      this.#isOpenToAll = !mayEvict || this.#old.size === 0;
       this.#old = this.#young;
       this.#young = new Map();
       this.#youngBytes = 0;
-      this.#deniedBytes = 0;
     }
+    return this.#insert(id, record);
+  }
+
+  #recentRecord(main: number, sub: number): Uint8Array | undefined {
+    const recent = this.#recent;
+    if (recent.length === 0 || main < recent[0]!.firstMain!) return undefined;
+    return recent[lastFrom(recent, main)]!.record(main, sub);
+  }
+
+  /** For a record that is unlikely to be read again; counts it if not. */
+  #admitsAnyway(bytes: number): boolean {
+    if (this.#old.size === 0 || (this.#isOpenToAll && this.#fits(bytes))) return true;
+    this.#deniedBytes += bytes;
+    if (this.#deniedBytes < DENIED_FACTOR * this.#readBytesMax) return false;
+    this.#deniedBytes = 0;
+    this.#isOpenToAll = true;
+    return true;
+  }
+
+  /** Into the young map; each map may hold half of this part. */
+  #fits(bytes: number): boolean {
+    return (this.#youngBytes + bytes) * 2 <= this.#readBytesMax;
+  }
+
+  #insert(id: number, record: Uint8Array): Uint8Array {
     const kept = this.#slab.keep(record);
     this.#young.set(id, kept);
-    this.#youngBytes += bytes;
+    this.#youngBytes += costOf(record);
     return kept;
   }
+}
+
+function costOf({ length }: Uint8Array): number {
+  return length + limits.recordOverheadBytes;
+}
+
+/** Whether keeping the record has to be justified by repeated reads. */
+function isDoubtful({ length }: Uint8Array, isScan: boolean): boolean {
+  return isScan || length > limits.largeRecordBytes;
 }
 
 /**
