@@ -263,8 +263,14 @@ export const THREAD_START_PAUSE_MS_MAX = 2_000;
  */
 export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
 
-/** Memory that a store keeps between commits. Source: a full commit of lmdb, and one large request. */
+/** The largest buffer kept between commits. Source: a full commit of lmdb, and one large request. */
 export const SPARE_MEMORY_BYTES_MAX = 10 << 20;
+/**
+ * A shorter commit takes a buffer of this size. V8 counts a buffer that a thread receives as growth
+ * of its heap, and 8 MB of growth can start a full collection. Source: twice a commit without a
+ * backlog; MinimumAllocationLimitGrowingStep in V8.
+ */
+export const USUAL_COMMIT_BYTES = 2 << 20;
 
 /**
  * A LevelDB batch that has held more than that is given up after so many smaller commits in a row.

@@ -1,32 +1,29 @@
-import { SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { SPARE_MEMORY_BYTES_MAX, USUAL_COMMIT_BYTES } from "../limits.js";
 
 /**
- * Keeps the memory of the last commit for the next one: fresh memory costs more than what is
- * written into it, because the kernel hands it out page by page.
+ * Keeps the memory of a commit for the next one: fresh memory costs more than what is written into
+ * it, because the kernel hands it out page by page.
+ *
+ * Buffers have one of a few sizes. Pages that nobody touches take no memory, but each buffer that was
+ * outgrown would wait for a full collection.
  */
 export class SpareMemory {
-  #spare: Buffer | undefined;
+  readonly #spares: (Buffer | undefined)[] = SIZES.map(() => undefined);
 
   /** At least `bytes`, with anything in it; not from Node's pool, so its ArrayBuffer is its own. */
   take(bytes: number): Buffer {
-    const spare = this.#spare;
-    if (spare !== undefined && spare.length >= bytes) {
-      this.#spare = undefined;
-      return spare;
-    }
-    // All that may be kept, at once: pages that nobody touches take no memory, but each buffer that
-    // was outgrown would wait for a full collection.
-    const least = bytes > GRAIN_BYTES ? SPARE_MEMORY_BYTES_MAX : 0;
-    return Buffer.allocUnsafeSlow(
-      Math.max(least, Math.ceil((bytes + 1) / GRAIN_BYTES) * GRAIN_BYTES),
-    );
+    const place = SIZES.findIndex((size) => bytes <= size);
+    if (place === -1) return Buffer.allocUnsafeSlow(bytes);
+    const spare = this.#spares[place];
+    this.#spares[place] = undefined;
+    return spare ?? Buffer.allocUnsafeSlow(SIZES[place]!);
   }
 
   /** Gives memory back when nobody reads it any more. */
   give(memory: Buffer): void {
-    const kept = this.#spare?.length ?? 0;
-    if (memory.length > kept && memory.length <= SPARE_MEMORY_BYTES_MAX) this.#spare = memory;
+    const place = SIZES.indexOf(memory.length);
+    if (place !== -1) this.#spares[place] = memory;
   }
 }
 
-const GRAIN_BYTES = 65_536;
+const SIZES = [65_536, USUAL_COMMIT_BYTES, SPARE_MEMORY_BYTES_MAX];
