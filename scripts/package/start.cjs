@@ -33,7 +33,8 @@ exports.start = (name, run) => {
   // On the first line, so that the numbers of lines in errors and logs stay right.
   const code = wrapped(`(function (${parameters}) {`, readBundle(file), "\n})");
   const script = new Script(code, { filename: file, cachedData });
-  if (cachedData === undefined || script.cachedDataRejected) keepCode(script, kept, run);
+  const isKept = cachedData !== undefined && !script.cachedDataRejected;
+  if (!isKept) keepCode(script, kept, run);
   // After the code is kept: the next start would refuse code that was kept under other flags.
   setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
   free(cachedData);
@@ -49,6 +50,10 @@ exports.start = (name, run) => {
     refuseWithout(error);
   }
   module.loaded = true;
+  if (run === "short") return;
+  // As early as the kept code allows, since replaying the log is a burst too.
+  if (isKept) allocateAllYoung();
+  else setTimeout(allocateAllYoung, KEEP_AFTER_MS).unref();
 };
 
 /** The kernel drops a signal that process 1, as that of a container, does not handle. */
@@ -83,6 +88,17 @@ function collectBuffersYoung() {
   const flag = "--scavenger-max-new-space-capacity-mb";
   if (process.execArgv.some((given) => given.replaceAll("_", "-").startsWith(flag))) return;
   require("node:v8").setFlagsFromString(`${flag}=8`);
+}
+
+/**
+ * Once most objects of one literal have survived a collection, as in a burst of writes, V8 allocates
+ * all later ones in the old generation. From then on only full collections would free the values
+ * that they refer to. Source: PretenuringHandler in V8.
+ */
+function allocateAllYoung() {
+  const { bun, deno } = process.versions;
+  if ((bun ?? deno) !== undefined) return;
+  require("node:v8").setFlagsFromString("--no-allocation-site-pretenuring");
 }
 
 /**

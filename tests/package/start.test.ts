@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
 /** Drops 1 GB of buffers, and prints how many collections of the young generation that took. */
-const COMMAND = `setTimeout(() => {
+const DROP = `setTimeout(() => {
   const profiler = new (require("node:v8").GCProfiler)();
   profiler.start();
   for (let i = 0; i < 10_000; i++) Buffer.allocUnsafeSlow(100_000);
@@ -21,8 +21,24 @@ const COMMAND = `setTimeout(() => {
   console.log(String(young.length));
 }, 2_100);`;
 
-test("a command's buffers are collected young, and its kept code stays valid", ({ skip }) => {
-  skip(Number.parseInt(process.versions.node, 10) > 24, "this Node has no flag for it");
+/** Keeps a burst of objects, then drops as many, and prints how much the old generation grew by those. */
+const BURST = `setTimeout(() => {
+  const oldBytes = () => require("node:v8").getHeapSpaceStatistics()
+    .find((space) => space.space_name === "old_space").space_used_size;
+  const fill = (ring) => {
+    for (let i = 0; i < 1_000; i++) ring[i % ring.length] = { i, a: i, b: i, c: i, d: i };
+    return ring;
+  };
+  globalThis.kept = Array.from({ length: 1_000 }, () => fill(Array(1_000).fill()));
+  gc();
+  gc();
+  const before = oldBytes();
+  for (let i = 0; i < 300; i++) fill([undefined]);
+  console.log(String(oldBytes() - before));
+}, 2_100);`;
+
+/** Runs it without and with kept code, which must stay valid. @returns the numbers that it printed */
+function runTwice(command: string): number[] {
   const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
   onTestFinished(() => rmSync(place, { recursive: true }));
   copyFileSync(
@@ -30,14 +46,24 @@ test("a command's buffers are collected young, and its kept code stays valid", (
     join(place, "start.cjs"),
   );
   mkdirSync(join(place, "commands"));
-  writeFileSync(join(place, "commands", "drop.js"), COMMAND);
-  const run = (): number => {
-    const args = ["-e", 'require("./start.cjs").start("drop.js", "long")'];
+  writeFileSync(join(place, "commands", "one.js"), command);
+  const runs = [1, 2].map(() => {
+    const args = ["--expose-gc", "-e", 'require("./start.cjs").start("one.js", "long")'];
     const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: place, encoding: "utf8" });
     expect(stderr).not.toContain("flag");
-    expect(Number(stdout)).toBeGreaterThan(10);
     const [kept] = readdirSync(join(place, "cache"));
-    return statSync(join(place, "cache", kept!)).mtimeMs;
-  };
-  expect(run()).toBe(run());
+    const keptMs = statSync(join(place, "cache", kept!)).mtimeMs;
+    return { printed: Number.parseInt(stdout, 10), keptMs };
+  });
+  expect(runs[1]!.keptMs).toBe(runs[0]!.keptMs);
+  return runs.map(({ printed }) => printed);
+}
+
+test("a command's buffers are collected young", ({ skip }) => {
+  skip(Number.parseInt(process.versions.node, 10) > 24, "this Node has no flag for it");
+  expect(Math.min(...runTwice(DROP))).toBeGreaterThan(10);
+});
+
+test("a server's objects die young again after a burst", () => {
+  expect(Math.max(...runTwice(BURST))).toBeLessThan(2e6);
 });
