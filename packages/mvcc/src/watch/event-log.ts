@@ -94,7 +94,8 @@ export interface LogSlice {
 /**
  * A fixed-size ring of the latest revisions, without gaps and bounded in number and bytes. A
  * watcher that fell behind briefly continues from here, and a slow history read is completed from
- * here.
+ * here. While nobody is behind it keeps very few, so that events die young; the first watcher to
+ * fall behind then gets them from the history, whose end is in memory too.
  *
  * The wire bytes of live events are not kept: few are needed again, and objects that die young are
  * cheap to collect. Those made for lagging watchers are kept, because a client that is slower than
@@ -112,13 +113,22 @@ export class EventLog {
   #first = 0;
   #end = 0;
   #bytes = 0;
+  /** The `#end` from which on the log is kept short. */
+  #shortFrom: number = watchLimits.unasked.revisions;
 
   append(revision: RevisionEvents): void {
-    if (this.#end - this.#first === SIZE) this.#evict();
+    const share = this.#end < this.#shortFrom ? 1 : watchLimits.unasked.share;
+    while (this.#end - this.#first >= SIZE * share) this.#evict();
     this.#revisions[this.#end % SIZE] = revision;
     this.#end++;
     this.#bytes += revisionBytes(revision);
-    while (this.#bytes > watchLimits.recentBytesMax && this.#end - this.#first > 1) this.#evict();
+    const bytesMax = watchLimits.recentBytesMax * share;
+    while (this.#bytes > bytesMax && this.#end - this.#first > 1) this.#evict();
+  }
+
+  /** It is likely to be asked for soon. */
+  keepLong(): void {
+    this.#shortFrom = this.#end + watchLimits.unasked.revisions;
   }
 
   /** Forgets everything: revisions may have passed without being appended. */
@@ -138,6 +148,7 @@ export class EventLog {
    */
   since(from: MainRevision, store: StorePosition): LogSlice | undefined {
     const { currentRevision: current, compactRevision } = store;
+    this.keepLong();
     if (from > current) return { from, next: from, revisions: [] };
     if (!this.reaches(from)) return undefined;
     if (compactRevision !== this.#compactRevision) this.forgetBytes();

@@ -56,6 +56,13 @@ export const watchLimits = {
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
   /**
+   * The share of both that is kept once nobody has asked for so many revisions. Source: keeping all
+   * took watched updates of 2 kB 35 MB more, and five times the full garbage collections.
+   */
+  unasked: { share: 1 / 64, revisions: 8_192 },
+  /** With more in the queues of all streams, watchers may be about to fall behind. */
+  backlog: { events: 1_024, bytes: 2 << 20 },
+  /**
    * An event with a longer old value is kept encoded only while a response has it. The bounds of
    * recent revisions and of reads of the history don't count old values, which is all that makes a
    * deletion long.

@@ -120,6 +120,7 @@ export class WatchHub implements WatchSink {
       return;
     }
     this.#revision = events.main;
+    if (hasBacklog(this.#counters)) this.#log.keepLong();
     if (events.isPartial) this.#log.clear();
     else this.#log.append(events);
     for (const watcher of this.#future.takeDue(events.main)) watcher.stream.join(watcher);
@@ -225,6 +226,10 @@ export class WatchHub implements WatchSink {
     this.#willFlush = !this.#dirty.isEmpty;
     if (this.#willFlush) this.#clock.soon(this.#flushDirty);
   };
+}
+
+function hasBacklog({ pendingEvents, pendingBytes }: WatchCounters): boolean {
+  return pendingEvents > watchLimits.backlog.events || pendingBytes > watchLimits.backlog.bytes;
 }
 
 function wantsPrevious({ kinds }: Selector): boolean {
