@@ -56,7 +56,7 @@ export class RecordReader {
 
   /** Whether `read` would find the record without the engine. */
   holds({ main, sub }: Revision): boolean {
-    return (this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub)) !== undefined;
+    return this.cache.has(main, sub) || this.#records.bufferedRecord(main, sub) !== undefined;
   }
 
   /** Forgets what is only held to be quick. */

@@ -116,6 +116,14 @@ test("scans over more than fits keep what they found room for, but not for ever"
   expect(cache.get(500, 0)?.[0]).toBe(7);
 });
 
+test("a look at what was committed last keeps no copy", () => {
+  const cache = cacheOf(10 * COST);
+  cache.takeOver(generation(2, 1));
+  expect([cache.has(2, 0), cache.has(2, 1), cache.has(3, 0)]).toEqual([true, false, false]);
+  expect(cache.peek(2, 0)).toEqual(Buffer.alloc(80, 2));
+  expect(cache.peek(2, 0)).not.toBe(cache.peek(2, 0));
+});
+
 test("hands out copies of what was committed last, which outlive it", () => {
   // Enough for most of a slab, which is used again then.
   const count = 600;

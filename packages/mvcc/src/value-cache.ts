@@ -84,7 +84,7 @@ export class ValueCache {
 
   /** @param isScan the record is one of many that are read once, in order */
   get(main: number, sub: number, isScan = false): Uint8Array | undefined {
-    const recent = this.#recentRecord(main, sub);
+    const recent = this.#generationOf(main)?.record(main, sub);
     if (recent !== undefined) return recent;
     const id = cacheId(main, sub);
     const young = this.#young.get(id);
@@ -98,7 +98,15 @@ export class ValueCache {
   /** As `get`, without an effect on what is kept. */
   peek(main: number, sub: number): Uint8Array | undefined {
     const id = cacheId(main, sub);
-    return this.#recentRecord(main, sub) ?? this.#young.get(id) ?? this.#old.get(id);
+    const recent = this.#generationOf(main)?.record(main, sub, true);
+    return recent ?? this.#young.get(id) ?? this.#old.get(id);
+  }
+
+  /** Whether `get` would find it; copies nothing. */
+  has(main: number, sub: number): boolean {
+    const id = cacheId(main, sub);
+    const isRecent = sub < (this.#generationOf(main)?.subCount(main) ?? 0);
+    return isRecent || this.#young.has(id) || this.#old.has(id);
   }
 
   /**
@@ -120,10 +128,10 @@ export class ValueCache {
     return this.#insert(id, record);
   }
 
-  #recentRecord(main: number, sub: number): Uint8Array | undefined {
+  #generationOf(main: number): WriteGeneration | undefined {
     const recent = this.#recent;
     if (recent.length === 0 || main < recent[0]!.firstMain!) return undefined;
-    return recent[lastFrom(recent, main)]!.record(main, sub);
+    return recent[lastFrom(recent, main)];
   }
 
   /** For a record that is unlikely to be read again; counts it if not. */

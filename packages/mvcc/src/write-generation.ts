@@ -112,15 +112,18 @@ export class WriteGeneration {
     return false;
   }
 
-  /** A copy, which outlives the generation. */
-  record(main: number, sub: number): Uint8Array | undefined {
+  /**
+   * A copy, which outlives the generation.
+   * @param isLastRead a new copy need not be kept for the next read, and may die young
+   */
+  record(main: number, sub: number, isLastRead = false): Uint8Array | undefined {
     const i = main - this.#firstMain;
     if (i < 0 || i >= this.#starts.length) return undefined;
     const at = this.#starts[i]! + sub;
     if (at >= this.#endOf(i)) return undefined;
     const known = this.#copies?.[at];
     if (known !== undefined) return known;
-    if (!this.#isSettled) return this.#arena.copy(this.#addressAt(at));
+    if (isLastRead || !this.#isSettled) return this.#arena.copy(this.#addressAt(at));
     const copy = this.#arena.lastingCopy(this.#addressAt(at));
     this.#copies ??= new Array<Uint8Array | undefined>(this.#addresses.length);
     this.#copies[at] = copy;
