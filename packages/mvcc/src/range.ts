@@ -191,7 +191,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     return this.#kvs.length + ((this.#unread ?? this.#bare)?.count ?? 0);
   }
 
-  #list(main: number, sub: number, isScan: boolean): void {
+  #list(main: number, sub: number): void {
     if (!this.#hasRoomFor(main, sub)) {
       this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#room);
       this.#unread.add(main, sub);
@@ -199,7 +199,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     }
     const { reader } = this.#state;
     const before = reader.engineBytes;
-    const record = reader.read(main, sub, isScan);
+    const record = reader.read(main, sub, this.#kvs.length >= limits.rangeScanKeys);
     this.#kvs.push(record);
     this.#room.bytesLeft -= this.#objectRoom;
     takeRoom(this.#room, this.#sparesCached ? reader.engineBytes - before : record.length);
@@ -273,7 +273,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const found = this.#found;
     if (this.#items === undefined) {
       if (this.#request.keysOnly) this.#listBare(encodeIndexedKey(leaf, place, found));
-      else this.#list(found.main, found.sub, this.#kvs.length >= limits.rangeScanKeys);
+      else this.#list(found.main, found.sub);
       return true;
     }
     if (!passesFilters(this.#request, found)) return false;
@@ -308,7 +308,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       if (keysOnly) this.#listBare(items.bareAt(i));
       else {
         const { main, sub } = items.revisionAt(i);
-        this.#list(main, sub, false);
+        this.#list(main, sub);
       }
     }
     return to === items.count;

@@ -1,49 +1,74 @@
-/** About so many of the records that would fill the cache are followed. */
+/** About so many of the records that would fill the cache are in the sample. */
 const SAMPLES = 1_024;
 /** Eight slots a sample, so that few displace each other. */
-const SLOT_BITS = 13;
+const SAMPLE_SLOTS = 8 * SAMPLES;
+/** Source: more records than the default cache holds of Kubernetes' pods. */
+const MISS_SLOTS = 32_768;
 /** The share is a moving average over this part of the cache's bytes: several pages of a list. */
 const AVERAGED_SHARE = 1 / 2;
-/** Source: keeping a record costs as much as reading it from lmdb, or a third of it from rocksdb. */
+/** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
 const PAYING_SHARE = 0.3;
 
 /**
- * Tells whether caching would pay: whether records are read again before a cache of a given size
- * would have lost them. It follows the ids of a sample and no records, so its answer does not
- * depend on what the real cache admits. A record's chance to be in the sample grows with its size.
+ * Tells whether caching a record would pay, from ids alone. It does if the record itself was missed
+ * lately, or if many records are being read again before the cache would have lost them.
+ *
+ * That share comes from a sample, for which a cache that admits everything is simulated. So it does
+ * not depend on what the real cache admits. A record's chance to be sampled grows with its size.
  */
 export class RepeatedReads {
   readonly #cacheBytes: number;
-  readonly #ids = new Float64Array(2 ** SLOT_BITS);
-  /** For each id, the `#missedBytes` at which the cache would lose it. */
-  readonly #lostAt = new Float64Array(2 ** SLOT_BITS);
-  #missedBytes = 0;
-  /** Of the bytes read lately, those that the cache would have had. */
+  readonly #sample: RecentIds;
+  readonly #misses: RecentIds;
+  /** What the simulated cache has taken in; ids age by it. */
+  #clockBytes = 0;
+  /** Of the bytes read lately, those that the simulated cache had. */
   #share = 0;
 
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
+    this.#sample = new RecentIds(SAMPLE_SLOTS, cacheBytes);
+    this.#misses = new RecentIds(MISS_SLOTS, cacheBytes);
   }
 
-  /**
-   * Call for every read, from the cache or not.
-   * @param bytes half of the cache's at most
-   * @returns whether the record is likely to be read again in time
-   */
-  note(id: number, bytes: number): boolean {
-    const hash = mix(id);
+  /** @param bytes half of the cache's at most */
+  noteRead(id: number, bytes: number): void {
     const weightBytes = Math.max(bytes, this.#cacheBytes / SAMPLES);
-    if ((hash / 2 ** 32) * weightBytes >= bytes) return this.#share >= PAYING_SHARE;
-    const slot = hash % 2 ** SLOT_BITS;
-    const isRepeated = this.#ids[slot] === id && this.#missedBytes <= this.#lostAt[slot]!;
-    if (!isRepeated) {
-      this.#ids[slot] = id;
-      this.#lostAt[slot] = this.#missedBytes + this.#cacheBytes;
-      this.#missedBytes += weightBytes;
-    }
+    if ((mix(id) / 2 ** 32) * weightBytes >= bytes) return;
+    const isRepeated = this.#sample.visit(id, this.#clockBytes);
+    if (!isRepeated) this.#clockBytes += weightBytes;
     const weight = weightBytes / (this.#cacheBytes * AVERAGED_SHARE);
     this.#share += (Number(isRepeated) - this.#share) * weight;
-    return isRepeated || this.#share >= PAYING_SHARE;
+  }
+
+  /** As `noteRead`, for a record that the real cache lacks. @returns whether caching it would pay */
+  noteMiss(id: number, bytes: number): boolean {
+    this.noteRead(id, bytes);
+    return this.#share >= PAYING_SHARE || this.#misses.visit(id, this.#clockBytes);
+  }
+}
+
+/** Remembers an id until it is too old, or another takes its slot. */
+class RecentIds {
+  /** For each slot an id, and when it is forgotten. */
+  readonly #slots: Float64Array;
+  readonly #mask: number;
+  readonly #lifeBytes: number;
+
+  /** @param count a power of two */
+  constructor(count: number, lifeBytes: number) {
+    this.#slots = new Float64Array(2 * count);
+    this.#mask = count - 1;
+    this.#lifeBytes = lifeBytes;
+  }
+
+  /** Adds the id. @returns true if it was there; it gets no younger then */
+  visit(id: number, clockBytes: number): boolean {
+    const at = 2 * (mix(id) & this.#mask);
+    if (this.#slots[at] === id && clockBytes <= this.#slots[at + 1]!) return true;
+    this.#slots[at] = id;
+    this.#slots[at + 1] = clockBytes + this.#lifeBytes;
+    return false;
   }
 }
 

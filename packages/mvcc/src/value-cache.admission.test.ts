@@ -74,3 +74,12 @@ test("large records are kept from their second read on, and seldom when read at 
   for (let i = 0; i < 10; i++) read(0, false, large);
   expect(takeCounts().missed).toBeLessThanOrEqual(2);
 });
+
+test("a short list is kept from its second read on, also beside a long one", () => {
+  const { list } = open();
+  const misses = Array.from({ length: 3 }, (_, i) => {
+    list(ROOM + 3 * PAGE * i, 3 * PAGE, { isPaged: true });
+    return list(0, PAGE).missed;
+  });
+  expect(misses[2]).toBeLessThan(PAGE / 10);
+});

@@ -90,7 +90,7 @@ export class ValueCache {
     const young = this.#young.get(id);
     const record = young ?? this.#old.get(id);
     if (record === undefined) return undefined;
-    if (isDoubtful(record, isScan)) this.#repeats.note(id, costOf(record));
+    if (isDoubtful(record, isScan)) this.#repeats.noteRead(id, costOf(record));
     const moves = young === undefined && !isScan && this.#fits(costOf(record));
     return moves ? this.#insert(id, record) : record;
   }
@@ -117,7 +117,7 @@ export class ValueCache {
     const bytes = costOf(record);
     if (sub >= SUBS_CACHED || main >= MAINS_CACHED || bytes * 2 > this.#readBytesMax) return record;
     const id = cacheId(main, sub);
-    const mayEvict = !isDoubtful(record, isScan) || this.#repeats.note(id, bytes);
+    const mayEvict = !isDoubtful(record, isScan) || this.#repeats.noteMiss(id, bytes);
     if (!mayEvict && !this.#admitsAnyway(bytes)) return record;
     if (!this.#fits(bytes)) {
       this.#isOpenToAll = !mayEvict || this.#old.size === 0;
