@@ -147,10 +147,11 @@ export class MessageReceiver implements MessageSink<Stream> {
     return !stream.ended;
   }
 
-  mayReserve(stream: Stream): boolean {
-    const waits = stream.upload !== undefined && !stream.isWindowOpen;
-    const { heldReceiveBytesMax } = this.#context.limits;
-    return !waits && this.#heldBytes < heldReceiveBytesMax * RESERVING_SHARE;
+  /** Admitted uploads may reserve more than other messages, since their total is bounded. */
+  mayReserve({ upload, isWindowOpen }: Stream): boolean {
+    const { heldReceiveBytesMax, streamWindowBytes } = this.#context.limits;
+    if (this.#heldBytes >= heldReceiveBytesMax * RESERVING_SHARE) return false;
+    return upload === undefined ? this.#heldBytes < streamWindowBytes : isWindowOpen;
   }
 
   /** Delivers what came during a pause, then opens the window again. */
