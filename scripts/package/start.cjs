@@ -17,6 +17,8 @@ const { Script } = require("node:vm");
 
 /** By then a server has compiled what a start needs; a signal that ends it leaves no later moment. */
 const KEEP_AFTER_MS = 2_000;
+/** By then an engine's threads have usually started; under changed flags that takes twice as long. */
+const THREADS_UP_MS = 700;
 
 /**
  * @param {string} name a file in commands/, whose name changes with its content
@@ -37,6 +39,8 @@ exports.start = (name, run) => {
   if (!isKept) keepCode(script, kept, run);
   // After the code is kept: the next start would refuse code that was kept under other flags.
   setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
+  // As early as possible, since the clients that return to a server are a burst too.
+  if (run === "long") setTimeout(allocateAllYoung, isKept ? THREADS_UP_MS : KEEP_AFTER_MS).unref();
   free(cachedData);
   // Known to Node as if it had loaded it: other files of the bundle require it.
   const module = new Module(file);
@@ -50,10 +54,6 @@ exports.start = (name, run) => {
     refuseWithout(error);
   }
   module.loaded = true;
-  if (run === "short") return;
-  // As early as the kept code allows, since replaying the log is a burst too.
-  if (isKept) allocateAllYoung();
-  else setTimeout(allocateAllYoung, KEEP_AFTER_MS).unref();
 };
 
 /** The kernel drops a signal that process 1, as that of a container, does not handle. */
