@@ -55,6 +55,7 @@ export const serverLimits = {
   applyingBytesMax: 16 * 1024 * 1024,
   /**
    * Data of the log's entries in memory, above which the oldest ones stand on the disk alone.
+   * A leader's own proposals come on top.
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,
