@@ -149,6 +149,9 @@ export const REPLY_BYTES_MAX = 2 ** 31 - 1;
  */
 export const QUEUE_CEILING_FACTOR = 4;
 
+/** Above this share of `heldReceiveBytesMax`, messages reserve no memory ahead: calls would fail. */
+export const RESERVING_SHARE = 1 / 16;
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 

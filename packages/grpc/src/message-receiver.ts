@@ -2,6 +2,7 @@ import { Fifo, type GatheredBytes } from "@kvorum/base";
 import type { ConnectionWindow } from "./connection-window.js";
 import { inflateMessage } from "./gzip.js";
 import { createExchange, type Http2Handler } from "./http2-exchange.js";
+import { RESERVING_SHARE } from "./limits.js";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.js";
 import type { Sender } from "./sender.js";
 import type { ServerContext } from "./server-context.js";
@@ -17,9 +18,6 @@ export interface MessageHost {
   /** Answers the connection's requests that are not gRPC. */
   readonly onHttp2Request: Http2Handler | undefined;
 }
-
-/** Above this share of what a connection may hold, messages reserve nothing: calls would fail. */
-const RESERVING_SHARE = 1 / 16;
 
 /** Turns the bodies of one connection's requests into messages for their handlers. */
 export class MessageReceiver implements MessageSink<Stream> {

@@ -270,3 +270,17 @@ export const limits = {
    */
   restoreBlockKeyBytes: 2 ** 24,
 } as const;
+
+/** When caching a record pays, see `RepeatedReads`. */
+export const repeatedReads = {
+  /** About so many of the records that would fill the cache are in the sample. */
+  samples: 1_024,
+  /** Eight slots a sample, so that few displace each other. */
+  sampleSlots: 8_192,
+  /** Source: more records than the default cache holds of Kubernetes' pods. */
+  missSlots: 32_768,
+  /** The share is a moving average over this part of the cache's bytes: several pages of a list. */
+  averagedShare: 1 / 2,
+  /** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
+  payingShare: 0.3,
+} as const;

@@ -1,13 +1,4 @@
-/** About so many of the records that would fill the cache are in the sample. */
-const SAMPLES = 1_024;
-/** Eight slots a sample, so that few displace each other. */
-const SAMPLE_SLOTS = 8 * SAMPLES;
-/** Source: more records than the default cache holds of Kubernetes' pods. */
-const MISS_SLOTS = 32_768;
-/** The share is a moving average over this part of the cache's bytes: several pages of a list. */
-const AVERAGED_SHARE = 1 / 2;
-/** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
-const PAYING_SHARE = 0.3;
+import { repeatedReads } from "./limits.js";
 
 /**
  * Tells whether caching a record would pay, from ids alone. It does if the record itself was missed
@@ -27,24 +18,24 @@ export class RepeatedReads {
 
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
-    this.#sample = new RecentIds(SAMPLE_SLOTS, cacheBytes);
-    this.#misses = new RecentIds(MISS_SLOTS, cacheBytes);
+    this.#sample = new RecentIds(repeatedReads.sampleSlots, cacheBytes);
+    this.#misses = new RecentIds(repeatedReads.missSlots, cacheBytes);
   }
 
   /** @param bytes half of the cache's at most */
   noteRead(id: number, bytes: number): void {
-    const weightBytes = Math.max(bytes, this.#cacheBytes / SAMPLES);
+    const weightBytes = Math.max(bytes, this.#cacheBytes / repeatedReads.samples);
     if ((mix(id) / 2 ** 32) * weightBytes >= bytes) return;
     const isRepeated = this.#sample.visit(id, this.#clockBytes);
     if (!isRepeated) this.#clockBytes += weightBytes;
-    const weight = weightBytes / (this.#cacheBytes * AVERAGED_SHARE);
+    const weight = weightBytes / (this.#cacheBytes * repeatedReads.averagedShare);
     this.#share += (Number(isRepeated) - this.#share) * weight;
   }
 
   /** As `noteRead`, for a record that the real cache lacks. @returns whether caching it would pay */
   noteMiss(id: number, bytes: number): boolean {
     this.noteRead(id, bytes);
-    return this.#share >= PAYING_SHARE || this.#misses.visit(id, this.#clockBytes);
+    return this.#share >= repeatedReads.payingShare || this.#misses.visit(id, this.#clockBytes);
   }
 }
 
