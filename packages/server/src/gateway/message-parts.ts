@@ -16,6 +16,12 @@ export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   return bytes;
 }
 
+/** The same, without a copy if it is in one piece already. */
+export function wholeOfParts(parts: readonly MessagePart[]): Uint8Array {
+  const [first] = parts;
+  return parts.length === 1 && first instanceof Uint8Array ? first : bytesOfParts(parts);
+}
+
 /** What etcd's gateway says of an answer that it does not take, and the remedy. */
 export function tooLongText(length: number, lengthMax: number): string {
   return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts, or by gRPC`;

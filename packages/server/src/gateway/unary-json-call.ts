@@ -9,7 +9,7 @@ import {
 } from "@kvorum/grpc";
 import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
-import { bytesOfParts, lengthOfParts, tooLongText } from "./message-parts.js";
+import { bytesOfParts, lengthOfParts, tooLongText, wholeOfParts } from "./message-parts.js";
 import type { Refusal } from "./refusal.js";
 import { respondJson, respondRefusal } from "./reply.js";
 import { shortJson } from "./short-json.js";
@@ -45,23 +45,25 @@ export class UnaryJsonCall implements UnaryCall {
   }
 
   respond(message: Uint8Array): void {
-    if (this.refusesReply(message.length) || this.callEnd.isOver) return;
-    const { route, traffic, limits, longJson } = this.#context;
-    const { output } = route.json;
-    traffic.sentBytes += message.length;
-    // The handler is done, whatever becomes of the call.
-    this.onCancel = undefined;
-    const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
-    if (message.length > limits.jsonPieceBytes) {
-      longJson.add({ output, parts: [Buffer.from(message)], call: this, onMade });
-      return;
-    }
-    const json = shortJson(output, message, this);
-    if (json !== undefined) onMade([json]);
+    this.respondParts([message]);
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    if (!this.refusesReply(lengthOfParts(parts))) this.respond(bytesOfParts(parts));
+    const length = lengthOfParts(parts);
+    if (this.refusesReply(length) || this.callEnd.isOver) return;
+    const { route, traffic, limits, longJson } = this.#context;
+    const { output } = route.json;
+    traffic.sentBytes += length;
+    // The handler is done, whatever becomes of the call.
+    this.onCancel = undefined;
+    const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
+    if (length > limits.jsonPieceBytes) {
+      // Always a copy, which `respondCopy` relies on.
+      longJson.add({ output, parts: [bytesOfParts(parts)], call: this, onMade });
+      return;
+    }
+    const json = shortJson(output, wholeOfParts(parts), this);
+    if (json !== undefined) onMade([json]);
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
