@@ -62,6 +62,7 @@ export { syncNames, syncPath } from "./sync-names.js";
 export { systemCode } from "./system-code.js";
 export { TimeHeap } from "./time-heap.js";
 export { pause, turn } from "./turn.js";
+export { TurnShare } from "./turn-share.js";
 export { hasTypographicQuotes, withPlainDashes } from "./typography.js";
 export {
   VARINT_BYTES_MAX,

@@ -31,6 +31,7 @@ export { Slab } from "./slab.js";
 export { Store, type StoreStat } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
+export type { RangeReader } from "./stretches.js";
 export type {
   History,
   Revision,

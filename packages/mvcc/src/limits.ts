@@ -98,6 +98,11 @@ export const limits = {
   rangeStallMs: 50,
   /** Records between two looks at the clock for that. */
   rangeStallRecords: 50,
+  /**
+   * A batch ends with its share of the turn only from `bytesMin` on, and looks at the clock after each
+   * `lookBytes`. Source: with half the former, streams from leveldb were an eighth slower.
+   */
+  sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
   /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
   readAheadRecords: 256,
   /**

@@ -6,6 +6,7 @@ import {
   type ReplyTaker,
   type UnreadList,
 } from "@kvorum/api";
+import { BatchTimer } from "./batch-timer.js";
 import { emptyRevision } from "./found-revision.js";
 import { readAheadRange } from "./gathered-reads.js";
 import { encodeIndexedKey } from "./key-value.js";
@@ -149,7 +150,7 @@ function* chunksOf(
       yield PUT_OFF;
       continue;
     }
-    // It has fewer than were asked for when it has waited for the disk, or reached its bytes.
+    // It has fewer than were asked for when it has reached its time or its bytes.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
@@ -180,7 +181,7 @@ function readChunk(
   const bytesMax = portionOf(taker, limits.replyReadBytes);
   const defersLarge = taker?.defersLarge && !request.keysOnly;
   let { keysMax } = options;
-  const stallsAtMs = state.clock.nowMs() + limits.rangeStallMs;
+  const timer = new BatchTimer(state);
   if (!request.keysOnly) readAheadRange(state, range, { at, keysMax });
   const kvs: RawKeyValue[] = [];
   let bytes = 0;
@@ -201,12 +202,11 @@ function readChunk(
       : state.reader.read(found.main, found.sub, isScan);
     kvs.push(kv);
     bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
-    const isTimeToLook = kvs.length % limits.rangeStallRecords === 0;
-    if (isTimeToLook && state.clock.nowMs() >= stallsAtMs) keysMax = kvs.length;
-    if (bytes >= bytesMax) keysMax = kvs.length;
+    if (bytes >= bytesMax || timer.isOver(kvs, bytes)) keysMax = kvs.length;
     if (kvs.length === keysMax) lastKey = key();
     return true;
   });
+  timer.end();
   return { kvs, bytes, next };
 }
 

@@ -1,5 +1,5 @@
 import { apiError } from "@kvorum/api";
-import { bytesToLatin1, type Clock, type MainRevision } from "@kvorum/base";
+import { bytesToLatin1, type Clock, type MainRevision, type TurnShare } from "@kvorum/base";
 import type { LargeReads } from "./large-reads.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { ListedRests } from "./listed-rests.js";
@@ -71,6 +71,8 @@ export interface StoreState {
   readonly pins: Pins;
   readonly rests: ListedRests;
   readonly largeReads: LargeReads;
+  /** Of all long reads. */
+  readonly turnShare: TurnShare;
   /** See `TxnLists`. */
   readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */

@@ -8,7 +8,7 @@ import {
   type RawTxnResponse,
   type WriteTaker,
 } from "@kvorum/api";
-import type { MainRevision } from "@kvorum/base";
+import { type MainRevision, TurnShare } from "@kvorum/base";
 import { Checkpointer } from "./checkpoint/checkpointer.js";
 import { type Compaction, Compactor } from "./compactor.js";
 import { emptyRevision } from "./found-revision.js";
@@ -78,6 +78,7 @@ export class Store implements WatchSource {
       clock,
       pins: new Pins(clock),
       rests: new ListedRests(restored.index),
+      turnShare: new TurnShare(clock),
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare),
       txnListsBytesMax,
       slab: new Slab(),
@@ -122,6 +123,11 @@ export class Store implements WatchSource {
     });
   }
 
+  /** Whoever asks for one chunk or batch after the other should wait for its `soon` in between. */
+  get turnShare(): TurnShare {
+    return this.#state.turnShare;
+  }
+
   get currentRevision(): MainRevision {
     return this.#state.currentRevision;
   }
@@ -132,8 +138,9 @@ export class Store implements WatchSource {
   }
 
   /**
-   * A read at one revision. Synchronous up to about a thousand quick records; else it goes on over
-   * several turns, its revision pinned, and then `request` is borrowed until the promise settles.
+   * A read at one revision. Synchronous up to about a thousand quick records, or fewer if the reader
+   * `sharesTurns`; else it goes on over several turns, its revision pinned, and then `request` is
+   * borrowed until the promise settles.
    * @param reader of a reply that is sent; only with one a long reply has `unread` records
    * @throws ApiError futureRevision | compacted
    */

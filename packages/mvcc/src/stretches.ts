@@ -15,6 +15,8 @@ export interface SteppedRead<Response> extends GrowingRead {
 export interface RangeReader extends ReplyTaker {
   /** Once it is true, nothing more is read and the reply is not whole. */
   readonly cancelled: boolean;
+  /** The read should take only its `TurnShare`, even if it is as short as a page. */
+  readonly sharesTurns?: boolean;
 }
 
 /** Reads in one go, however long it takes. Each step fetches its records from the disk together. */
@@ -29,25 +31,26 @@ export function readAtOnce<Response>(read: SteppedRead<Response>): Response {
  * @throws what a step throws; after the first stretch the promise is rejected with it
  */
 export function readInStretches<Response>(
-  { clock, pins, largeReads }: StoreState,
+  state: StoreState,
   read: SteppedRead<Response>,
   oldest: number,
   reader?: RangeReader,
 ): Response | Promise<Response> {
-  if (workAStretch(clock, read)) return read.response();
+  const { pins, largeReads, turnShare } = state;
+  const stretches = new Stretches(state, read, reader);
+  if (stretches.work()) return read.response();
   const release = pins.hold(oldest);
   return new Promise<Response>((resolve, reject) => {
     const goOn = (): void => {
       try {
         const isGone = reader?.cancelled === true;
-        if (isGone || (largeReads.admits(read) && workAStretch(clock, read)))
-          resolve(read.response());
-        else clock.soon(goOn);
+        if (isGone || (largeReads.admits(read) && stretches.work())) resolve(read.response());
+        else turnShare.soon(goOn);
       } catch (error) {
         reject(error);
       }
     };
-    clock.soon(goOn);
+    turnShare.soon(goOn);
   }).finally(() => {
     largeReads.leave(read);
     release();
@@ -61,16 +64,71 @@ export function readInStretches<Response>(
  */
 export function workAStretch(clock: Clock, read: SteppedRead<unknown>): boolean {
   const startMs = clock.nowMs();
-  for (let done = 0; done < limits.rangeChunkUnits; ) {
+  for (let done = 0, tookMs = 0; !isStretchOver({ done, tookMs }); ) {
     const step = done < STRETCH_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
     if (read.step(step)) return true;
     done += step;
-    const mostMs = done < STRETCH_UNITS_MIN ? limits.rangeStallMs : STRETCH_MS;
-    if (clock.nowMs() - startMs >= mostMs) return false;
+    tookMs = clock.nowMs() - startMs;
   }
   return false;
 }
 
+function isStretchOver({
+  done,
+  tookMs,
+}: {
+  readonly done: number;
+  readonly tookMs: number;
+}): boolean {
+  if (done >= limits.rangeChunkUnits) return true;
+  return tookMs >= (done < STRETCH_UNITS_MIN ? limits.rangeStallMs : STRETCH_MS);
+}
+
+/** Gives one read its time in each turn: its share if its reader wants that, else a whole stretch. */
+class Stretches {
+  readonly #state: StoreState;
+  readonly #read: SteppedRead<unknown>;
+  readonly #reader: RangeReader | undefined;
+  #sharedUnits = 0;
+
+  constructor(state: StoreState, read: SteppedRead<unknown>, reader: RangeReader | undefined) {
+    this.#state = state;
+    this.#read = read;
+    this.#reader = reader;
+  }
+
+  /** @returns true when the reply is ready */
+  work(): boolean {
+    const { clock, turnShare } = this.#state;
+    const startMs = clock.nowMs();
+    // Otherwise all pages under way would be completed in one turn as soon as more reads arrive.
+    const isSharedPage = this.#sharedUnits > 0 && this.#sharedUnits < STRETCH_UNITS_MIN;
+    const isShared = isSharedPage || this.#reader?.sharesTurns;
+    const isReady = isShared ? this.#workAShare(startMs) : workAStretch(clock, this.#read);
+    turnShare.notePiece(startMs);
+    return isReady;
+  }
+
+  #workAShare(startMs: number): boolean {
+    const { clock, records, turnShare } = this.#state;
+    const shareMs = turnShare.ms;
+    // The records of one step are fetched from the disk together.
+    const unitsMin = records.isCold ? FIRST_STEP_UNITS : SHARED_STEP_UNITS_MIN;
+    for (let done = 0, tookMs = 0; tookMs < shareMs && !isStretchOver({ done, tookMs }); ) {
+      // Steps double while there is time for that.
+      const units = tookMs < shareMs / 2 ? done : done / 4;
+      const step = Math.min(STEP_UNITS, unitsMin * Math.max(1, Math.floor(units / unitsMin)));
+      if (this.#read.step(step)) return true;
+      done += step;
+      this.#sharedUnits += step;
+      tookMs = clock.nowMs() - startMs;
+    }
+    return false;
+  }
+}
+
+/** The shortest step of a share. Source: leveldb takes some 0.3 ms for ten of a cluster's objects. */
+const SHARED_STEP_UNITS_MIN = 10 * limits.rangeFetchUnits;
 /** How long a read keeps others waiting at one time, about. */
 const STRETCH_MS = 3;
 /**

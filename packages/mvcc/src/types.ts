@@ -1,5 +1,5 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
-import type { MainRevision } from "@kvorum/base";
+import type { MainRevision, TurnShare } from "@kvorum/base";
 import type { KeyRange } from "./packed/key-tree.js";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
@@ -82,6 +82,8 @@ export interface WatchSource {
   unreadAt(main: MainRevision): UnreadKeyValues;
   /** Records came from the disk lately, so that `readAhead` pays. Cheap. */
   readonly isCold: boolean;
+  /** That of its long reads. Two shares would each take the other's work for load, and grow. */
+  readonly turnShare?: TurnShare;
   /**
    * Fetches from the disk, all at once, what `keyValueAt` is about to be asked for. Only a hint: absent
    * and compacted keys do no harm.

@@ -1,5 +1,6 @@
 import { apiError, type RawKeyValue, type ReplyTaker } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
+import { BatchTimer } from "./batch-timer.js";
 import type { DeadRevisions } from "./dead-revisions.js";
 import { emptyRevision } from "./found-revision.js";
 import { readAheadRevisions } from "./gathered-reads.js";
@@ -90,8 +91,8 @@ export class UnreadRecords implements UnreadKeyValues {
   #readFrom(from: number, taker: ReplyTaker | undefined): RawKeyValue[] {
     const bytesMax = portionOf(taker, limits.unreadBatchBytes);
     const defersLarge = taker?.defersLarge;
-    const { clock, reader, records, compactRevision } = this.#state;
-    const stallsAtMs = clock.nowMs() + limits.rangeStallMs;
+    const { reader, records, compactRevision } = this.#state;
+    const timer = new BatchTimer(this.#state);
     const mayBeGone = this.#at < compactRevision;
     let fetchedEnd = from;
     const batch: RawKeyValue[] = [];
@@ -104,9 +105,9 @@ export class UnreadRecords implements UnreadKeyValues {
       const record = saved ?? reader.read(main, sub, this.#isScan);
       batch.push(record);
       bytes += record.length;
-      const isTimeToLook = batch.length % limits.rangeStallRecords === 0;
-      if (isTimeToLook && clock.nowMs() >= stallsAtMs) break;
+      if (timer.isOver(batch, bytes)) break;
     }
+    timer.end();
     return batch;
   }
 

@@ -22,6 +22,9 @@ type Lines = FairQueue<Waiting, Client>;
 /** Work under way that takes several turns of the event loop, some milliseconds in each. */
 const UNDER_WAY_MAX = 16;
 
+/** With more under way or waiting, turns are long anyway, and places must be freed quickly. */
+const CALM_MAX = UNDER_WAY_MAX / 2;
+
 /** Work begins for this long in one turn of the event loop. */
 const TURN_MS = 10;
 
@@ -50,6 +53,11 @@ export class WorkTurns {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** There is so little work that even a short piece may take a place, and several turns. */
+  get isCalm(): boolean {
+    return this.#underWay + this.#waiting.size + this.#untried.size < CALM_MAX;
   }
 
   /**

@@ -1,4 +1,5 @@
 import { type MainRevision, rethrowInvariant } from "@kvorum/base";
+import { CatchUpPace } from "./catch-up-pace.js";
 import type { LogSlice } from "./event-log.js";
 import { watchLimits } from "./limits.js";
 import { rangeOf } from "./selector.js";
@@ -31,6 +32,7 @@ export class CatchUp {
   readonly #slices: SliceCache;
   /** Apart from the others, which they would displace. */
   readonly #indexedSlices: SliceCache;
+  readonly #pace: CatchUpPace;
   #isTurnOfNearest = false;
   /** Changes when the store's content is replaced; a read from before is worth nothing. */
   #epoch = 0;
@@ -38,6 +40,7 @@ export class CatchUp {
   constructor(core: WatchCore, onError: (error: unknown) => void) {
     this.#core = core;
     this.#onError = onError;
+    this.#pace = new CatchUpPace(core);
     this.#slices = new SliceCache(core.clock);
     this.#indexedSlices = new SliceCache(core.clock);
   }
@@ -86,8 +89,8 @@ export class CatchUp {
     const from = this.#placeToRead(scanning);
     const slice = this.#slices.find(from, this.#core.source);
     if (slice !== undefined) {
-      this.#serve(chosen, this.#completed(slice));
-      this.#core.clock.soon(this.#turn);
+      this.#serveFromHistory(chosen, slice, from);
+      this.#pace.share.soon(this.#turn);
       return;
     }
     this.#dropPassedSlices();
@@ -192,7 +195,7 @@ export class CatchUp {
 
   async #readHistory(from: MainRevision, chosen: readonly Watcher[]): Promise<void> {
     const epoch = this.#epoch;
-    const { source, clock } = this.#core;
+    const { source } = this.#core;
     let read: Awaited<ReturnType<typeof source.history>>;
     try {
       read = await source.history(from, watchLimits.revisionsPerBatchMax);
@@ -207,9 +210,13 @@ export class CatchUp {
         this.#retry();
         return;
       }
-      this.#serve(chosen, this.#completed(this.#slices.add({ ...read, from })));
+      this.#serveFromHistory(chosen, this.#slices.add({ ...read, from }), from);
     }
-    clock.soon(this.#turn);
+    this.#pace.share.soon(this.#turn);
+  }
+
+  #serveFromHistory(chosen: readonly Watcher[], slice: LogSlice, from: MainRevision): void {
+    this.#pace.take(this.#completed(slice), from, (part) => this.#serve(chosen, part));
   }
 
   #retry(): void {

@@ -24,6 +24,12 @@ export const watchLimits = {
    */
   turnEventsMax: 50_000,
   turnEventBytesMax: 16 << 20,
+  /**
+   * A turn that `CatchUpPace` cuts short still covers so many bytes of records, and so many times the
+   * revisions written since the last one. Source: beside 100 writers a watch then got its events
+   * about as fast as without cuts.
+   */
+  shortTurn: { bytesMin: 128 * 1024, gainFactor: 16 },
   /** No response of several revisions has more: many clients take no message above 4 MiB. */
   joinedRevisionsBytesMax: 2 << 20,
   /**

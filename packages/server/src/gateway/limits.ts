@@ -26,7 +26,7 @@ export interface GatewayLimits {
   readonly bodyTimeoutMs: number;
   /** So much of a message becomes JSON in one go, in a few milliseconds. */
   readonly jsonPieceBytes: number;
-  /** Such pieces are made for this long in one turn of the event loop. */
+  /** Such pieces are made for at most this long in one turn of the event loop. */
   readonly jsonTurnMs: number;
   /** Bytes of unary replies waiting for conversion to JSON; above this, long reads wait too. */
   readonly jsonWaitingBytesMax: number;

@@ -1,6 +1,9 @@
-import { etcdserverpb } from "@kvorum/api";
+import { etcdserverpb, JsonMethods } from "@kvorum/api";
+import { nodeClock } from "@kvorum/base/node";
 import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test, vi } from "vitest";
+import { gatewayLimits } from "./limits.js";
+import { LongJson } from "./long-json.js";
 import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
 
 afterEach(stopServing);
@@ -116,4 +119,22 @@ test("a stream's long message is joined only in its turn", async () => {
   await serve({ [WATCH]: { stream } }, { limits });
   const { result } = JSON.parse((await ask("/v3/watch", "{}")).body);
   expect([joinedAtOnce, result.events.length]).toEqual([0, kvs.length]);
+});
+
+test.each([
+  { isStreamed: false, isDone: false },
+  { isStreamed: true, isDone: true },
+])("only a stream's message takes a long turn: $isStreamed", ({ isStreamed, isDone }) => {
+  const turns: (() => void)[] = [];
+  let looks = 0;
+  const clock = { ...nodeClock, nowMs: () => looks++ / 10, soon: turns.push.bind(turns) };
+  const longJson = new LongJson(clock, { ...gatewayLimits, jsonPieceBytes: 2_000 });
+  const call = { callEnd: { isOver: false }, abort: vi.fn() };
+  const onMade = vi.fn();
+  const { output } = new JsonMethods().method(RANGE);
+  longJson.add({ output, parts: [longRange()], call, onMade, isStreamed });
+  turns.shift()!();
+  expect(onMade).toHaveBeenCalledTimes(Number(isDone));
+  while (turns.length > 0) turns.shift()!();
+  expect(onMade).toHaveBeenCalledOnce();
 });

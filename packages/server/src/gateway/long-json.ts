@@ -1,8 +1,8 @@
 import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
-import { type Clock, Fifo } from "@kvorum/base";
+import { type Clock, Fifo, TurnShare } from "@kvorum/base";
 import type { ConnectionRoom, MessagePart } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
-import { bytesOfParts, lengthOfParts } from "./message-parts.js";
+import { lengthOfParts, wholeOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";
 
 /** A message that is to become JSON. */
@@ -14,6 +14,8 @@ export interface LongMessage {
     readonly callEnd: { readonly isOver: boolean };
     abort(refusal: Refusal): void;
   };
+  /** It belongs to a stream, which must keep pace with the writes. */
+  readonly isStreamed?: boolean;
   /** Not called when the call has ended meanwhile. */
   readonly onMade: (pieces: readonly Buffer[]) => void;
 }
@@ -22,6 +24,7 @@ interface Job extends Pick<LongMessage, "call" | "onMade"> {
   readonly texts: Iterator<string, void>;
   readonly pieces: Buffer[];
   readonly messageBytes: number;
+  readonly isStreamed: boolean;
 }
 
 /**
@@ -33,12 +36,15 @@ export class LongJson implements ConnectionRoom {
   readonly #limits: GatewayLimits;
   readonly #jobs = new Fifo<Job>();
   readonly #onFree: (() => void)[] = [];
+  readonly #share: TurnShare;
+  #streamedJobs = 0;
   #waitingBytes = 0;
   #isScheduled = false;
 
   constructor(clock: Clock, limits: GatewayLimits) {
     this.#clock = clock;
     this.#limits = limits;
+    this.#share = new TurnShare(clock);
   }
 
   get isShort(): boolean {
@@ -49,7 +55,7 @@ export class LongJson implements ConnectionRoom {
     this.#onFree.push(callback);
   }
 
-  add({ output, parts, call, onMade }: LongMessage): void {
+  add({ output, parts, call, onMade, isStreamed = false }: LongMessage): void {
     const messageBytes = lengthOfParts(parts);
     this.#jobs.push({
       call,
@@ -57,32 +63,37 @@ export class LongJson implements ConnectionRoom {
       texts: this.#textsOf(output, parts),
       pieces: [],
       messageBytes,
+      isStreamed,
     });
+    if (isStreamed) this.#streamedJobs++;
     this.#waitingBytes += messageBytes;
     this.#schedule();
   }
 
   *#textsOf(output: LongMessage["output"], parts: LongMessage["parts"]): Generator<string, void> {
-    const [first] = parts;
-    const message = parts.length === 1 && first instanceof Uint8Array ? first : bytesOfParts(parts);
-    yield* messageToJsonPieces(output, message, this.#limits.jsonPieceBytes);
+    yield* messageToJsonPieces(output, wholeOfParts(parts), this.#limits.jsonPieceBytes);
   }
 
   #schedule(): void {
     if (this.#isScheduled || this.#jobs.length === 0) return;
     this.#isScheduled = true;
-    this.#clock.soon(() => this.#turn());
+    this.#share.soon(() => this.#turn());
   }
 
   #turn(): void {
-    const endMs = this.#clock.nowMs() + this.#limits.jsonTurnMs;
+    const startMs = this.#clock.nowMs();
+    const { jsonTurnMs } = this.#limits;
+    const isUrgent = this.#streamedJobs > 0 || this.isShort;
+    const endMs = startMs + (isUrgent ? jsonTurnMs : Math.min(jsonTurnMs, this.#share.ms));
     do {
       const job = this.#jobs.first!;
       if (addPiece(job)) continue;
       this.#jobs.shift();
+      if (job.isStreamed) this.#streamedJobs--;
       this.#waitingBytes -= job.messageBytes;
       if (!job.call.callEnd.isOver) job.onMade(job.pieces);
     } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
+    this.#share.notePiece(startMs);
     this.#isScheduled = false;
     this.#schedule();
     if (!this.isShort) for (const callback of this.#onFree.splice(0)) callback();

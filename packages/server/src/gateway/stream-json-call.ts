@@ -118,7 +118,7 @@ export class StreamJsonCall implements StreamCall {
     const bytes = length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
     const onMade = (json: readonly Buffer[]) => this.#sendLate(json, bytes);
-    longJson.add({ output, parts: [...parts], call: this, onMade });
+    longJson.add({ output, parts: [...parts], call: this, onMade, isStreamed: true });
     return false;
   }
 

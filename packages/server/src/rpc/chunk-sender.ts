@@ -8,7 +8,8 @@ import type { Replier } from "./reply.js";
 type Chunks = Generator<RangeChunk, void, void>;
 
 export interface ChunkSenderOptions {
-  readonly clock: Clock;
+  /** Says when the next chunk may be read; see `TurnShare`. */
+  readonly clock: Pick<Clock, "soon">;
   readonly readTurns: WorkTurns;
   readonly replier: Pick<Replier, "sendChunk">;
   readonly pace: Pace;
@@ -44,7 +45,7 @@ export class ChunkSender {
     try {
       await pace.until(readTurns.runShortFirst(call, (isTrial) => this.#begin(isTrial)));
       while (!this.#isComplete && !pace.isOver) {
-        await (this.#drained ?? turn(this.#options.clock));
+        await Promise.all([this.#drained, turn(this.#options.clock)]);
         await pace.until(readTurns.runShortFirst(call, () => void this.#step()));
       }
       return this.#isComplete;

@@ -9,7 +9,8 @@ import { RecordsSource } from "./records-source.js";
 export type LongReply = readonly (MessagePart | Gap)[];
 
 export interface LongReplyOptions {
-  readonly clock: Clock;
+  /** Says when the next piece may be read; see `TurnShare`. */
+  readonly clock: Pick<Clock, "soon">;
   /** Bound the reading of pieces. A reply that has begun must not wait for a place among reads. */
   readonly turns: WorkTurns;
   /** Where reads wait. A second line for the same room would never get any. */
@@ -40,12 +41,13 @@ export async function sendLongReply(
   const { clock, turns } = options;
   const pace = new Pace(pieces);
   const parts = partsOf(reply, call);
-  let mayGoOn: Promise<void> | undefined;
+  let mayGoOn: Promise<unknown> | undefined;
   const sendNext = (): void => {
     const part = pace.isOver ? undefined : parts.next().value;
     // Asked for at once: the queue may drain before the loop goes on.
     if (part === undefined) mayGoOn = undefined;
-    else mayGoOn = part.length > 0 && pieces.writePieces([part]) ? turn(clock) : pace.drained();
+    else if (part.length > 0 && pieces.writePieces([part])) mayGoOn = turn(clock);
+    else mayGoOn = Promise.all([pace.drained(), turn(clock)]);
   };
   try {
     // The first part pins the revisions, which can't wait; it has no unread record.

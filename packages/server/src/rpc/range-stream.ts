@@ -48,7 +48,8 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
         refuse(opened.auth.staleRefusal(who));
         call.end();
       };
-      const sending = new ChunkSender(call, { ...options, pace, open }).run();
+      const clock = options.opened.store.turnShare;
+      const sending = new ChunkSender(call, { ...options, clock, pace, open }).run();
       sending.then(end).catch((error: unknown) => failWith(call, error));
     };
     const begin = () => {

@@ -48,13 +48,14 @@ export class Replier {
    */
   constructor(options: {
     readonly clock: Clock;
+    readonly turnShare?: Pick<Clock, "soon">;
     readonly readTurns: WorkTurns;
     readonly header: HeaderEncoder;
     readonly term: () => Term;
     readonly revision: () => MainRevision;
   }) {
-    const { clock, readTurns } = options;
-    this.#long = { clock, readTurns, turns: new WorkTurns(clock) };
+    const { clock, turnShare = clock, readTurns } = options;
+    this.#long = { clock: turnShare, readTurns, turns: new WorkTurns(clock) };
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;

@@ -67,6 +67,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const readTurns = new WorkTurns(member.clock);
   const replier = new Replier({
     clock: member.clock,
+    turnShare: { soon: (callback) => opened.store.turnShare.soon(callback) },
     readTurns,
     header: options.header,
     term: options.term,

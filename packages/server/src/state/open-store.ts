@@ -101,6 +101,9 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       get compactRevision() {
         return opened.store.compactRevision;
       },
+      get turnShare() {
+        return opened.store.turnShare;
+      },
       get isCold() {
         return opened.store.isCold;
       },
