@@ -10,6 +10,13 @@ const FREE_MS = 2 * LEAST_MS;
 const TURN_WEIGHT = 1 / 4;
 /** A turn counts as this many times the average at most, so that one stall causes no further ones. */
 const OUTLIER_FACTOR = 8;
+/**
+ * Turns are shared for this long after a short request. Source: sharing them with nobody cost lists
+ * an eighth of their rate.
+ */
+const SHARED_MS = 250;
+/** The same after one that came at an unknown time, before the long work began. */
+const SHARED_MS_MIN = 10;
 
 /**
  * Tells long work how much of an event loop's turn it may take: in all, as much as everything else
@@ -31,14 +38,21 @@ export class TurnShare {
   /** When that turn began, moved on by the time of its pieces, and by their shares alone. */
   #freeSinceMs = 0;
   #othersSinceMs = 0;
+  readonly #shortRequests: (() => number) | undefined;
+  /** What that returned last, and when. */
+  #counted = 0;
+  #countedMs = Number.NEGATIVE_INFINITY;
+  #sharedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock) {
+  /** @param shortRequests counts them; without it, some are always expected */
+  constructor(clock: Clock, shortRequests?: () => number) {
     this.#clock = clock;
+    this.#shortRequests = shortRequests;
   }
 
-  /** How long the next piece should take. The caller keeps an upper bound of its own. */
+  /** How long the next piece should take. It may be infinite: the caller keeps its own bound. */
   get ms(): number {
-    return this.#ms;
+    return this.#isShared() ? this.#ms : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -47,7 +61,7 @@ export class TurnShare {
    */
   notePiece(startMs: number): void {
     const tookMs = this.#clock.nowMs() - startMs;
-    if (tookMs < LEAST_MS) return;
+    if (tookMs < LEAST_MS || !this.#isShared()) return;
     if (this.#pieces++ === 0) {
       this.#othersSinceMs = startMs;
       this.#freeSinceMs = startMs;
@@ -61,6 +75,18 @@ export class TurnShare {
   soon(callback: () => void): void {
     if (this.#pieces === 0) this.#clock.soon(callback);
     else this.#waiting.push(callback);
+  }
+
+  #isShared(): boolean {
+    if (this.#shortRequests === undefined) return true;
+    const count = this.#shortRequests();
+    const nowMs = this.#clock.nowMs();
+    if (count !== this.#counted) {
+      this.#sharedUntilMs = Math.max(this.#countedMs + SHARED_MS, nowMs + SHARED_MS_MIN);
+    }
+    this.#counted = count;
+    this.#countedMs = nowMs;
+    return nowMs < this.#sharedUntilMs;
   }
 
   readonly #endTurn = (): void => {

@@ -77,6 +77,7 @@ export function rangeInChunks(
 
 /** The hot path: one key, one record. */
 function rangeOneKey(state: StoreState, request: RangeRequest, when: RangeAt): RawRangeResponse {
+  state.keyReads++;
   const key = bytesToLatin1(request.key);
   const isFound = state.index.find(key, when.at, found);
   const kvs: RawKeyValue[] = [];

@@ -22,6 +22,7 @@ export function readLatest(
   key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
   into: LatestRecord,
 ): boolean {
+  state.keyReads++;
   const { reader, records, counters } = state;
   const { latest } = reader;
   const { bytes, start, end } = key;

@@ -73,6 +73,8 @@ export interface StoreState {
   readonly largeReads: LargeReads;
   /** Of all long reads. */
   readonly turnShare: TurnShare;
+  /** Reads of single keys so far. */
+  keyReads: number;
   /** See `TxnLists`. */
   readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */

@@ -7,7 +7,7 @@ const ALL = { key: "k", rangeEnd: "l" };
 const SHARING = { cancelled: false, sharesTurns: true };
 
 /** 500 keys in an engine that takes 0.05 ms for each; `turns` counts its reads in each turn. */
-async function slowStore(valueBytes = 10) {
+async function slowStore({ valueBytes = 10, hasOtherClients = true } = {}) {
   let nowMs = 0;
   const clock = { ...nodeClock, nowMs: () => nowMs };
   const { store, buffered, close } = await openStore({ store: { clock, valueCacheBytes: 0 } });
@@ -19,6 +19,7 @@ async function slowStore(valueBytes = 10) {
   const read = buffered.engineRecord.bind(buffered);
   vi.spyOn(buffered, "engineRecord").mockImplementation((...revision) => {
     nowMs += 0.05;
+    if (hasOtherClients) void store.range(rangeOf({ key: "absent" }));
     if (reads++ === 0) {
       queueMicrotask(() => {
         turns.push(reads);
@@ -42,6 +43,14 @@ test("a page is read in short pieces, at the revision at which it began", async 
 test("a page is read at once for a reader that does not share", async () => {
   const { store } = await slowStore();
   expect(store.range(rangeOf(ALL), { cancelled: false })).toMatchObject({ count: 500 });
+});
+
+test("pages are read at once until another client writes", async () => {
+  const { store } = await slowStore({ hasOtherClients: false });
+  await store.range(rangeOf(ALL), SHARING);
+  expect(store.range(rangeOf(ALL), SHARING)).toMatchObject({ count: 500 });
+  store.put(putOf("other", ""));
+  await expect(store.range(rangeOf(ALL), SHARING)).resolves.toMatchObject({ count: 500 });
 });
 
 test("a page that began in pieces goes on so when more reads arrive", async () => {
@@ -78,7 +87,7 @@ test.each([
 ])(
   "chunks and batches end with their share, unless cold: $isCold",
   async ({ isCold, chunk, batch }) => {
-    const { store, buffered } = await slowStore(20_000);
+    const { store, buffered } = await slowStore({ valueBytes: 20_000 });
     vi.spyOn(buffered, "isCold", "get").mockReturnValue(isCold);
     const chunks = [...store.rangeChunks(rangeOf(ALL), 1_500_000)].map(({ kvs }) => kvs);
     const { kvs, unread } = await store.range(rangeOf(ALL), SHARING);
