@@ -1,5 +1,4 @@
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { type Proposals, SentProposals } from "./sent-proposals.js";
 
@@ -27,14 +26,20 @@ test("proposals are found by their entries while they are kept, also when repeat
   expect(found()).toEqual([undefined, undefined, 2, undefined]);
 });
 
+// In a process of its own: after other tests V8 may allocate these objects in the old generation.
 test("their data is freed without a full garbage collection", () => {
-  setFlagsFromString("--expose-gc");
-  const bytesAfter = (collection: string) => {
-    for (let i = 0; i < 3; i++) runInNewContext(collection);
-    return process.memoryUsage().arrayBuffers;
-  };
-  const sent = keeping(20);
-  const before = bytesAfter("gc()");
-  for (let id = 0; id < 1_000; id++) sent.add(proposal(id), 1);
-  expect(bytesAfter("gc({ type: 'minor' })") - before).toBeLessThan(4 * sent.bytes);
+  const built = new URL("../../dist/consensus/sent-proposals.js", import.meta.url);
+  const script = `
+    import { SentProposals } from "${built}";
+    const bytesAfter = (...options) => {
+      for (let i = 0; i < 3; i++) gc(...options);
+      return process.memoryUsage().arrayBuffers;
+    };
+    const sent = new SentProposals({ isPending: () => true, bytesMax: 20 * ${BYTES} });
+    const before = bytesAfter();
+    for (let id = 0; id < 1_000; id++)
+      sent.add({ ids: [id], data: [Buffer.allocUnsafeSlow(${BYTES})], bytes: ${BYTES} }, 1);
+    console.log(String((bytesAfter({ type: "minor" }) - before) / sent.bytes));`;
+  const args = ["--expose-gc", "--input-type=module", "--eval", script];
+  expect(Number.parseFloat(execFileSync(process.execPath, args).toString())).toBeLessThan(4);
 });
