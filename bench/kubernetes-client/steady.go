@@ -86,10 +86,12 @@ func steady(l *load, report *Report) error {
 	return nil
 }
 
-// play starts the calls of every source when they are due, and returns when all have ended.
+// play starts the calls of every source when they are due, and returns when all have ended. It also
+// notes by how much it starts them late: that part of a latency passes before the server hears of it.
 func (l *load) play(report *Report, sources []source) {
 	var schedules, calls sync.WaitGroup
 	places := make(chan struct{}, callsMax)
+	delays := report.calls("client delay")
 	report.begin()
 	began := time.Now()
 	for _, source := range sources {
@@ -100,6 +102,7 @@ func (l *load) play(report *Report, sources []source) {
 				time.Sleep(time.Until(due))
 				places <- struct{}{}
 				calls.Go(func() {
+					delays.note(due, nil)
 					ctx, cancel := callContext()
 					defer cancel()
 					noted.note(due, source.call(ctx, i))

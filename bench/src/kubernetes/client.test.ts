@@ -68,6 +68,7 @@ describe.skipIf(reason !== undefined)("the load through etcd's Go client", () =>
       counts[name] = count;
       const watchers = name === "steady" ? 1 : PROFILE.watchers;
       const updates = parts?.update?.count ?? count;
+      if (name === "steady") expect(parts?.["client delay"]?.count).toBe(count);
       if (parts?.event) expect(parts.event.count).toBe(watchers * updates);
     }
     expect(counts).toMatchObject({ create: PODS, update: PODS, "update-watched": PODS });

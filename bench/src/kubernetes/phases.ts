@@ -58,6 +58,7 @@ export const CLIENT_PHASES: readonly ClientPhase[] = [
       create: "create an event that expires",
       list: "a page of 500 pods",
       event: "from the update until three watches have its event",
+      "client delay": "from when a call is due until the client starts it; part of each latency",
     },
   },
 ];

@@ -26,8 +26,11 @@ const calls = (latencyMs: number, more = {}) => ({
 /** Of two seconds, in which events took twice as long. */
 const SEEN: ClientReport = {
   seconds: 2,
-  calls: { update: calls(5), get: calls(1), event: calls(8, { count: 300, seconds: 4 }) },
-  ...{ figures: {}, clientCpuSeconds: 1 },
+  calls: {
+    ...{ update: calls(5), get: calls(1), event: calls(8, { count: 300, seconds: 4 }) },
+    "client delay": calls(0.5),
+  },
+  ...{ figures: {}, clientCpuSeconds: 1.2 },
 };
 
 const report: Comparison = {
@@ -52,9 +55,11 @@ it("has a line for each figure that was measured, with those of the parts", () =
     "update-watched: p99": "5 ms",
     // 0.6 s for three updates and three gets.
     "update-watched: processor time of a call": "100 ms",
+    "update-watched: client: processor time": "200 ms",
     "update-watched: event: rate": "75/s",
     "update-watched: event: p50": "8 ms",
     "steady: update: p50": "5 ms",
+    "steady: client delay: p50": "500 us",
     "steady: memory after it": "1.0 MiB",
   });
   const labels = lines.map(([label]) => label);
@@ -62,6 +67,7 @@ it("has a line for each figure that was measured, with those of the parts", () =
   for (const none of [
     "steady: rate",
     "steady: get: processor time of a call",
+    "steady: get: client: processor time",
     "steady: renew: p50",
   ])
     expect(labels).not.toContain(none);
@@ -71,7 +77,7 @@ it("makes a short table for the docs", () => {
   const text = readmeText([report]);
   expect(text).toContain("etcd's own Go client: 3 pods. One round");
   expect(text).toContain("| update-watched: rate | 1.5/s |");
-  expect(text).not.toContain("update-watched: p50");
+  expect(text).not.toMatch(/update-watched: p50|: client/);
 });
 
 it("draws the course of latencies at a steady rate, and of what the server used", () => {

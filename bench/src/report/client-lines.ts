@@ -49,6 +49,10 @@ function cost({ name }: ReportedWorkload): Figure[] {
       of: cpuUsOf,
     },
     {
+      ...{ label: `${name}: client: processor time`, workload: name, format: formatLatency },
+      of: (run) => cpuUsOf({ ...run, cpuSeconds: run.result.processesCpuSeconds }),
+    },
+    {
       ...{ label: `${name}: memory after it`, workload: name, format: formatBytes },
       of: ({ rssBytes }) => rssBytes,
     },
