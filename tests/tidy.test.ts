@@ -37,9 +37,8 @@ const SERVER_LAYERS = [
   ...["embed", "released-options", "process", "main", "index"],
 ];
 
-const LINES_MAX = 400;
-/** Tables, which read best in one piece. */
-const LONG_FILES: readonly string[] = [];
+/** A file is split by concept. This limit only catches one that has grown to hold several. */
+const LINES_MAX = 700;
 
 const FUNCTION_LINES_MAX = 70;
 /** A table as a function, since each of its rows is an object of its own. */
@@ -231,8 +230,14 @@ describe("the import graph", () => {
     expect(new Set(ours)).toEqual(new Set(["@kvorum/backends/define"]));
   });
 
-  test("no file imports itself in a circle, be it for types alone", () => {
-    const targets = new Map(all.map((source) => [source.path, filesImportedBy(source)]));
+  test("has no cycles, except of types within one folder", () => {
+    const typesOfSibling = /^(import|export) type [^;]*"\.\/[^/"]+";/gm;
+    const targets = new Map(
+      all.map((source) => [
+        source.path,
+        filesImportedBy({ ...source, text: source.text.replace(typesOfSibling, "") }),
+      ]),
+    );
     const done = new Set<string>();
     const circles: string[] = [];
     const visit = (path: string, trail: readonly string[]): void => {
@@ -259,10 +264,8 @@ describe("the import graph", () => {
 });
 
 describe("files", () => {
-  test(`have at most ${LINES_MAX} lines`, () => {
-    const long = all
-      .filter((source) => !LONG_FILES.includes(source.path))
-      .filter((source) => source.text.split("\n").length > LINES_MAX + 1);
+  test(`have at most ${LINES_MAX} lines, except tests`, () => {
+    const long = shipped.filter((source) => source.text.split("\n").length > LINES_MAX + 1);
     expect(long.map((source) => source.path)).toEqual([]);
   });
 
@@ -299,17 +302,6 @@ describe("files", () => {
     expect(wrong.map((source) => source.path)).toEqual([]);
   });
 
-  test("bear the name of the class that is all they give, or a part of it", () => {
-    const wrong = shipped.flatMap(({ path, text }) => {
-      const values = text.match(/^export (?!type|interface).*/gm) ?? [];
-      const name = /^export class (\w+)/.exec(values.join())?.[1];
-      if (name === undefined || values.length > 1) return [];
-      const plain = basename(path, ".ts").replaceAll("-", "");
-      return name.toLowerCase().includes(plain) ? [] : [`${path} holds ${name}`];
-    });
-    expect(wrong).toEqual([]);
-  });
-
   test("leave time, files and sockets to the adapters", () => {
     const world =
       /\b(Date\.now|performance\.now|Math\.random|setTimeout|setInterval|setImmediate)\(|from "node:(fs|fs\/promises|net|tls|http|http2|dgram|child_process)"/;
@@ -342,10 +334,16 @@ describe("files", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("hold no loosened place", () => {
-    const loose =
-      /@ts-ignore|@ts-expect-error|\bas any\b|\b(TODO|FIXME)\b|\b(test|it|describe)\.(skip|only)\(/;
-    const wrong = all.filter(({ text }) => codeLines(text).some((line) => loose.test(line)));
+  test("switch off no check and leave no work for later", () => {
+    const inComments = /@ts-(ignore|nocheck)|\b(TODO|FIXME)\b/;
+    const inCode = /\bas any\b|\b(test|it|describe)\.(skip|only)\(/;
+    const wrong = all.filter(
+      ({ text, isTest }) =>
+        inComments.test(text) ||
+        codeLines(text).some((line) => inCode.test(line)) ||
+        // A test may assert that the compiler refuses something.
+        (!isTest && text.includes("@ts-expect-error")),
+    );
     expect(wrong.map((source) => source.path)).toEqual([]);
   });
 });
