@@ -125,8 +125,10 @@ export class AuthService {
 
   async #userAdd(message: Buffer, call: UnaryCall): Promise<Request> {
     const request = fitting(decodeMessage(etcdserverpb.AuthUserAddRequest, message));
-    if (request.options?.noPassword) return { authUserAdd: request };
-    const hashedPassword = await this.#hash(request.password, call);
+    // With noPassword, no member reads either field, and a password sent anyway must not be logged.
+    const hashedPassword = request.options?.noPassword
+      ? ""
+      : await this.#hash(request.password, call);
     return { authUserAdd: { ...request, password: "", hashedPassword } };
   }
 
