@@ -219,7 +219,7 @@ async function expectLearnerRefusals({ rpc }: ClusterMember): Promise<void> {
   expect(await refusal(rpc.call(lock.lock, { name: key("l"), lease: 0n }))).toEqual(refused);
   expect(await refusal(rpc.call(memberList, { linearizable: false }))).toEqual(refused);
   expect(await refusal(rpc.call(maintenance.hashKV, { revision: 0 }))).toEqual(refused);
-  expect(await refusal(rpc.call(maintenance.defragment, {}))).toEqual(refused);
+  await rpc.call(maintenance.defragment, {});
   const local = range({ key: key("a"), serializable: true });
   expect((await rpc.call(kv.range, local)).header?.memberId).not.toBe(0n);
 }

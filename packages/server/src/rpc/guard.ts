@@ -15,10 +15,14 @@ export interface Standing {
 
 const RANGE = "/etcdserverpb.KV/Range";
 
-/** A learner serves these calls, Range only when serializable. */
+/**
+ * A learner serves these calls, Range only when serializable. etcd refuses Defragment, but a learner
+ * above its quota raises NOSPACE for the whole cluster, and only a defragmentation shrinks its store.
+ */
 const LEARNER_METHODS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/Snapshot",
+  "/etcdserverpb.Maintenance/Defragment",
   RANGE,
 ]);
 
