@@ -7,6 +7,7 @@ import { EarlyAppends } from "./early-appends.js";
 import { FirstElection } from "./first-election.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HeldProposals } from "./held-proposals.js";
+import { findLostEntries } from "./lost-entries.js";
 import type { ProposalIds } from "./proposal-ids.js";
 import { Proposer } from "./proposer.js";
 import { ReadIndexQueue } from "./read-index.js";
@@ -58,6 +59,7 @@ export class Consensus {
   readonly #options: ConsensusOptions;
   /** Whether this member was the only voter the last time it had no leader. */
   #wasAlone = false;
+  #hasLostEntries = false;
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
@@ -142,6 +144,14 @@ export class Consensus {
 
   /** A message of another member. */
   step(message: Message): void {
+    // A member that has forgotten entries must not vote while its host stops it.
+    if (this.#hasLostEntries) return;
+    const lost = findLostEntries(this.node, message);
+    if (lost !== undefined) {
+      this.#hasLostEntries = true;
+      this.#options.onFault(lost);
+      return;
+    }
     if (this.#held.holds(message)) return;
     this.reports.heard(message);
     this.#arriving.step(message);

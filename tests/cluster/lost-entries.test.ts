@@ -1,0 +1,36 @@
+import { cpSync } from "node:fs";
+import { etcdserverpb } from "@kvorum/api";
+import { expect, test } from "vitest";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
+
+const { put } = etcdserverpb.KVDefinition.methods;
+
+test("a follower that comes back empty or from an old copy ends, and names the remedy", async () => {
+  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn("lmdb")) });
+  try {
+    const follower = await cluster.follower();
+    const id = (await idOf(follower)).toString(16);
+    const { dataDir } = follower.spec;
+    await follower.stop();
+    cpSync(dataDir, `${dataDir}.old`, { recursive: true });
+    follower.launch();
+    await follower.serving();
+    // The follower answers once it has applied the entry, and acknowledges it before the next one.
+    for (const key of ["a", "b", "c"]) {
+      await follower.rpc.call(put, etcdserverpb.PutRequest.fromPartial({ key: Buffer.from(key) }));
+    }
+    await follower.stop();
+    for (const state of ["old copy", "empty"]) {
+      follower.wipe();
+      if (state === "old copy") cpSync(`${dataDir}.old`, dataDir, { recursive: true });
+      follower.launch({ initialCluster: cluster.initialCluster, state: "existing", token: "t" });
+      expect(await follower.exited, state).toBe(1);
+      const log = () => follower.log;
+      await expect.poll(log).toMatch(/"level":"fatal".*Remove the member and add it again/);
+      expect(log()).toContain(`kvorumctl member remove ${id}`);
+      expect(log(), "no stack trace").not.toMatch(/\\n +at /);
+    }
+  } finally {
+    await cluster.stop();
+  }
+}, 120_000);
