@@ -1,4 +1,4 @@
-import { accessSync, writeSync } from "node:fs";
+import { accessSync, closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
@@ -39,6 +39,14 @@ class CommittingStore implements ServedStore<Work, Result> {
   readonly #readAhead: ReadAhead | undefined;
   readonly #open: (file: string) => Environment;
   readonly #values: ValueForm;
+  /**
+   * LMDB flushes a commit's data pages, but writes its meta page with O_DSYNC, which on macOS
+   * leaves it in the drive's cache. Node's sync is F_FULLFSYNC there.
+   * Source: mdb_env_write_meta in mdb.c; uv__fs_fsync in libuv.
+   */
+  readonly #syncsAfterCommit: boolean;
+  /** Opened with the environment, since a commit must not fail for lack of a descriptor. */
+  #syncDescriptor: number | undefined;
   #file: string;
   #tail: SparseTail;
   #opened: Environment | undefined;
@@ -51,6 +59,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   ) {
     this.#open = isUnsynced ? openUnsyncedEnvironment : openAgain;
     this.#values = values;
+    this.#syncsAfterCommit = process.platform === "darwin" && !isUnsynced;
     this.#file = file;
     this.#tail = new SparseTail(file);
     this.#readAhead = readAhead;
@@ -61,6 +70,7 @@ class CommittingStore implements ServedStore<Work, Result> {
       this.#readAheadFor(deletedKeys(packed, BUCKET_IDS.key));
       this.#tail.keepBehind((this.#lastResult ?? this.#result()).stat.sizeBytes);
       writeOps(this.#environment(), packed, { values: this.#values, observer: this.#copy });
+      if (this.#syncDescriptor !== undefined) fdatasyncSync(this.#syncDescriptor);
     } catch (error) {
       endPrintedLine(error);
       throw this.#explained(error);
@@ -71,8 +81,7 @@ class CommittingStore implements ServedStore<Work, Result> {
   work(work: Work): Result {
     if (work.kind === "open") return this.#result();
     if (work.kind === "move") {
-      void this.#opened?.root.close();
-      this.#opened = undefined;
+      this.#closeEnvironment();
       this.#file = work.file;
       this.#tail = new SparseTail(work.file);
       return this.#result();
@@ -88,7 +97,7 @@ class CommittingStore implements ServedStore<Work, Result> {
 
   close(): void {
     this.#copy?.close();
-    void this.#opened?.root.close();
+    this.#closeEnvironment();
   }
 
   /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
@@ -124,7 +133,15 @@ class CommittingStore implements ServedStore<Work, Result> {
 
   #environment(): Environment {
     this.#opened ??= this.#open(this.#file);
+    if (this.#syncsAfterCommit) this.#syncDescriptor ??= openSync(this.#file, "r+");
     return this.#opened;
+  }
+
+  #closeEnvironment(): void {
+    void this.#opened?.root.close();
+    this.#opened = undefined;
+    if (this.#syncDescriptor !== undefined) closeSync(this.#syncDescriptor);
+    this.#syncDescriptor = undefined;
   }
 
   #result(): Result {

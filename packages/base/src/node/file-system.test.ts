@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -30,6 +30,37 @@ test("a short write of parts goes on where it ended", async () => {
   await file.close();
   expect(String(await nodeFileSystem.readFile(path))).toBe("\0\0ABCDefg");
 });
+
+test.each([
+  ["darwin", "read-write-durable", ["a", "abc"]],
+  ["darwin", "create-durable", ["a", "abc"]],
+  ["darwin", "create", []],
+  ["linux", "create-durable", []],
+] as const)(
+  "on %s, writes in mode %s are followed by syncs of %j",
+  async (system, mode, synced) => {
+    const path = join(base, `${system}-${mode}`);
+    if (mode === "read-write-durable") writeFileSync(path, "");
+    const handle = await open(base);
+    const seen: string[] = [];
+    const datasync = vi.spyOn(Object.getPrototypeOf(handle), "datasync");
+    datasync.mockImplementation(async () => void seen.push(readFileSync(path, "utf8")));
+    const platform = vi.spyOn(process, "platform", "get").mockReturnValue(system);
+    onTestFinished(async () => {
+      platform.mockRestore();
+      datasync.mockRestore();
+      await handle.close();
+    });
+    const file = await nodeFileSystem.open(path, mode);
+    onTestFinished(() => file.close());
+    await file.write(Buffer.from("a"), 0);
+    await file.writeParts([Buffer.from("b"), Buffer.from("c")], 1);
+    expect(seen).toEqual(synced);
+    // A write whose flush fails is not durable.
+    datasync.mockRejectedValue(new Error("EIO"));
+    if (synced.length > 0) await expect(file.write(Buffer.from("d"), 3)).rejects.toThrow("EIO");
+  },
+);
 
 test("files and directories are the owner's alone", async () => {
   const directory = join(base, "private/deep");

@@ -37,10 +37,16 @@ const CALL_PARTS_MAX = 1_024;
 class NodeFile implements File {
   readonly path: string;
   readonly #handle: FileHandle;
+  /**
+   * On macOS, O_DSYNC leaves the data in the drive's cache. Only F_FULLFSYNC flushes that, and it
+   * is what Node's syncs call there. Source: uv__fs_fsync in libuv.
+   */
+  readonly #syncsAfterWrite: boolean;
 
-  constructor(path: string, handle: FileHandle) {
+  constructor(path: string, handle: FileHandle, mode: OpenMode) {
     this.path = path;
     this.#handle = handle;
+    this.#syncsAfterWrite = process.platform === "darwin" && mode.endsWith("-durable");
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
@@ -54,6 +60,7 @@ class NodeFile implements File {
       );
       done += bytesWritten;
     }
+    if (this.#syncsAfterWrite) await this.sync();
   }
 
   async writeParts(parts: readonly Uint8Array[], position: number): Promise<void> {
@@ -65,6 +72,7 @@ class NodeFile implements File {
       if (done < bytes) await this.write(Buffer.concat(some).subarray(done), at + done);
       at += bytes;
     }
+    if (this.#syncsAfterWrite) await this.sync();
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
@@ -93,7 +101,7 @@ class NodeFile implements File {
 }
 
 async function openFile(path: string, mode: OpenMode): Promise<File> {
-  return new NodeFile(path, await open(path, FLAGS[mode], OWNER_ONLY_FILE));
+  return new NodeFile(path, await open(path, FLAGS[mode], OWNER_ONLY_FILE), mode);
 }
 
 /**
