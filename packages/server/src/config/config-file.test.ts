@@ -22,7 +22,42 @@ describe("a configuration file", () => {
     expect(parse("")).toMatchObject({ kind: "run", config: { member: { name: "default" } } });
   });
 
-  it.each(["e1", ".", "2024-01-01", "1:30"])("has the text %s where a text is wanted", (name) => {
+  it.each([
+    ["grpc-keepalive-interval", "7s"],
+    ["heartbeat-interval", "50"],
+    ["quota-backend-bytes", "8589934592"],
+    ["auto-compaction-retention", "2500"],
+    ["initial-cluster-token", "1.10"],
+    ["pre-vote", "false"],
+    ["pre-vote", "0"],
+    ["enable-v2", "true"],
+    ["log-outputs", "stdout,a.log"],
+  ])("takes %s: %s as the flag does, with or without quotes", (key, value) => {
+    const configOf = (result: ParseResult) => (result.kind === "run" ? result.config : result);
+    const withFlags = (...argv: string[]) =>
+      configOf(parseConfig({ argv, env: {}, readFile: () => Buffer.alloc(0) }));
+    const expected = withFlags(`--${key}=${value}`);
+    expect(expected).not.toEqual(withFlags());
+    expect(configOf(parse(`${key}: ${value}`))).toEqual(expected);
+    expect(configOf(parse(`${key}: "${value}"`))).toEqual(expected);
+  });
+
+  it("takes numbers in a list and behind an alias as written, and JSON without quotes", () => {
+    const text = `x: &id 010
+name: *id
+log-outputs: [1.0]
+enable-log-rotation: true
+log-rotation-config-json: {"maxbackups": 3}`;
+    expect(parse(text)).toMatchObject({
+      config: {
+        member: { name: "010" },
+        logging: { outputs: ["1.0"], rotation: { maxBackups: 3 } },
+      },
+    });
+  });
+
+  const TEXTS = ["e1", ".", "2024-01-01", "1:30", "3", "007", "1e3", "0x1F", "no", "1_000"];
+  it.each(TEXTS)("has the text %s where a text is wanted", (name) => {
     expect(parse(`name: ${name}`)).toMatchObject({ kind: "run", config: { member: { name } } });
   });
 
@@ -118,30 +153,31 @@ peer-transport-security:
 
   const JSON_ERROR = "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ";
   it.each([
-    ["heartbeat-interval: abc", `${JSON_ERROR}string into heartbeat-interval of type uint`],
-    ['heartbeat-interval: "100"', `${JSON_ERROR}string into heartbeat-interval of type uint`],
-    ["name: 3", `${JSON_ERROR}number into name of type string`],
-    ["name: yes", `${JSON_ERROR}bool into name of type string`],
     [
-      "grpc-keepalive-interval: 5s",
-      `${JSON_ERROR}string into grpc-keepalive-interval of type time.Duration`,
+      "heartbeat-interval: abc",
+      `${JSON_ERROR}string into heartbeat-interval of type uint ("abc": write a whole number in its range)`,
     ],
-    ["pre-vote: 3", `${JSON_ERROR}number into pre-vote of type bool`],
+    ["name: [a]", `${JSON_ERROR}array into name of type string`],
+    [
+      'grpc-keepalive-interval: "5"',
+      `${JSON_ERROR}string into grpc-keepalive-interval of type time.Duration ("5": write a duration such as 5s)`,
+    ],
+    ["pre-vote: 3", `${JSON_ERROR}number into pre-vote of type bool ("3": write true or false)`],
     ["max-learners: 1.5", `${JSON_ERROR}number 1.5 into max-learners of type int`],
     ["snapshot-count: -1", `${JSON_ERROR}number -1 into snapshot-count of type uint64`],
     [
       "max-concurrent-streams: 5000000000",
       `${JSON_ERROR}number 5000000000 into max-concurrent-streams of type uint32`,
     ],
-    ["cipher-suites: x", `${JSON_ERROR}string into cipher-suites of type []string`],
-    ["cipher-suites: [3]", `${JSON_ERROR}number into cipher-suites of type string`],
+    ["cipher-suites: {a: b}", `${JSON_ERROR}object into cipher-suites of type []string`],
+    ["cipher-suites: [[3]]", `${JSON_ERROR}array into cipher-suites of type string`],
     [
       "peer-transport-security: 3",
       `${JSON_ERROR}number into peer-transport-security of type object`,
     ],
     [
       "socket-options: {reuse-port: 3}",
-      `${JSON_ERROR}number into socket-options.reuse-port of type bool`,
+      `${JSON_ERROR}number into socket-options.reuse-port of type bool ("3": write true or false)`,
     ],
     ["initial-cluster-state: foo", 'unexpected clusterState "foo"'],
     ["feature-gates: Foo=true", "unrecognized feature gate: Foo"],

@@ -1,7 +1,13 @@
 import { createRequire } from "node:module";
 import { isDeepStrictEqual } from "node:util";
 import { decodeText, goQuote, utf8Text } from "@kvorum/base";
-import { type FlagValue, FlagValues, isIntegerType, parseFlagValue } from "./flag-value.js";
+import {
+  type FlagValue,
+  FlagValues,
+  isIntegerType,
+  parseFlagValue,
+  quotesProblem,
+} from "./flag-value.js";
 import { type Flag, type FlagName, flags } from "./flags.js";
 
 export type ConfigFileResult =
@@ -20,6 +26,13 @@ const require = createRequire(import.meta.url);
 
 type Json = Readonly<Record<string, unknown>>;
 
+/** The same document twice. */
+interface Document {
+  readonly typed: Json;
+  /** Numbers and booleans as their source text, for flags that take "1.10", "007" or "no". */
+  readonly written: Json;
+}
+
 class FileProblem extends Error {
   override readonly name = "FileProblem";
   readonly plain: boolean;
@@ -31,8 +44,9 @@ class FileProblem extends Error {
 
 /**
  * Reads a configuration file: the flags' names as keys, some of them grouped (see `yaml` in the
- * table), durations in whole nanoseconds. Keys are compared without case, and unknown keys are
- * skipped, as etcd's decoder does; here they are told.
+ * table). A value is written as for etcd, where a duration is in whole nanoseconds, or as on the
+ * command line. Keys are compared without case, and unknown keys are skipped, as etcd's decoder
+ * does; here they are reported.
  * @param path for messages
  */
 export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResult {
@@ -43,7 +57,7 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
     const repeatedKeys: string[] = [];
     const document = toDocument(text, repeatedKeys);
     const values = readValues(document);
-    return { kind: "values", values, unknownKeys: unknownKeys(document), repeatedKeys };
+    return { kind: "values", values, unknownKeys: unknownKeys(document.typed), repeatedKeys };
   } catch (error) {
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
@@ -70,7 +84,7 @@ function withOddComments(bytes: Uint8Array, refusal: string): string {
 /** Behind a key's colon or before a key, where a space is meant: as copied from a web page. */
 const NO_BREAK_SPACE = /^[^\S\n]*\u00a0|^[^\S\n]*[\w-]+:[^\S\n]*\u00a0/m;
 
-function toDocument(text: string, repeatedKeys: string[]): Json {
+function toDocument(text: string, repeatedKeys: string[]): Document {
   const found = NO_BREAK_SPACE.exec(text);
   if (found !== null) {
     const line = text.slice(0, found.index).split("\n").length;
@@ -78,7 +92,8 @@ function toDocument(text: string, repeatedKeys: string[]): Json {
   }
   // Loaded where there is a file to read: a start without one is 40 ms shorter.
   const { parseDocument, visit } = require("yaml") as typeof import("yaml");
-  let document: unknown;
+  let typed: unknown;
+  let written: unknown;
   try {
     const parsed = parseDocument(text, { version: "1.1", uniqueKeys: false, logLevel: "error" });
     // etcd reads the first document, as of a file that ends with "---".
@@ -91,14 +106,20 @@ function toDocument(text: string, repeatedKeys: string[]): Json {
         repeatedKeys.push(...keys.filter((key, i) => keys.indexOf(key) < i));
       },
     });
-    document = parsed.toJS();
+    typed = parsed.toJS();
+    visit(parsed, {
+      Scalar(_key, scalar) {
+        if (["number", "boolean"].includes(typeof scalar.value)) scalar.value = scalar.source;
+      },
+    });
+    written = parsed.toJS();
   } catch (error) {
     const [reason] = (error as Error).message.split("\n", 1);
     throw new FileProblem(`error converting YAML to JSON: yaml: ${reason}`);
   }
-  if (document === null || document === undefined) return {};
-  if (typeOf(document) !== "object") throw mismatch(document, "the configuration", "object");
-  return document as Json;
+  if (typed === null || typed === undefined) return { typed: {}, written: {} };
+  if (typeOf(typed) !== "object") throw mismatch(typed, "the configuration", "object");
+  return { typed: typed as Json, written: written as Json };
 }
 
 /** "e1", ".", "2024-01-01" and "1:30" are texts for etcd, and numbers or dates for the library. */
@@ -113,14 +134,15 @@ const UNSET = new Map<FlagName, unknown>([
   ["self-signed-cert-validity", 0],
 ]);
 
-function readValues(document: Json): FlagValues {
+function readValues({ typed, written }: Document): FlagValues {
   const values = new FlagValues();
   const rows = flags.filter((flag) => flag.yaml !== null);
   for (const flag of rows.sort((left, right) => (left.yaml! < right.yaml! ? -1 : 1))) {
-    const found = find(document, flag.yaml!.split("."));
+    const path = flag.yaml!.split(".");
+    const found = find(typed, path);
     if (found === undefined || found === null || isNonsense(flag, found)) continue;
     if (UNSET.get(flag.name) === found) continue;
-    values.set(flag.name, toValue(flag, found));
+    values.set(flag.name, toValue(flag, { found, written: find(written, path) }));
   }
   return values;
 }
@@ -137,7 +159,8 @@ const KEYS: ReadonlyMap<string, Flag> = new Map(
 
 /** A wrong value that is reported as an unknown key, not as an error; see `isLenient`. */
 function isNonsense(flag: Flag, found: unknown): boolean {
-  return flag.isLenient && typeof found !== "boolean" && found !== null;
+  if (!flag.isLenient || found === null) return false;
+  return typeof found === "object" || parseFlagValue(flag, String(found)).kind === "error";
 }
 
 function unknownKeys(node: Json, group = ""): string[] {
@@ -165,15 +188,39 @@ function find(document: Json, path: readonly string[]): unknown {
   return node;
 }
 
-function toValue(flag: Flag<FlagName>, found: unknown): FlagValue {
-  const key = flag.yaml!;
+/** One value of both forms of a `Document`. */
+interface Given {
+  readonly found: unknown;
+  readonly written: unknown;
+}
+
+function toValue(flag: Flag<FlagName>, given: Given): FlagValue {
+  const { found, written } = given;
   if (flag.type === "bool") {
-    if (typeof found !== "boolean") throw mismatch(found, key, "bool");
-    return found;
+    return typeof found === "boolean" ? found : asOnCommandLine(flag, given, "bool");
   }
-  if (isIntegerType(flag.type) || flag.type === "duration") return toInteger(flag, found);
-  if (isYamlList(flag)) return toList(flag, found);
-  if (typeof found !== "string") throw mismatch(found, key, "string");
+  if (isIntegerType(flag.type) || flag.type === "duration") return toInteger(flag, given);
+  if (isYamlList(flag)) return toList(flag, given);
+  // Without quotes, YAML reads this flag's JSON as a mapping.
+  const isJson = flag.name === "log-rotation-config-json" && typeOf(found) === "object";
+  if (isJson) return JSON.stringify(found);
+  if (typeof written !== "string") throw mismatch(found, flag.yaml!, "string");
+  return fromText(flag, written);
+}
+
+/** Reads a value that is not of the type that etcd's decoder wants, `typeName`, as the flag does. */
+function asOnCommandLine(flag: Flag, { found, written }: Given, typeName: string): FlagValue {
+  const problem = mismatch(found, flag.yaml!, typeName);
+  if (typeof written !== "string") throw problem;
+  const parsed = parseFlagValue(flag, written);
+  if (parsed.kind === "ok") return parsed.value;
+  const wanted = { bool: "true or false", "time.Duration": "a duration such as 5s" }[typeName];
+  const remedy = quotesProblem(flag, written) ?? `write ${wanted ?? "a whole number in its range"}`;
+  throw new FileProblem(`${problem.message} (${goQuote(written)}: ${remedy})`);
+}
+
+function fromText(flag: Flag<FlagName>, found: string): FlagValue {
+  const key = flag.yaml!;
   // The allowed values of an enum are checked later, with another message than a flag's.
   if (flag.type === "enum" || flag.type === "enums" || flag.type === "string") return found;
   const parsed = parseFlagValue(flag, found);
@@ -185,9 +232,10 @@ function toValue(flag: Flag<FlagName>, found: unknown): FlagValue {
   throw new FileProblem(`invalid value ${goQuote(found)} for ${key}: ${parsed.message}`);
 }
 
-function toInteger(flag: Flag<FlagName>, found: unknown): number {
+function toInteger(flag: Flag<FlagName>, given: Given): FlagValue {
+  const { found } = given;
   const typeName = flag.type === "duration" ? "time.Duration" : flag.type;
-  if (typeof found !== "number") throw mismatch(found, flag.yaml!, typeName);
+  if (typeof found !== "number") return asOnCommandLine(flag, given, typeName);
   const negative = found < 0 && flag.type.startsWith("uint");
   const tooLarge = flag.type === "uint32" && found > 0xffff_ffff;
   if (!Number.isInteger(found) || negative || tooLarge) {
@@ -200,12 +248,13 @@ function isYamlList(flag: Flag): boolean {
   return flag.type === "list" || (flag.type === "set" && flag.name !== "host-whitelist");
 }
 
-function toList(flag: Flag<FlagName>, found: unknown): readonly string[] {
-  if (!Array.isArray(found)) throw mismatch(found, flag.yaml!, "[]string");
-  for (const item of found) {
+function toList(flag: Flag<FlagName>, given: Given): FlagValue {
+  const { written } = given;
+  if (!Array.isArray(written)) return asOnCommandLine(flag, given, "[]string");
+  for (const item of written) {
     if (typeof item !== "string") throw mismatch(item, flag.yaml!, "string");
   }
-  return found as readonly string[];
+  return written as readonly string[];
 }
 
 function mismatch(found: unknown, key: string, typeName: string, shown = ""): FileProblem {
