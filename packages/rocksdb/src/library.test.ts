@@ -1,6 +1,8 @@
-import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
-import { faultOfNode, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.js";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { faultOfNode, loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.js";
 
 test("the versions of Node that the library has no binaries for are told", () => {
   for (const node of ["20.20.2", "22.17.1"]) expect(faultOfNode({ node })).toContain(node);
@@ -12,4 +14,18 @@ test("the version to install is that of package.json", () => {
     readFileSync(new URL("../package.json", import.meta.url), "utf8"),
   );
   expect(`${ROCKSDB_NAME}@${peerDependencies[ROCKSDB_NAME]}`).toBe(ROCKSDB_SPECIFIER);
+});
+
+test("only a library that is missing is to be installed; another failure names its cause", () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-library-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const library = join(directory, "with", "node_modules", ROCKSDB_NAME);
+  mkdirSync(library, { recursive: true });
+  const reason = "/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found";
+  writeFileSync(join(library, "index.js"), `throw new Error(${JSON.stringify(reason)});`);
+  const [without, withIt] = [join(directory, "a.js"), join(directory, "with", "a.js")];
+  expect(() => loadFrom([without])).toThrow(`install it with "npm install ${ROCKSDB_SPECIFIER}"`);
+  expect(() => loadFrom([without, withIt])).toThrow(
+    `${reason}. This system's libstdc++ is too old`,
+  );
 });

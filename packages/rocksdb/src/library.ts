@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { BackendError } from "@kvorum/backends/define";
+import { BackendError, nativeError } from "@kvorum/backends/define";
 
 export const ROCKSDB_NAME = "@harperfast/rocksdb-js";
 
@@ -27,15 +27,25 @@ export function faultOfNode(
 export function loadLibrary(): typeof import("@harperfast/rocksdb-js") {
   const fault = faultOfNode();
   if (fault !== undefined) throw new BackendError("ENGINE", fault);
-  const reasons: string[] = [];
-  for (const place of [import.meta.url, join(process.cwd(), "package.json")]) {
+  return loadFrom([import.meta.url, join(process.cwd(), "package.json")]);
+}
+
+/**
+ * The first copy that loads, as seen from each of these files.
+ * @throws BackendError "ENGINE"
+ */
+export function loadFrom(files: readonly string[]): typeof import("@harperfast/rocksdb-js") {
+  const missing = `Cannot find module '${ROCKSDB_NAME}'`;
+  let failure: unknown;
+  for (const file of files) {
     try {
-      return createRequire(place)(ROCKSDB_NAME);
+      return createRequire(file)(ROCKSDB_NAME);
     } catch (error) {
-      reasons.push((error as Error).message.split("\n", 1)[0]!);
+      if (!(error as Error).message.startsWith(missing)) failure ??= error;
     }
   }
+  if (failure !== undefined) throw nativeError(ROCKSDB_NAME, failure);
   const command = `npm install ${ROCKSDB_SPECIFIER}`;
-  const text = `RocksDB's library can't be loaded (${reasons[0]}): install it with "${command}"`;
+  const text = `RocksDB's library can't be loaded (${missing}): install it with "${command}"`;
   throw new BackendError("ENGINE", text);
 }

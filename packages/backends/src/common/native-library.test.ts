@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { loadTryLock } from "./load-try-lock.js";
-import { loadNative } from "./native-library.js";
+import { loadNative, nativeError } from "./native-library.js";
 
 test("a library without its native part is named in one line, with the remedy", async () => {
   const load = async () => {
@@ -22,6 +22,27 @@ test.each([
 ])("another installation is no remedy for: %s", async (reason) => {
   const loaded = loadNative("lmdb", () => Promise.reject(new Error(reason)));
   await expect(loaded).rejects.toThrow(/--backend leveldb( 2.28)?$/);
+});
+
+test.each([
+  ["/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found", /libstdc\+\+ is too old/],
+  ["/lib/libstdc++.so.6: version `CXXABI_1.3.13' not found", /libstdc\+\+ is too old/],
+  ["/lib/libc.so.6: version `GLIBC_2.38' not found", /glibc is too old/],
+  [
+    "libatomic.so.1: cannot open shared object file: No such file or directory",
+    /has libatomic.so.1$/,
+  ],
+  ["Error loading shared library libgcc_s.so.1: No such file or directory", /has libgcc_s.so.1$/],
+  ["/a/b.node: failed to map segment from shared object", /noexec/],
+  ["The module '/a/b.node'\nwas compiled against NODE_MODULE_VERSION 115", /npm rebuild some-lock/],
+])("the system's reason is shown, also from behind a loader's error: %s", (reason, remedy) => {
+  const cause = Object.assign(new Error(reason), { code: "ERR_DLOPEN_FAILED" });
+  for (const thrown of [cause, new Error("Cannot load addon", { cause })]) {
+    const { message } = nativeError("some-lock", thrown);
+    expect(message).toContain(reason.replace("\n", " "));
+    expect(message).toMatch(remedy);
+    expect(message).not.toMatch(/npm install|lmdb/);
+  }
 });
 
 test("Deno is not given the library that would end it", () => {

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { messageOf } from "@kvorum/base";
+import { isError, messageOf } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
 /**
@@ -16,11 +16,29 @@ export async function loadNative<T>(name: string, load: () => Promise<T>): Promi
   }
 }
 
-/** The error of `loadNative`, for a library that is loaded at once. */
+/**
+ * Explains why a library with a native part can't be loaded: one line with the cause and the remedy.
+ * @param name of the npm package
+ * @param cause what loading it threw
+ */
 export function nativeError(name: string, cause: unknown): BackendError {
-  const [reason = ""] = messageOf(cause).split("\n", 1);
+  const reason = reasonOf(cause);
   const what = `Node ${process.versions.node} can't load the library ${name}`;
   return new BackendError("ENGINE", `${what}: ${reason}. ${remedyOf(name, reason)}`, { cause });
+}
+
+/** Some loaders say only that they have no binary, and put the system's reason in `cause`. */
+function reasonOf(error: unknown): string {
+  for (let inner = error; isError(inner); inner = inner.cause) {
+    // The first line of the one about NODE_MODULE_VERSION has only the path.
+    if (isDlopenError(inner)) return inner.message.replaceAll("\n", " ").split(". Please")[0]!;
+  }
+  return messageOf(error).split("\n", 1)[0]!;
+}
+
+/** Whether a binary is there, and the system or Node refuses it. */
+export function isDlopenError(error: unknown): boolean {
+  return isError(error) && (error as NodeJS.ErrnoException).code === "ERR_DLOPEN_FAILED";
 }
 
 function remedyOf(name: string, reason: string): string {
@@ -28,9 +46,26 @@ function remedyOf(name: string, reason: string): string {
   if (name === "lmdb" && /[%#?]/.test(fileURLToPath(import.meta.url))) {
     return "It does not find its binary in a path with %, # or ?: install Kvorum elsewhere, or give another --backend";
   }
-  if (/GLIBC(XX)?_[\d.]+' not found/.test(reason)) {
-    return "This system is too old for its binary: lmdb needs glibc 2.34, --backend leveldb 2.28";
+  if (/(GLIBCXX|CXXABI)_[\d.]+' not found/.test(reason)) {
+    return "This system's libstdc++ is too old for its binary: install a newer one, or use a newer system";
   }
+  if (/GLIBC_[\d.]+' not found/.test(reason)) {
+    return name === "lmdb"
+      ? "This system is too old for its binary: lmdb needs glibc 2.34, --backend leveldb 2.28"
+      : "This system's glibc is too old for its binary: use a newer system";
+  }
+  // The messages of glibc and of musl.
+  const needed = /([^\s/]+\.so[.\d]*): (cannot open shared object file: )?No such file/.exec(
+    reason,
+  );
+  if (needed !== null) return `Install the system's package that has ${needed[1]}`;
+  if (reason.includes("failed to map segment")) {
+    return "Install it on a file system that is not mounted noexec, or raise the limit of ulimit -v";
+  }
+  if (reason.includes("NODE_MODULE_VERSION")) {
+    return `It was compiled for another version of Node: run "npm rebuild ${name}"`;
+  }
+  if (/too many open files/i.test(reason)) return "Raise the limit of open files (ulimit -n)";
   if (reason.includes("Code generation from strings disallowed")) {
     return "Allow that, or give --backend leveldb";
   }

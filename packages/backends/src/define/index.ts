@@ -1,4 +1,5 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
+export { nativeError } from "../common/native-library.js";
 export {
   type Backend,
   BackendError,

@@ -2,9 +2,12 @@ import { readFileSync } from "node:fs";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { loadSqlite, sqliteLibraries } from "./library.js";
 
+/** What the libraries that are installed throw. */
+const installed = vi.hoisted(() => new Map<string, Error>());
+
 vi.mock("node:module", () => ({
   createRequire: () => (name: string) => {
-    throw new Error(`Cannot find module '${name}'\nRequire stack:`);
+    throw installed.get(name) ?? new Error(`Cannot find module '${name}'\nRequire stack:`);
   },
 }));
 
@@ -27,6 +30,19 @@ test.each(["20.20.2", "22.13.1"])(
     claimNode(version, "9");
     expect(loadSqlite).toThrow(
       `(Cannot find module 'better-sqlite3-12'). Install it with "npm install better-sqlite3-12@`,
+    );
+  },
+);
+
+test.each(["better-sqlite3", "better-sqlite3-12"])(
+  "an installed %s is not called missing",
+  (name) => {
+    claimNode("22.14.0", "10");
+    const error = new Error("/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found");
+    installed.set(name, Object.assign(error, { code: "ERR_DLOPEN_FAILED" }));
+    onTestFinished(() => installed.clear());
+    expect(loadSqlite).toThrow(
+      `library ${name}: ${error.message}. This system's libstdc++ is too old`,
     );
   },
 );

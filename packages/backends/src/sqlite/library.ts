@@ -1,6 +1,7 @@
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import type Database from "better-sqlite3";
+import { isDlopenError, nativeError } from "../common/native-library.js";
 import { BackendError } from "../port.js";
 
 /** A version of better-sqlite3, and how to get it. */
@@ -45,12 +46,13 @@ export function sqliteLibraries(nodeApi = Number(process.versions.napi)): Sqlite
 
 /**
  * The class of SQLite's connections, from the library that works here.
- * @throws BackendError "ENGINE" with the command that installs it
+ * @throws BackendError "ENGINE" with the command that installs it, or why an installed one fails
  */
 export function loadSqlite(): typeof Database {
   const { node } = process.versions;
   const libraries = sqliteLibraries();
   const reasons: string[] = [];
+  let refused: { readonly name: string; readonly error: unknown } | undefined;
   for (const { name } of libraries) {
     try {
       const library = require(name) as typeof Database;
@@ -59,6 +61,7 @@ export function loadSqlite(): typeof Database {
       return library;
     } catch (error) {
       reasons.push(messageOf(error).split("\n", 1)[0]!);
+      if (isDlopenError(error)) refused = { name, error };
     }
   }
   if (process.versions.bun !== undefined) {
@@ -66,6 +69,11 @@ export function loadSqlite(): typeof Database {
     throw new BackendError("ENGINE", text);
   }
   const compiled = `"npm install ${FOR_ANY_NODE.specifier}", whose install script must run and may take a C++ compiler, make and python3`;
+  if (refused !== undefined) {
+    const error = nativeError(refused.name, refused.error);
+    if (refused.name === WITH_BINARIES.name) error.message += `. Or compile it with ${compiled}`;
+    throw error;
+  }
   const remedy = libraries.includes(WITH_BINARIES)
     ? `"npm install ${WITH_BINARIES.specifier}"; where that has no binary for the system, with ${compiled}`
     : `${compiled}; or use Node 22.14 or later, which needs none of this`;
