@@ -17,6 +17,14 @@ export function toBackendError(error: unknown, file: string): BackendError {
   return describe("IO", innermost, { file, error });
 }
 
+/** As `toBackendError`, for an engine of `defineEngine`, whose own `BackendError` may name no file. */
+export function toEngineError(error: unknown, directory: string): BackendError {
+  const found = toBackendError(error, directory);
+  // "ENGINE" is about the module or its library, not about a store.
+  if (found.code === "ENGINE" || found.message.includes(directory)) return found;
+  return new BackendError(found.code, `${directory}: ${found.message}`, { cause: error });
+}
+
 function describe(
   code: BackendErrorCode,
   reason: unknown,
@@ -68,8 +76,23 @@ const CODES: ReadonlyMap<unknown, BackendErrorCode> = new Map<unknown, BackendEr
   [-30784, "CORRUPT"],
 ]);
 
+/** By SQLite's result code. Source: sqlite.org/rescode.html. */
+const SQLITE_NAMES: Readonly<Record<number, string>> = {
+  1: "SQLITE_ERROR",
+  5: "SQLITE_BUSY",
+  11: "SQLITE_CORRUPT",
+  13: "SQLITE_FULL",
+  26: "SQLITE_NOTADB",
+};
+
+/** node:sqlite has one `code` for all errors, and SQLite's extended result code in `errcode`. */
+function nodeSqliteCode(error: unknown): string | undefined {
+  if (codeOf(error) !== "ERR_SQLITE_ERROR") return undefined;
+  return SQLITE_NAMES[(error as { readonly errcode: number }).errcode & 0xff];
+}
+
 function classify(error: unknown): BackendErrorCode | undefined {
-  const raw = systemCode(error) ?? codeOf(error);
+  const raw = nodeSqliteCode(error) ?? systemCode(error) ?? codeOf(error);
   // Space comes first: LevelDB says "IO error: ...: No space left on device" under one code.
   if (/no space left|disk quota exceeded/i.test(messageOf(error))) return "NO_SPACE";
   const code = CODES.get(raw);

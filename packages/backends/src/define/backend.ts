@@ -1,5 +1,5 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
-import { toBackendError } from "../common/backend-errors.js";
+import { toEngineError } from "../common/backend-errors.js";
 import { checkOps } from "../common/check-ops.js";
 import { checkRoom } from "../common/check-room.js";
 import { Defragmentation } from "../common/defragmentation.js";
@@ -86,7 +86,7 @@ export class DefinedBackend implements FastBackend {
       const stored = this.#store.get(bucket, asBuffer(key)) ?? undefined;
       return stored && checkedValue({ bucket, key, stored, file });
     } catch (error) {
-      throw toBackendError(error, file);
+      throw toEngineError(error, file);
     }
   }
 
@@ -229,7 +229,7 @@ export class DefinedBackend implements FastBackend {
       this.#stat = this.#store.stat?.();
     } catch (error) {
       this.#defragmentation.check();
-      throw toBackendError(error, this.#directory);
+      throw toEngineError(error, this.#directory);
     }
   }
 
@@ -248,7 +248,7 @@ export class DefinedBackend implements FastBackend {
     try {
       this.#stat = await work();
     } catch (error) {
-      throw this.#health.fail(toBackendError(error, this.#directory));
+      throw this.#health.fail(toEngineError(error, this.#directory));
     }
   }
 

@@ -1,4 +1,4 @@
-import { toBackendError } from "../common/backend-errors.js";
+import { toEngineError } from "../common/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../common/directory.js";
 import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
 import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
@@ -106,6 +106,6 @@ async function open(
   } catch (error) {
     await writer?.close();
     await store?.close?.();
-    throw toBackendError(error, directory);
+    throw toEngineError(error, directory);
   }
 }

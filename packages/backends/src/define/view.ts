@@ -1,4 +1,4 @@
-import { toBackendError } from "../common/backend-errors.js";
+import { toEngineError } from "../common/backend-errors.js";
 import type { Health } from "../common/health.js";
 import { yieldToEvents } from "../common/scan-batch.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange, type View } from "../port.js";
@@ -68,7 +68,7 @@ export class DefinedView implements View {
     } catch (error) {
       // What was closed meanwhile is the reason for whatever the engine says.
       this.#check();
-      throw toBackendError(error, file);
+      throw toEngineError(error, file);
     } finally {
       this.#reads.delete(read);
     }

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { toBackendError } from "../common/backend-errors.js";
+import { toEngineError } from "../common/backend-errors.js";
 import { BUCKET_NAMES } from "../common/bucket-id.js";
 import type { CommitAnswer, CommitRequest } from "../common/commit-messages.js";
 import { unpackOps } from "../common/packed-ops.js";
@@ -51,7 +51,7 @@ async function answer(request: Request): Promise<void> {
       send({ id, result, packed: request.packed }, [request.packed]);
     } else send({ id, result });
   } catch (error) {
-    failure ??= toBackendError(error, directory);
+    failure ??= toEngineError(error, directory);
     send({ id, error: { code: failure.code, message: failure.message } });
   }
 }
