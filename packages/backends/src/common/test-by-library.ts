@@ -34,8 +34,9 @@ export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
     engine: byLibrary,
     test(title, run) {
       const reason = BEYOND_LIBRARY[name]?.[title];
-      if (reason === undefined) test(title, run);
-      else console.log(`${name} by its library: skipped "${title}": ${reason}`);
+      if (reason !== undefined)
+        console.log(`${name} by its library: skipped "${title}": ${reason}`);
+      test.skipIf(reason !== undefined)(title, run);
     },
   });
 

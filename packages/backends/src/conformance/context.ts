@@ -20,7 +20,10 @@ export interface ConformanceOptions {
    * then the tests that kill a process are skipped, because a child process can't load it.
    */
   readonly engine: string | Engine;
-  /** Registers a test: `test` of vitest, of node:test or of any runner with this shape. */
+  /**
+   * Registers a test: `test` of vitest, of node:test or of any runner with this shape. A test that
+   * does not apply calls `skip` on the context that the runner passes to `run`, if there is one.
+   */
   readonly test: (name: string, run: () => Promise<void>) => unknown;
   /** The seed of the random tests, which is printed. Default: KVORUM_SEED, or else a random one. */
   readonly seed?: number;
@@ -30,6 +33,14 @@ const PARENT = join(tmpdir(), "kvorum-conformance-");
 
 /** Beyond this a store is left: some engines keep what was removed, and read it again for each view. */
 const REUSED_BYTES_MAX = 64 << 20;
+
+/** Ends a test that does not apply. Its message is the reason. */
+class Skipped extends Error {}
+
+/** What vitest and node:test pass to a test, and Mocha has as `this`. */
+interface RunnerContext {
+  skip?(reason: string): void;
+}
 
 function storeIn(parent: string): string {
   return join(parent, "store");
@@ -104,7 +115,7 @@ export class ConformanceContext {
 
   /** Registers a test that gets the engine and an empty directory, which is removed afterwards. */
   test(name: string, run: (engine: Engine, directory: string) => Promise<void>): void {
-    this.#options.test(name, async () => {
+    this.#register(name, async () => {
       await this.#shared?.close();
       this.#shared = undefined;
       await this.#runInDirectory(run);
@@ -117,7 +128,7 @@ export class ConformanceContext {
    */
   testAside(name: string, run: (engine: Engine, directory: string) => Promise<void>): () => void {
     let begun: Promise<void> | undefined;
-    this.#options.test(name, async () => {
+    this.#register(name, async () => {
       const running = begun ?? this.#runInDirectory(run);
       // A runner may try again.
       begun = undefined;
@@ -135,7 +146,7 @@ export class ConformanceContext {
    * most engines take longer to open than the test does.
    */
   testStore(name: string, run: (store: Backend, directory: string) => Promise<void>): void {
-    this.#options.test(name, async () => {
+    this.#register(name, async () => {
       const shared = this.#shared ?? (await SharedStore.open(await this.engine()));
       // Meanwhile it is nobody else's, if the runner runs tests side by side.
       this.#shared = undefined;
@@ -161,9 +172,24 @@ export class ConformanceContext {
     }
   }
 
-  /** Says why a test proves nothing here. */
-  skip(test: string, reason: string): void {
-    console.log(`conformance: skipped "${test}": ${reason}`);
+  /** Ends the running test as skipped, because it proves nothing here. */
+  skip(reason: string): never {
+    throw new Skipped(reason);
+  }
+
+  #register(name: string, run: () => Promise<void>): void {
+    // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its call.
+    this.#options.test(name, async function (this: RunnerContext | undefined) {
+      try {
+        await run();
+      } catch (error) {
+        if (!(error instanceof Skipped)) throw error;
+        console.log(`conformance: skipped "${name}": ${error.message}`);
+        // biome-ignore lint/complexity/noArguments: vitest refuses a rest parameter beside fixtures.
+        const runner: RunnerContext | undefined = arguments[0] ?? this;
+        runner?.skip?.(error.message);
+      }
+    });
   }
 }
 

@@ -21,11 +21,11 @@ const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
 export function testCorruption(context: ConformanceContext): void {
   context.test(NAME, async (engine, directory) => {
     if (!engine.capabilities.persistent) {
-      return context.skip(NAME, "the engine is not persistent");
+      return context.skip("the engine is not persistent");
     }
     const expected = await build(engine, directory);
     const files = await filesWithin(directory);
-    if (files.length === 0) return context.skip(NAME, "the engine has no files");
+    if (files.length === 0) return context.skip("the engine has no files");
     let reported = 0;
     for (const file of files) {
       const { size } = await stat(join(directory, file));

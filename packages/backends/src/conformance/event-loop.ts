@@ -15,7 +15,7 @@ const COMMIT_RECORDS = 50;
  */
 export function testEventLoop(context: ConformanceContext): void {
   context.testStore(NAME, async (store, directory) => {
-    if (!existsSync(directory)) return context.skip(NAME, "the engine keeps no files");
+    if (!existsSync(directory)) return context.skip("the engine keeps no files");
     let held = 0;
     for (let i = 0; i < COMMITS; i++) if (await holdsUp(store, i)) held++;
     assert.ok(

@@ -20,7 +20,7 @@ const DAMAGED_FILES = 2;
 /** Of engines that name a `fileForm`. */
 export function testFiles(context: ConformanceContext): void {
   context.test(NAME, async (engine: FastEngine, directory) => {
-    if (engine.fileForm === undefined) return context.skip(NAME, "the engine has no fileForm");
+    if (engine.fileForm === undefined) return context.skip("the engine has no fileForm");
     const store: FastBackend = await engine.open({ directory });
     const other = `${directory}-other`;
     try {
@@ -45,7 +45,7 @@ export function testFiles(context: ConformanceContext): void {
 
   context.test(DAMAGE_NAME, async (engine: FastEngine, directory) => {
     if (engine.fileForm === undefined) {
-      return context.skip(DAMAGE_NAME, "the engine has no fileForm");
+      return context.skip("the engine has no fileForm");
     }
     const store = await engine.open({ directory });
     await store.commit(generation(1).map((op, i) => ({ ...op, value: noise(i * 10, i) })));

@@ -23,10 +23,10 @@ const run = promisify(execFile);
 export function testFullDisk(context: ConformanceContext): void {
   context.test(NAME, async (engine, directory) => {
     if (!engine.capabilities.persistent) {
-      return context.skip(NAME, "the engine is not persistent");
+      return context.skip("the engine is not persistent");
     }
     if (process.platform !== "linux") {
-      return context.skip(NAME, `no small file system can be mounted on ${process.platform}`);
+      return context.skip(`no small file system can be mounted on ${process.platform}`);
     }
     const mountPoint = `${directory}-disk`;
     await mkdir(mountPoint, { recursive: true });
@@ -34,11 +34,11 @@ export function testFullDisk(context: ConformanceContext): void {
       await run("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", mountPoint]);
     } catch (error) {
       const reason = error instanceof Error ? error.message.trim() : String(error);
-      return context.skip(NAME, `mounting a small file system needs root: ${reason}`);
+      return context.skip(`mounting a small file system needs root: ${reason}`);
     }
     try {
       const keepsFiles = await fillAndReopen(engine, mountPoint);
-      if (!keepsFiles) context.skip(NAME, "the engine keeps no files in its directory");
+      if (!keepsFiles) context.skip("the engine keeps no files in its directory");
     } finally {
       await run("umount", ["-l", mountPoint]);
     }

@@ -21,9 +21,9 @@ export function testKill(context: ConformanceContext): () => void {
     // The built file from both the sources and the build: a child can't run TypeScript.
     const child = fileURLToPath(new URL("../../dist/conformance/kill-child.js", import.meta.url));
     if (!engine.capabilities.persistent) {
-      return context.skip(NAME, "the engine is not persistent");
+      return context.skip("the engine is not persistent");
     }
-    if (loadable === undefined) return context.skip(NAME, "the engine was given as an object");
+    if (loadable === undefined) return context.skip("the engine was given as an object");
     assert.ok(existsSync(child), `${child} is missing: build the package first`);
     const prng = createPrng(seed);
     const settled: Settled = { committed: 0, defragmented: 0 };

@@ -6,7 +6,7 @@ export function testLifecycle(context: ConformanceContext): void {
   const name = "a store that is opened again holds what was committed";
   context.test(name, async (engine, directory) => {
     if (!engine.capabilities.persistent) {
-      return context.skip(name, "the engine is not persistent");
+      return context.skip("the engine is not persistent");
     }
     const op: Op = { bucket: "meta", key: Buffer.of(1), value: Buffer.of(2) };
     let store = await engine.open({ directory });
