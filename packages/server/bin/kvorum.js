@@ -15,15 +15,35 @@ export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 # takes one less than there are cores.
 threads=
 [ "$(nproc 2>/dev/null || echo 5)" -gt 4 ] || threads=--v8-pool-size=0
-# In a container with less than 512 MiB Node's small young generation is kept, and the C library gives
-# memory back as soon as it is free. That saves 30 to 60 MB, for a fifth more processor time in puts.
+# Whether this cgroup or an ancestor allows less than 512 MiB, as in base/src/node/memory-limit.ts.
+is_memory_scarce() {
+  [ -r /proc/self/cgroup ] || return 1
+  while IFS=: read -r _ controllers cgroup; do
+    case ",$controllers," in
+      ,,) mount=/sys/fs/cgroup ;;
+      *,memory,*) mount=/sys/fs/cgroup/memory ;;
+      *) continue ;;
+    esac
+    while :; do
+      for file in memory.max memory.high memory.limit_in_bytes; do
+        file=$mount$cgroup/$file
+        [ -r "$file" ] && read -r limit <"$file" && [ "$limit" -lt 536870912 ] && return 0
+      done
+      [ "$cgroup" != "${cgroup%/*}" ] || break
+      cgroup=${cgroup%/*}
+    done
+  done </proc/self/cgroup
+  return 1
+}
+# Below that limit the young generation is small, and the C library gives memory back as soon as it is
+# free. That saves 30 to 60 MB, for a fifth more CPU time in puts. Node picks this size by itself, but
+# only if the limit is its own cgroup's.
 # `--expose-gc` is what src/process/bound-garbage.ts sets there: V8 would refuse code that it kept
 # before under other flags.
-for file in /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes; do
-  { [ -r "$file" ] && read -r limit <"$file" && [ "$limit" -lt 536870912 ]; } 2>/dev/null || continue
+if is_memory_scarce 2>/dev/null; then
   export MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
-  exec node $threads --expose-gc "$0" "$@"
-done
+  exec node $threads --max-semi-space-size=1 --expose-gc "$0" "$@"
+fi
 # The C library raises its bounds with the largest block that was ever freed, and hardly gives memory back
 # then. Fixed ones save a quarter of what a busy member has.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
