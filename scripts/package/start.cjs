@@ -7,9 +7,12 @@ const {
   mkdirSync,
   openSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
+  writeSync,
 } = require("node:fs");
 const { createRequire, Module } = require("node:module");
 const { dirname, join } = require("node:path");
@@ -19,6 +22,12 @@ const { Script } = require("node:vm");
 const KEEP_AFTER_MS = 2_000;
 /** By then an engine's threads have usually started; under changed flags that takes twice as long. */
 const THREADS_UP_MS = 700;
+/** What a pipe that polls as writable takes without blocking. Source: PIPE_BUF in limits.h. */
+const PIPE_BUF_BYTES = process.platform === "linux" ? 4_096 : 512;
+/** The same on Linux and macOS. Source: poll.h. */
+const POLLOUT = 4;
+/** The longest pause before a stream tries a stalled reader again. */
+const RETRY_MS_MAX = 50;
 
 /**
  * @param {string} name a file in commands/, whose name changes with its content
@@ -27,16 +36,17 @@ const THREADS_UP_MS = 700;
 exports.start = (name, run) => {
   if (process.pid === 1) endAtSignals();
   if (run === "long") takeBackHeapFlags();
-  for (const fd of [1, 2]) useOwnPipe(fd, run);
+  for (const fd of [1, 2]) replaceStream(fd, run);
   const file = join(__dirname, "commands", name);
-  const kept = join(__dirname, "cache", `${name}-${process.version}-${process.arch}`);
-  const cachedData = read(kept);
+  const build = nodeBuild();
+  const kept = join(__dirname, "cache", `${name}-${build}-${process.arch}`);
+  const cachedData = build === undefined ? undefined : read(kept);
   const parameters = "exports, require, module, __filename, __dirname, importModule";
   // On the first line, so that the numbers of lines in errors and logs stay right.
   const code = wrapped(`(function (${parameters}) {`, readBundle(file), "\n})");
   const script = new Script(code, { filename: file, cachedData });
   const isKept = cachedData !== undefined && !script.cachedDataRejected;
-  if (!isKept) keepCode(script, kept, run);
+  if (!isKept && build !== undefined) keepCode(script, kept, run);
   // After the code is kept: the next start would refuse code that was kept under other flags.
   setTimeout(collectBuffersYoung, KEEP_AFTER_MS).unref();
   // As early as possible, since the clients that return to a server are a burst too.
@@ -55,6 +65,24 @@ exports.start = (name, run) => {
   }
   module.loaded = true;
 };
+
+/**
+ * Identifies this build of Node. V8 checks only its version and flags, and crashes on the code of a
+ * build with other patches, such as a distribution's (nodejs/node#62781). The time is in whole
+ * seconds, which is what the release archive preserves.
+ */
+function nodeBuild() {
+  // /proc has the file that runs, even if an upgrade has just replaced it.
+  for (const path of ["/proc/self/exe", process.execPath]) {
+    try {
+      const { size, mtimeMs } = statSync(path);
+      return `${process.version}-${size}-${Math.floor(mtimeMs / 1_000)}`;
+    } catch {
+      // No /proc, or the executable is gone.
+    }
+  }
+  return undefined;
+}
 
 /** The kernel drops a signal that process 1, as that of a container, does not handle. */
 function endAtSignals() {
@@ -102,30 +130,106 @@ function allocateAllYoung() {
 }
 
 /**
- * Node makes a pipe that it may write to non-blocking, for all who share the descriptor: beside a
- * command in the background the other programs of a script would lose output. So on Linux the pipe is
- * opened a second time; here, since loading some of Node's modules is enough to touch it.
+ * Replaces `process.stdout` or `process.stderr` before anything touches it, which loading some of
+ * Node's modules does. Node's own streams have two faults:
+ *
+ * - They set O_NONBLOCK on a pipe or socket, for all programs that share it. Those then lose output.
+ * - They block on a terminal, so a server would hang after Ctrl-S or with a dead SSH connection.
  */
-function useOwnPipe(fd, run) {
-  const open = () => openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
-  let own;
-  let shown;
+function replaceStream(fd, run) {
   // Deno's sockets take no such descriptor.
-  if (process.platform !== "linux" || process.versions.deno !== undefined) return;
-  try {
-    if (!fstatSync(fd).isFIFO()) return;
-    own = open();
-    // A tool lends its descriptor to other programs. A server logs to it: that one must not block,
-    // nor be the stream's, which is closed at an error, and whose number another file would get.
-    shown = run === "long" ? open() : fd;
-  } catch {
-    // Another user's pipe, one without a reader, or no /proc: Node's own stream does it.
-    return;
+  if (process.platform === "win32" || process.versions.deno !== undefined) return;
+  const stats = fstatSync(fd);
+  const isTerminal = run === "long" && stats.isCharacterDevice() && require("node:tty").isatty(fd);
+  if (!stats.isFIFO() && !stats.isSocket() && !isTerminal) return;
+  const name = fd === 1 ? "stdout" : "stderr";
+  const own = reopen(fd);
+  let value;
+  if (own === undefined) {
+    const openNodeStream = Object.getOwnPropertyDescriptor(process, name).get;
+    value = retryingStream(sharedWriter(fd, run, openNodeStream));
+  } else if (isTerminal) {
+    value = retryingStream((bytes) => writeSync(own, bytes));
+  } else {
+    value = new (require("node:net").Socket)({ fd: own, readable: false, writable: true });
+    // The log gets a descriptor of its own: the stream closes `own` at an error, and another file
+    // would get that number.
+    const forLog = run === "long" ? reopen(fd) : undefined;
+    if (forLog !== undefined) value.tryWrite = (bytes) => writeSync(forLog, bytes);
   }
-  const { Socket } = require("node:net");
-  const value = new Socket({ fd: own, readable: false, writable: true });
-  value.fd = shown;
-  Object.defineProperty(process, fd === 1 ? "stdout" : "stderr", { value });
+  // A tool lends this descriptor to the programs that it runs.
+  value.fd = fd;
+  if (isTerminal) value.isTTY = true;
+  Object.defineProperty(process, name, { value });
+}
+
+/**
+ * Opens the pipe or terminal again, so that O_NONBLOCK is set for this process alone.
+ * @returns undefined for a socket, another user's file, a pipe without a reader, or without /proc
+ */
+function reopen(fd) {
+  const path = `/proc/self/fd/${fd}`;
+  try {
+    // Opening the master side of a terminal would create a new terminal.
+    if (readlinkSync(path).endsWith("/ptmx")) return undefined;
+    return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * A non-blocking write to a descriptor that has to stay blocking: it polls first. It can still
+ * block if another writer takes the free space in between, until the reader has read some more.
+ */
+function sharedWriter(fd, run, openNodeStream) {
+  // Most runs of a tool print little, and loading koffi would slow each of them down.
+  let unpolledBytes = run === "short" ? PIPE_BUF_BYTES : 0;
+  let isWritable;
+  return (bytes) => {
+    unpolledBytes -= bytes.length;
+    if (unpolledBytes < 0) isWritable ??= loadPoll(fd, openNodeStream);
+    if (isWritable?.() === false) throw Object.assign(new Error("EAGAIN"), { code: "EAGAIN" });
+    return writeSync(fd, bytes, 0, Math.min(bytes.length, PIPE_BUF_BYTES));
+  };
+}
+
+/** @returns a function that says whether a write would return at once, if only with an error */
+function loadPoll(fd, openNodeStream) {
+  try {
+    const poll = require("koffi").load(null).func("int poll(void *, unsigned long, int)");
+    // struct pollfd { int fd; short events; short revents; }
+    const request = new Int16Array(4);
+    new Int32Array(request.buffer)[0] = fd;
+    request[2] = POLLOUT;
+    return () => poll(request, 1, 0) > 0;
+  } catch {
+    // koffi is optional. Without it Node sets O_NONBLOCK after all, since a server must not hang.
+    openNodeStream?.call(process);
+    return () => true;
+  }
+}
+
+/**
+ * A stream that writes at once what the reader takes, and the rest later, as Node's does for a pipe.
+ * @param tryWrite never waits: it returns the number of bytes written, or throws EAGAIN. The server's
+ *   log finds it on the stream and calls it directly (observe/open-sinks.ts).
+ */
+function retryingStream(tryWrite) {
+  const write = (bytes, done, pauseMs) => {
+    let rest = bytes;
+    try {
+      while (rest.length > 0) rest = rest.subarray(tryWrite(rest));
+    } catch (error) {
+      if (error.code !== "EAGAIN") return done(error);
+    }
+    if (rest.length === 0) return done();
+    const nextMs = rest.length < bytes.length ? 1 : Math.min(pauseMs + 1, RETRY_MS_MAX);
+    setTimeout(write, nextMs, rest, done, nextMs);
+  };
+  const { Writable } = require("node:stream");
+  const stream = new Writable({ write: (bytes, _encoding, done) => write(bytes, done, 0) });
+  return Object.assign(stream, { tryWrite });
 }
 
 /** The file is in ASCII. Joined as bytes, it becomes one string of a byte a letter, and no second one. */
@@ -151,8 +255,16 @@ function readBundle(file) {
 function refuseWithout(error) {
   const [, library] = /\/node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(error.stack ?? "") ?? [];
   if (library === undefined || library === "kvorum") throw error;
-  const [reason] = error.message.split(/\. |\n/, 1);
-  refuse(`Node ${process.versions.node} can't load the library ${library}: ${reason}`);
+  // A loader reports that it found no binary, and puts the failure of each candidate in `cause`.
+  let failure = error;
+  for (let { cause } = error; cause instanceof Error; cause = cause.cause) {
+    if (!cause.message.startsWith("Cannot find module")) failure = cause;
+  }
+  const [reason] = failure.message.split(/\. |\n/, 1);
+  const text = `Node ${process.versions.node} can't load the library ${library}: ${reason}`;
+  if (!/version `[^']+' not found/.test(reason)) refuse(text);
+  process.stderr.write(`${text}. This system is too old for its binary: use a newer one\n`);
+  process.exit(1);
 }
 
 function refuse(reason) {

@@ -2,9 +2,11 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { defaultLogging } from "../config/log-config.js";
 import { observeLimits } from "./limits.js";
-import { descriptorSink } from "./open-sinks.js";
+import { descriptorSink, openSinks } from "./open-sinks.js";
 
 test("a reader that stands still is waited for once, and then gets whole lines again", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sink-"));
@@ -23,4 +25,22 @@ test("a reader that stands still is waited for once, and then gets whole lines a
   readSync(pipe, read);
   sink.write("next\n");
   expect(read.toString("utf8", 0, readSync(pipe, read))).toBe("\nnext\n");
+});
+
+const ROTATION = { maxSizeBytes: 1, maxAgeMs: 0, maxBackups: 0, localTime: false, compress: false };
+
+test.each([undefined, ROTATION])("a named pipe needs no reader, with rotation %j", (rotation) => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-sink-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "pipe");
+  execFileSync("mkfifo", [path]);
+  const sink = openSinks({ ...defaultLogging, outputs: [path], rotation }, nodeClock)[0]!;
+  onTestFinished(() => sink.close());
+  sink.write("first\n");
+  sink.write(`${"x".repeat(2_000_000)}\n`);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  onTestFinished(() => closeSync(reader));
+  const read = Buffer.alloc(7);
+  readSync(reader, read);
+  expect(String(read)).toBe("first\nx");
 });

@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import type { Clock } from "@kvorum/base";
 import type { LoggingConfig } from "../config/config.js";
 import { formatConsole } from "./console-format.js";
@@ -9,6 +9,13 @@ import { RotatingFile } from "./rotating-file.js";
 const NEWLINE = 0x0a;
 const FILE_MODE = 0o600;
 
+/** Opening these paths would give a descriptor that blocks, or fail on a socket or another user's pipe. */
+const STDOUT_NAMES = ["stdout", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
+const STDERR_NAMES = ["stderr", "/dev/stderr", "/dev/fd/2", "/proc/self/fd/2"];
+
+/** Writes what the reader takes now. @returns the number of bytes written @throws EAGAIN */
+type TryWrite = (bytes: Buffer) => number;
+
 /** The sinks that the configuration asks for. @throws when a file can't be opened */
 export function openSinks(config: LoggingConfig, clock: Clock): readonly LogSink[] {
   // As in zap: /dev/null silences all other outputs.
@@ -18,26 +25,54 @@ export function openSinks(config: LoggingConfig, clock: Clock): readonly LogSink
 }
 
 function openSink(output: string, config: LoggingConfig, clock: Clock): LogSink {
-  // The descriptors of the streams, which don't block where they are pipes.
-  if (output === "stdout") return descriptorSink(process.stdout.fd);
-  if (output === "stderr" || output === "default") return descriptorSink(process.stderr.fd);
+  if (output === "default") return streamSink(process.stderr);
   const path = output.startsWith("file://") ? output.slice("file://".length) : output;
-  if (config.rotation) return new RotatingFile({ path, rotation: config.rotation, clock });
-  const descriptor = openSync(path, "a", FILE_MODE);
+  if (STDOUT_NAMES.includes(path)) return streamSink(process.stdout);
+  if (STDERR_NAMES.includes(path)) return streamSink(process.stderr);
+  // A pipe or a terminal is never rotated.
+  if (config.rotation && statSync(path, { throwIfNoEntry: false })?.isFile() !== false) {
+    return new RotatingFile({ path, rotation: config.rotation, clock });
+  }
+  const descriptor = openNonBlocking(path);
   return { write: descriptorSink(descriptor).write, close: () => closeSync(descriptor) };
 }
 
+/** O_NONBLOCK changes nothing for a regular file. */
+function openNonBlocking(path: string): number {
+  const flags = constants.O_APPEND | constants.O_NONBLOCK | constants.O_NOCTTY;
+  try {
+    return openSync(path, flags | constants.O_WRONLY | constants.O_CREAT, FILE_MODE);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENXIO") throw error;
+    // A named pipe that has no reader yet. Opened this way, it buffers the first lines for one.
+    return openSync(path, flags | constants.O_RDWR);
+  }
+}
+
 /**
- * Writes whole lines, even if a pipe accepts only part at a time. A slow reader (EAGAIN) gets one
- * short wait, and no other until it has taken a line. If it keeps stalling or has gone, or the disk
- * is full, lines are lost: a node must not block on its log.
+ * The executable gives its streams a `tryWrite` where their descriptor may block
+ * (scripts/package/start.cjs). In an embedding program, Node has made a pipe non-blocking.
  */
+function streamSink(stream: { readonly fd: number; readonly tryWrite?: TryWrite }): LogSink {
+  return stream.tryWrite === undefined ? descriptorSink(stream.fd) : lineSink(stream.tryWrite);
+}
+
+/** A `lineSink` on a regular file or a non-blocking descriptor, which stays the caller's. */
 export function descriptorSink(descriptor: number): LogSink {
+  return lineSink((bytes) => writeSync(descriptor, bytes));
+}
+
+/**
+ * Writes whole lines, even if a pipe accepts only part at a time. A slow reader gets one short
+ * wait, and no other until it has taken a line. If it keeps stalling or has gone, or the disk is
+ * full, lines are lost: a node must not block on its log.
+ */
+function lineSink(tryWrite: TryWrite): LogSink {
   let isStalled = false;
   let isCut = false;
   const write = (line: string): void => {
     const bytes = Buffer.from(isCut ? `\n${line}` : line, "utf8");
-    const done = writeAll(descriptor, bytes, isStalled ? 0 : observeLimits.stalledReaderWaitMsMax);
+    const done = writeAll(tryWrite, bytes, isStalled ? 0 : observeLimits.stalledReaderWaitMsMax);
     isStalled = done < bytes.length;
     if (done > 0) isCut = bytes[done - 1] !== NEWLINE;
   };
@@ -45,11 +80,11 @@ export function descriptorSink(descriptor: number): LogSink {
 }
 
 /** @returns the bytes that were written */
-function writeAll(descriptor: number, bytes: Buffer, waitMsMax: number): number {
+function writeAll(tryWrite: TryWrite, bytes: Buffer, waitMsMax: number): number {
   let done = 0;
   for (let waitedMs = 0; done < bytes.length; ) {
     try {
-      done += writeSync(descriptor, bytes, done);
+      done += tryWrite(bytes.subarray(done));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EAGAIN" || ++waitedMs > waitMsMax) break;
       Atomics.wait(WAITER, 0, 0, 1);
