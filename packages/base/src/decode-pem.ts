@@ -1,5 +1,7 @@
 import { asBuffer, bytesToLatin1 } from "./bytes.js";
 import { decodeText, markOf } from "./decode-text.js";
+import { DerTag, readDer } from "./der.js";
+import { normalizePem } from "./normalize-pem.js";
 
 export type PemContent = "certificate" | "private key" | "public key" | "revocation list";
 
@@ -12,7 +14,7 @@ export type DecodedPem =
 
 /**
  * Normalizes a PEM file for OpenSSL, whatever program saved it: drops a byte order mark, converts
- * UTF-16 that has one to ASCII, and removes indentation. Text around the blocks may be in any
+ * UTF-16 that has one to ASCII, and applies `normalizePem`. Text around the blocks may be in any
  * encoding, since OpenSSL skips it. For an unusable file, the result says why.
  * @param wanted the file must have at least one block of this kind
  */
@@ -29,7 +31,7 @@ export function decodePem(bytes: Uint8Array, wanted: PemContent): DecodedPem {
 }
 
 function ofText(bytes: Buffer, wanted: PemContent): DecodedPem {
-  const text = bytesToLatin1(bytes);
+  const text = normalizePem(bytesToLatin1(bytes));
   const labels = [...text.matchAll(LABELS)].map(([, label]) => label!);
   if (labels.length === 0) return withoutBlock(bytes.toString("utf8"), wanted);
   if (!labels.some((label) => LABELS_OF[wanted].test(label))) {
@@ -40,15 +42,15 @@ function ofText(bytes: Buffer, wanted: PemContent): DecodedPem {
     const remedy = "write it without one, with openssl pkey -in FILE -out NEW-FILE";
     return { kind: "error", message: `holds a key that a password protects: ${remedy}` };
   }
-  if (!UNUSUAL_LINES.test(text)) return { kind: "pem", bytes };
-  const lines = text.replaceAll(/\r\n?/g, "\n").replaceAll(/^[ \t]+/gm, "");
-  return { kind: "pem", bytes: Buffer.from(lines, "latin1") };
+  if (wanted === "private key" && labels.every((label) => label === "OPENSSH PRIVATE KEY")) {
+    const remedy = "convert a copy with ssh-keygen -p -m PKCS8 -f COPY";
+    return { kind: "error", message: `holds a key in OpenSSH's own format: ${remedy}` };
+  }
+  return { kind: "pem", bytes: Buffer.from(text, "latin1") };
 }
 
-const BEGIN = /-----BEGIN [A-Z0-9 ]+-----/;
-const LABELS = /^[ \t]*-----BEGIN ([A-Z0-9 ]+)-----/gm;
-/** Indented, as in a YAML file, or ended by a carriage return alone. */
-const UNUSUAL_LINES = /^[ \t]+-----BEGIN |\r(?!\n)/m;
+const BEGIN = /-----BEGIN [\w ]+-----/;
+const LABELS = /^-----BEGIN ([\w ]+)-----/gm;
 const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED/m;
 
 /** The labels under which OpenSSL takes it. */
@@ -78,12 +80,8 @@ const EXAMPLES: Readonly<Record<PemContent, string>> = {
 
 /** A SEQUENCE of as many bytes as there are. */
 function isDer(bytes: Buffer): boolean {
-  if (bytes[0] !== 0x30) return false;
-  const first = bytes[1] ?? 0;
-  if (first < 0x80) return bytes.length === 2 + first;
-  const lengthBytes = first & 0x7f;
-  if (lengthBytes === 0 || lengthBytes > 4 || bytes.length < 2 + lengthBytes) return false;
-  return bytes.readUIntBE(2, lengthBytes) + 2 + lengthBytes === bytes.length;
+  const element = readDer(bytes);
+  return element?.tag === DerTag.SEQUENCE && element.end === bytes.length;
 }
 
 const PKCS12_VERSION = Buffer.from([0x02, 0x01, 0x03]);

@@ -16,6 +16,7 @@ export {
 export type { Clock, Timer } from "./clock.js";
 export { type DecodedPem, decodePem, type PemContent } from "./decode-pem.js";
 export { type DecodedText, decodeText, markOf } from "./decode-text.js";
+export { type DerElement, DerTag, derChildren, readDer } from "./der.js";
 export { Fifo } from "./fifo.js";
 export type {
   File,

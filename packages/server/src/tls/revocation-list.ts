@@ -1,4 +1,4 @@
-import { decodePem } from "@kvorum/base";
+import { type DerElement, DerTag, decodePem, derChildren, readDer } from "@kvorum/base";
 
 /** Which certificates an authority has revoked. */
 export interface RevocationList {
@@ -32,7 +32,7 @@ export function parseRevocationLists(bytes: Uint8Array): readonly RevocationList
  * @throws Error when it is none
  */
 export function issuerOf(raw: Buffer): string {
-  const parts = readAll(readElement(readElement(raw, 0).content, 0).content);
+  const parts = inside(first(first(raw).content));
   return nameOf(parts[parts[0]?.tag === INTEGER ? 2 : 3]!);
 }
 
@@ -41,9 +41,8 @@ export function issuerOf(raw: Buffer): string {
  *
  *   Name ::= SEQUENCE OF SET OF SEQUENCE { type OBJECT IDENTIFIER, value }
  */
-function nameOf(name: Element): string {
-  const inside = ({ content }: Element) => readAll(content);
-  const hex = ({ content }: Element) => content.toString("hex");
+function nameOf(name: DerElement): string {
+  const hex = ({ content }: DerElement) => content.toString("hex");
   const parts = inside(name).flatMap(inside);
   return parts
     .map((part) => inside(part).map(hex).join("="))
@@ -52,33 +51,22 @@ function nameOf(name: Element): string {
 }
 
 function parseList(der: Buffer): RevocationList {
-  const list = readElement(der, 0);
-  const body = readElement(list.content, 0);
+  const list = first(der);
+  const body = first(list.content);
   if (list.tag !== SEQUENCE || body.tag !== SEQUENCE) throw malformed();
-  const parts = readAll(body.content);
+  const parts = inside(body);
   if (parts[0]?.tag === INTEGER) parts.shift();
   const [signature, issuer, thisUpdate, ...rest] = parts;
   if (signature?.tag !== SEQUENCE || issuer?.tag !== SEQUENCE || !isTime(thisUpdate)) {
     throw malformed();
   }
   if (isTime(rest[0])) rest.shift();
-  const revoked = rest[0]?.tag === SEQUENCE ? readAll(rest[0].content) : [];
+  const revoked = rest[0]?.tag === SEQUENCE ? inside(rest[0]) : [];
   return { issuer: nameOf(issuer), serials: new Set(revoked.map(serialOf)) };
 }
 
-const SEQUENCE = 0x30;
-const INTEGER = 0x02;
-const UTC_TIME = 0x17;
-const GENERALIZED_TIME = 0x18;
-const LENGTH_BYTES_MAX = 4;
+const { SEQUENCE, INTEGER, UTC_TIME, GENERALIZED_TIME } = DerTag;
 const PEM = /-----BEGIN X509 CRL-----([\s\S]+?)-----END X509 CRL-----/g;
-
-interface Element {
-  readonly tag: number;
-  readonly content: Buffer;
-  /** Where the next element begins. */
-  readonly end: number;
-}
 
 function toDer(bytes: Uint8Array): Buffer[] {
   if (bytes[0] === SEQUENCE) return [Buffer.from(bytes)];
@@ -89,37 +77,24 @@ function toDer(bytes: Uint8Array): Buffer[] {
   return blocks.map(([, base64]) => Buffer.from(base64!, "base64"));
 }
 
-function readElement(bytes: Buffer, at: number): Element {
-  const tag = bytes[at];
-  const first = bytes[at + 1];
-  if (tag === undefined || first === undefined) throw malformed();
-  let start = at + 2;
-  let length = first;
-  if (first >= 0x80) {
-    const lengthBytes = first & 0x7f;
-    if (lengthBytes === 0 || lengthBytes > LENGTH_BYTES_MAX) throw malformed();
-    if (start + lengthBytes > bytes.length) throw malformed();
-    length = bytes.readUIntBE(start, lengthBytes);
-    start += lengthBytes;
-  }
-  if (start + length > bytes.length) throw malformed();
-  return { tag, content: bytes.subarray(start, start + length), end: start + length };
+function first(bytes: Buffer): DerElement {
+  const element = readDer(bytes);
+  if (element === undefined) throw malformed();
+  return element;
 }
 
-function readAll(bytes: Buffer): Element[] {
-  const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; at = elements.at(-1)!.end) {
-    elements.push(readElement(bytes, at));
-  }
-  return elements;
+function inside(parent: DerElement): DerElement[] {
+  const children = derChildren(parent);
+  if (children === undefined) throw malformed();
+  return children;
 }
 
-function isTime(element: Element | undefined): boolean {
+function isTime(element: DerElement | undefined): boolean {
   return element?.tag === UTC_TIME || element?.tag === GENERALIZED_TIME;
 }
 
-function serialOf(entry: Element): string {
-  const serial = readElement(entry.content, 0);
+function serialOf(entry: DerElement): string {
+  const serial = first(entry.content);
   if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw malformed();
   return normalizeSerial(serial.content.toString("hex"));
 }
