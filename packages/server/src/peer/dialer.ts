@@ -6,6 +6,7 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { TcpSocketConnectOpts } from "node:net";
+import type { TLSSocket } from "node:tls";
 import { type Clock, waitForSign } from "@kvorum/base";
 import type { DialTls } from "../tls/dial-tls.js";
 import { peerLimits } from "./limits.js";
@@ -82,6 +83,11 @@ export class Dialer {
     const request = target.isSecure
       ? requestHttps({ ...options, ...this.#options.tls?.options() })
       : requestHttp(options);
+    if (target.isSecure) {
+      request.once("socket", (socket) => {
+        if (!request.reusedSocket) this.#options.tls?.attach?.(socket as TLSSocket);
+      });
+    }
     this.#limitDial(request, url);
     return request;
   }

@@ -56,7 +56,10 @@ async function start(
   },
 ): Promise<TestMember & { readonly tlsLog: LogLine[] }> {
   const tlsLog: LogLine[] = [];
-  const write = (message: string, fields?: LogFields) => void tlsLog.push({ message, fields });
+  const write = (message: string, fields?: LogFields) => {
+    // The listener also warns that BASE's certificate is for servers only.
+    if (message.startsWith("rejected connection")) tlsLog.push({ message, fields });
+  };
   const logger = { debug: write, info: write, warn: write, error: write, fatal: write };
   const serverTls = createServerTls({
     config: config.server ?? BASE,

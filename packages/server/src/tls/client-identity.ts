@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { matchesHost, parseAltNames } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import {
   issuerOf,
@@ -47,11 +48,12 @@ export class ClientIdentityCheck {
       return allowedCommonNames.includes(commonName);
     }
     if (allowedHostnames.length === 0) return true;
+    const altNames = parseAltNames(certificate.subjectaltname);
+    if (allowedHostnames.some((name) => matchesHost(altNames, name))) return true;
+    // OpenSSL also matches partial wildcards, such as "node-*.example.com".
     const parsed = new X509Certificate(certificate.raw);
-    return allowedHostnames.some((name) =>
-      isIP(name) === 0
-        ? parsed.checkHost(name, { subject: "never" }) !== undefined
-        : parsed.checkIP(name) !== undefined,
+    return allowedHostnames.some(
+      (name) => isIP(name) === 0 && parsed.checkHost(name, { subject: "never" }) !== undefined,
     );
   }
 

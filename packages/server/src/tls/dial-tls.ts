@@ -1,8 +1,5 @@
-import {
-  type ConnectionOptions,
-  checkServerIdentity,
-  type DetailedPeerCertificate,
-} from "node:tls";
+import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { checkServerName, type DirectTrust } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import type { Logger } from "../observe/logger.js";
@@ -15,6 +12,8 @@ import { readAuthorities, readConfiguredFile, readPemFile, WatchedFiles } from "
 export interface DialTls {
   /** For one connection, with the certificates as they are on disk, or else the last good ones. */
   options(): ConnectionOptions;
+  /** Takes each socket that was opened with `options`, before its handshake ends. */
+  attach?(socket: TLSSocket): void;
 }
 
 /**
@@ -34,13 +33,19 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
   const files = new WatchedFiles(paths);
   const identity = new ClientIdentityCheck(config);
   const ciphers = opensslCiphers(config.cipherSuites);
+  const warned = new Set<string>();
+  const warnOnce = (error: string) => {
+    if (!warned.has(error)) logger.warn("peer certificate has no DNS name", { error });
+    warned.add(error);
+  };
+  let trust: DirectTrust | undefined;
   const fixed: ConnectionOptions = {
     ALPNProtocols: ["http/1.1"],
     minVersion: nodeVersion(config.minVersion) ?? "TLSv1.2",
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
     rejectUnauthorized: !config.autoTls,
     checkServerIdentity(host, certificate) {
-      const mismatch = checkServerIdentity(host, certificate);
+      const mismatch = checkServerName(host, certificate, warnOnce);
       if (mismatch !== undefined) return mismatch;
       // Node hands over the whole chain, whatever the type says.
       const reason = identity.refusalOf(certificate as DetailedPeerCertificate);
@@ -49,14 +54,16 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
     ...(ciphers === undefined ? {} : { ciphers }),
   };
   const read = (): ConnectionOptions => {
+    const authorities = readAuthorities(trustedCaFile, logger);
     const options = {
       ...fixed,
       ...(certFile === undefined ? {} : { cert: readPemFile(certFile, "certificate") }),
       ...(keyFile === undefined ? {} : { key: readPemFile(keyFile, "private key") }),
-      ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile, logger) }),
+      ...(authorities.ca === undefined ? {} : { ca: authorities.ca }),
     };
     // Node would parse key and certificates for each connection, which costs more than the handshake.
     const secureContext = checkedContext(options, paths);
+    trust = authorities.trust;
     return { ...options, secureContext };
   };
   let current: ConnectionOptions = { ...fixed, ca: [] };
@@ -81,5 +88,6 @@ export function createDialTls(config: TlsConfig, logger: Logger, { isIdle = fals
       }
       return current;
     },
+    attach: (socket) => trust?.attach(socket, "serverAuth"),
   };
 }

@@ -10,10 +10,6 @@ const GO_TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_NO_SHARED_CIPHER: "tls: no cipher suite supported by both client and server",
 };
 
-/** Node has no name for these reasons. */
-const UNSPECIFIED =
-  "UNSPECIFIED: a key or digest in the certificate's chain may be too weak (docs/compatibility.md)";
-
 /** An OpenSSL error also carries the bare reason; its message adds addresses and line numbers. */
 interface HandshakeError extends NodeJS.ErrnoException {
   readonly reason?: string;
@@ -26,7 +22,7 @@ interface HandshakeError extends NodeJS.ErrnoException {
 export function handshakeFailure(error: HandshakeError, socket: TLSSocket): string | undefined {
   // A refused certificate ends the socket without an error of its own; only its reason is kept.
   const refused: unknown = socket.authorizationError;
-  if (refused) return messageOf(refused).replace(/^UNSPECIFIED$/, UNSPECIFIED);
+  if (refused) return messageOf(refused);
   if (error.code === "ECONNRESET") return undefined;
   return GO_TEXTS[error.code ?? ""] ?? (error.reason ? `tls: ${error.reason}` : error.message);
 }

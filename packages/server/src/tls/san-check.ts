@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { lookup, lookupService, reverse } from "node:dns/promises";
+import { matchesHost, parseAltNames } from "@kvorum/base/node";
 
 /** The name service as the check needs it. */
 export interface HostResolver {
@@ -48,12 +49,12 @@ export async function findSanMismatch(
   remoteAddress: string,
   resolver: HostResolver = systemResolver,
 ): Promise<string | undefined> {
-  const certificate = new X509Certificate(raw);
+  const altNames = parseAltNames(new X509Certificate(raw).subjectAltName);
   const address = remoteAddress.replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*$/, "");
-  const { ips, dnsNames } = namesIn(certificate);
+  const { ips, dnsNames } = altNames;
   if (ips.length === 0 && dnsNames.length === 0) return undefined;
   if (ips.length > 0) {
-    if (certificate.checkIP(address) !== undefined) return undefined;
+    if (matchesHost(altNames, address)) return undefined;
     if (dnsNames.length === 0) {
       return `x509: certificate is valid for ${ips.join(", ")}, not ${address}`;
     }
@@ -63,23 +64,6 @@ export async function findSanMismatch(
   const names = dnsNames.map((name) => JSON.stringify(name)).join(" ");
   const detail = found === undefined ? "" : ` (${found})`;
   return `tls: ${JSON.stringify(address)} does not match any of DNSNames [${names}]${detail}`;
-}
-
-/**
- * Node shows them as `DNS:a.example, IP Address:127.0.0.1`, and anything with a comma or a quote in
- * it as a JSON string. The expression takes name after name, so that none is found inside another.
- */
-const SAN_NAME = /(?:, )?([^:,"]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
-
-function namesIn({ subjectAltName = "" }: X509Certificate) {
-  const ips: string[] = [];
-  const dnsNames: string[] = [];
-  for (const [, kind, text = ""] of subjectAltName.matchAll(SAN_NAME)) {
-    const name = text.startsWith('"') ? String(JSON.parse(text)) : text;
-    if (kind === "DNS") dnsNames.push(name);
-    else if (kind === "IP Address") ips.push(name);
-  }
-  return { ips, dnsNames };
 }
 
 /** True on a match; otherwise the resolver's last error, or undefined if there was none. */

@@ -8,6 +8,7 @@ import {
   type TlsOptions,
 } from "node:tls";
 import { messageOf } from "@kvorum/base";
+import type { DirectTrust } from "@kvorum/base/node";
 import type { TlsConfig, TlsVersion } from "../config/config.js";
 import { opensslCiphers } from "../config/tls-names.js";
 import type { Logger } from "../observe/logger.js";
@@ -15,7 +16,9 @@ import { checkedContext } from "./checked-context.js";
 import { ClientIdentityCheck } from "./client-identity.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import { LateHandshakes } from "./late-handshakes.js";
+import { onHandshake } from "./on-handshake.js";
 import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.js";
+import { warnOfRefusedCertificates } from "./self-check.js";
 import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
 
 /** What a TLS listener needs, read and checked once at the start. */
@@ -53,15 +56,15 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
   const { config, logger, endpoint } = options;
   const problem = findContradiction(config);
   if (problem !== undefined) throw new Error(problem);
-  const context = readContext(config, logger);
-  const files = new WatchedFiles([config.certFile, config.keyFile, config.trustedCaFile]);
+  const initial = readContext(config, logger);
+  void warnOfRefusedCertificates({ config, logger, endpoint });
   const identity = new ClientIdentityCheck(config);
   const checksOrigin = endpoint === "peer" && !config.skipClientSanVerification;
   const resolver = options.resolver ?? systemResolver;
   const lateHandshakes = new LateHandshakes(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS);
   const spoken = endpoint === "peer" ? ["http/1.1"] : ["h2", "http/1.1"];
   const tlsOptions: TlsOptions = {
-    ...context,
+    ...initial.options,
     requestCert: demandsCertificate(config),
     rejectUnauthorized: demandsCertificate(config),
     // With `ALPNProtocols`, each socket would keep a copy that pins 64 KiB of Node's buffer pool.
@@ -92,12 +95,7 @@ export function createServerTls(options: ServerTlsOptions): ServerTls {
         if (certificate === undefined) admit(socket, undefined);
         else void admitByOrigin(socket, { certificate, resolver, admit });
       });
-      // Before the server's own listener, which takes the secure context for this connection.
-      server.prependListener("connection", (plain: Socket) => {
-        refresh(server, { config, files, logger });
-        // Reading `remoteAddress` makes the socket cache it; see `addressOf`.
-        void plain.remoteAddress;
-      });
+      followFiles(server, { config, logger, initial });
       server.on("tlsClientError", (error, socket) => {
         const fail = () => {
           const reason = handshakeFailure(error, socket);
@@ -166,15 +164,24 @@ function goList(texts: readonly string[]): string {
   return `[${texts.map((text) => JSON.stringify(text)).join(" ")}]`;
 }
 
-function readContext(config: TlsConfig, logger: Logger): SecureContextOptions {
+/** What the files held when they were last read. */
+interface Context {
+  readonly options: SecureContextOptions;
+  readonly trust: DirectTrust;
+}
+
+function readContext(config: TlsConfig, logger: Logger): Context {
   const { trustedCaFile } = config;
   const ciphers = opensslCiphers(config.cipherSuites);
-  const context: SecureContextOptions = {
-    cert: readPemFile(config.certFile!, "certificate"),
-    key: readPemFile(config.keyFile!, "private key"),
+  const cert = readPemFile(config.certFile!, "certificate");
+  const key = readPemFile(config.keyFile!, "private key");
+  const { ca, trust } = readAuthorities(trustedCaFile, logger);
+  const options: SecureContextOptions = {
+    cert,
+    key,
     minVersion: nodeVersion(config.minVersion) ?? "TLSv1.2",
     maxVersion: nodeVersion(config.maxVersion) ?? "TLSv1.3",
-    ...(trustedCaFile === undefined ? {} : { ca: readAuthorities(trustedCaFile, logger) }),
+    ...(ca === undefined ? {} : { ca }),
     ...(ciphers === undefined ? {} : { ciphers }),
     // A certificate is checked only after the first handshake. A renegotiation could present
     // another one, and a resumed session would outlive the certificate.
@@ -182,8 +189,8 @@ function readContext(config: TlsConfig, logger: Logger): SecureContextOptions {
       constants.SSL_OP_NO_RENEGOTIATION |
       (demandsCertificate(config) ? constants.SSL_OP_NO_TICKET : 0),
   };
-  checkedContext(context, [config.certFile, config.keyFile, trustedCaFile]);
-  return context;
+  checkedContext(options, [config.certFile, config.keyFile, trustedCaFile]);
+  return { options, trust };
 }
 
 /** Node's name of a protocol version. */
@@ -191,16 +198,30 @@ export function nodeVersion(version: TlsVersion | undefined) {
   return version && NODE_VERSIONS[version];
 }
 
-function refresh(
+/** Gives each new connection the certificates as they are on disk. */
+function followFiles(
   server: Server,
-  state: { readonly config: TlsConfig; readonly files: WatchedFiles; readonly logger: Logger },
+  state: { readonly config: TlsConfig; readonly logger: Logger; readonly initial: Context },
 ): void {
-  const { config, files, logger } = state;
-  try {
-    if (files.haveChanged()) server.setSecureContext(readContext(config, logger));
-  } catch (error) {
-    files.forget();
-    warnOfOldFiles(logger, config, error);
+  const { config, logger } = state;
+  const files = new WatchedFiles([config.certFile, config.keyFile, config.trustedCaFile]);
+  let { trust } = state.initial;
+  // Before the server's own listener, which takes the secure context for this connection.
+  server.prependListener("connection", (plain: Socket) => {
+    // Reading `remoteAddress` makes the socket cache it; see `addressOf`.
+    void plain.remoteAddress;
+    try {
+      if (!files.haveChanged()) return;
+      const context = readContext(config, logger);
+      server.setSecureContext(context.options);
+      trust = context.trust;
+    } catch (error) {
+      files.forget();
+      warnOfOldFiles(logger, config, error);
+    }
+  });
+  if (demandsCertificate(config)) {
+    onHandshake(server, (socket) => trust.attach(socket, "clientAuth"));
   }
 }
 

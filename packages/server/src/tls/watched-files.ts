@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { decodePem, messageOf, type PemContent } from "@kvorum/base";
-import { asTrustAnchors } from "@kvorum/base/node";
+import { asTrustAnchors, DirectTrust } from "@kvorum/base/node";
 import type { Logger } from "../observe/logger.js";
 
 /**
@@ -52,15 +52,24 @@ export function readPemFile(path: string, wanted: PemContent): Buffer {
   throw new Error(`${path} ${decoded.message}`);
 }
 
-/** The certificates that vouch for others, roots or not. @throws as `readPemFile` */
-export function readAuthorities(path: string, logger: Logger): Buffer {
+/** The certificates of a CA file, roots or not. */
+export interface Authorities {
+  /** For Node's option `ca`; undefined: Node's own authorities. */
+  readonly ca: Buffer | undefined;
+  readonly trust: DirectTrust;
+}
+
+/** @throws as `readPemFile` */
+export function readAuthorities(path: string | undefined, logger: Logger | undefined): Authorities {
+  if (path === undefined) return { ca: undefined, trust: new DirectTrust(undefined) };
   const pem = readPemFile(path, "certificate");
   try {
-    return asTrustAnchors(pem, (text) =>
-      logger.warn("trusting only the intact certificates of a CA file", {
+    const ca = asTrustAnchors(pem, (text) =>
+      logger?.warn("trusting only the intact certificates of a CA file", {
         error: `${path} ${text}`,
       }),
     );
+    return { ca, trust: new DirectTrust(pem) };
   } catch (cause) {
     throw new Error(`${path} ${messageOf(cause)}`, { cause });
   }
