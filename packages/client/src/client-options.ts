@@ -1,13 +1,23 @@
 import type { Clock } from "@kvorum/base";
 import type { OptionKinds } from "@kvorum/base/node";
 
-/** TLS settings. Certificates and keys are in PEM format. */
-export interface TlsOptions {
+/** Certificates and a key, in PEM format. */
+export interface TlsCertificates {
   /** The CA certificates to verify the server against. Default: the system's. */
   readonly ca?: Buffer;
   /** This client's certificate and key; both or none. */
   readonly cert?: Buffer;
   readonly key?: Buffer;
+}
+
+/** TLS settings. */
+export interface TlsOptions extends TlsCertificates {
+  /**
+   * Called before each new connection, to pick up renewed certificates. What it returns takes the
+   * place of `ca`, `cert` and `key`. If it throws or its result is unusable, the client warns and
+   * keeps the last good ones.
+   */
+  readonly reload?: () => TlsCertificates | Promise<TlsCertificates>;
   /** The server name to request and verify, instead of the endpoint's host. */
   readonly serverName?: string;
   /** Accept any certificate, and ignore `ca`. For tests only. */
@@ -18,6 +28,7 @@ export const TLS_KINDS: OptionKinds<TlsOptions> = {
   ca: "other",
   cert: "other",
   key: "other",
+  reload: "other",
   serverName: "other",
   insecureSkipVerify: "switch",
 };
@@ -47,6 +58,11 @@ export interface ClientOptions {
   readonly sendBytesMax?: number;
   /** -1 (the default) means no limit. */
   readonly receiveBytesMax?: number;
+  /**
+   * Is told of problems that fail no call: a watch or keepalive stream that stays down, and
+   * certificates that need attention. Default: the latter become process warnings.
+   */
+  readonly onWarning?: (text: string) => void;
   readonly clock?: Clock;
 }
 
@@ -60,6 +76,7 @@ export const CLIENT_KINDS: OptionKinds<ClientOptions> = {
   keepaliveTimeoutMs: "other",
   sendBytesMax: "other",
   receiveBytesMax: "other",
+  onWarning: "other",
   clock: "other",
 };
 

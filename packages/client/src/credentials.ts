@@ -1,48 +1,56 @@
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
+import nodeTls, { type ConnectionOptions, type TLSSocket } from "node:tls";
 import { ChannelCredentials } from "@grpc/grpc-js";
-import { decodePem, messageOf } from "@kvorum/base";
-import { asTrustAnchors, warnOfMisuse } from "@kvorum/base/node";
+import { messageOf } from "@kvorum/base";
+import { checkServerName, type DirectTrust, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
 import type { TlsOptions } from "./client-options.js";
 import type { Endpoint } from "./endpoint.js";
-
-/** What secures the channel to an endpoint. @throws ClientError "OPTIONS" */
-export function credentials(endpoint: Endpoint, tls: TlsOptions | undefined): ChannelCredentials {
-  const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && tls !== undefined);
-  if (!isTls) return ChannelCredentials.createInsecure();
-  const [ca, key, cert] = [pemOf(tls, "ca"), pemOf(tls, "key"), pemOf(tls, "cert")];
-  try {
-    const rejectUnauthorized = !skipsVerification(tls);
-    return withMendedConnector(ChannelCredentials.createSsl(ca, key, cert, { rejectUnauthorized }));
-  } catch (cause) {
-    const reason = messageOf(cause);
-    throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
-  }
-}
-
-/** From an environment variable the option comes as a text, and "false" is truthy. */
-function skipsVerification(tls: TlsOptions | undefined): boolean {
-  const given = tls?.insecureSkipVerify;
-  return Boolean(given) && !/^(false|0|no|off)$/i.test(String(given));
-}
+import { prepareTls, reloadTls, sameCertificates, warnIfExpired } from "./prepare-tls.js";
 
 /**
- * grpc-js sends the host as the server's name (SNI), also an IP address. RFC 6066 forbids that, and
- * Node refuses it from 25 on. grpc-js has no option for it, so the name is taken out of its connector.
- * The certificate is still checked against the address. The connector also closes a failed socket.
+ * What secures the channel to an endpoint.
+ * @param onWarning gets each text once
+ * @throws ClientError "OPTIONS"
  */
-function withMendedConnector(secure: ChannelCredentials): ChannelCredentials {
-  const create = secure._createSecureConnector.bind(secure);
+export function credentials(
+  endpoint: Endpoint,
+  given: TlsOptions | undefined,
+  onWarning: (text: string) => void = warnOfMisuse,
+): ChannelCredentials {
+  const isTls = endpoint.tls === "require" || (endpoint.tls !== "never" && given !== undefined);
+  if (!isTls) return ChannelCredentials.createInsecure();
+  const tls = { ...given };
+  const warned = new Set<string>();
+  const warn = (text: string) => {
+    if (!warned.has(text)) onWarning(text);
+    warned.add(text);
+  };
+  let current = load(tls, warn);
+  // If `reload` is to supply the CA, its failure must not leave the system's CAs trusted instead.
+  let hasFallback = Boolean(tls.ca);
+  const refresh = async () => {
+    if (!tls.reload) return;
+    try {
+      const next = await reloadTls(tls);
+      if (!sameCertificates(next, current.tls)) current = load(next, warn);
+      hasFallback = true;
+    } catch (cause) {
+      const reason = `failed to reload the certificates: ${messageOf(cause)}`;
+      if (!hasFallback) throw new Error(reason, { cause });
+      warn(`${reason}; keeping the old ones`);
+    }
+  };
+  const { secure } = current;
+  // grpc-js has no public way to change the certificates of a channel and keep its other defaults.
   secure._createSecureConnector = (...parameters) => {
-    const connector = create(...parameters);
-    const { connectionOptions } = connector as unknown as GrpcConnector;
-    if (isIP(connectionOptions.servername ?? "") !== 0) delete connectionOptions.servername;
-    const connect = connector.connect.bind(connector);
+    const connector = current.createConnector(...parameters);
+    // Awaited before each attempt to connect.
+    connector.waitForReady = refresh;
     connector.connect = async (plain) => {
-      const result = await connect(plain);
-      // TLS 1.3 refuses a client after the handshake, and grpc-js leaves that socket open.
-      result.socket.once("error", () => result.socket.destroy());
-      return result;
+      warnIfExpired(current.cert, warn);
+      const { connectionOptions } = current.createConnector(...parameters) as unknown as Connector;
+      return { socket: await handshake(plain, connectionOptions, current.trust), secure: true };
     };
     return connector;
   };
@@ -50,27 +58,39 @@ function withMendedConnector(secure: ChannelCredentials): ChannelCredentials {
 }
 
 /** Source: SecureConnectorImpl in grpc-js's channel-credentials.ts. */
-interface GrpcConnector {
-  readonly connectionOptions: { servername?: string };
+interface Connector {
+  readonly connectionOptions: ConnectionOptions;
 }
 
-/** One of the options as OpenSSL takes it. @throws ClientError "OPTIONS" */
-export function pemOf(tls: TlsOptions | undefined, name: "ca" | "key" | "cert"): Buffer | null {
-  const given: unknown = tls?.[name];
-  if (given === "" && name === "ca" && !skipsVerification(tls))
-    warnOfMisuse("tls.ca is an empty text, so the system's authorities are trusted");
-  // As from `cert: path && readFileSync(path)`.
-  if (!given || (name === "ca" && skipsVerification(tls))) return null;
-  const refusal = (reason: string) =>
-    new ClientError("OPTIONS", `the TLS options are not usable: ${name} ${reason}`);
-  const bytes = typeof given === "string" ? Buffer.from(given) : given;
-  if (!ArrayBuffer.isView(bytes)) throw refusal("is no Buffer: give the content of a PEM file");
-  const decoded = decodePem(bytes as Uint8Array, name === "key" ? "private key" : "certificate");
-  if (decoded.kind !== "pem") throw refusal(decoded.message);
-  if (name !== "ca") return decoded.bytes;
+/** @throws ClientError "OPTIONS" */
+function load(tls: TlsOptions, warn: (text: string) => void) {
+  const { ca, key, cert, rejectUnauthorized, trust } = prepareTls(tls, warn);
   try {
-    return asTrustAnchors(decoded.bytes, (text) => warnOfMisuse(`tls.ca ${text}`));
-  } catch (error) {
-    throw refusal(messageOf(error));
+    const secure = ChannelCredentials.createSsl(ca, key, cert, {
+      rejectUnauthorized,
+      checkServerIdentity: (host, peer) => checkServerName(host, peer, warn),
+    });
+    const createConnector = secure._createSecureConnector.bind(secure);
+    return { tls, cert, trust, secure, createConnector };
+  } catch (cause) {
+    const reason = messageOf(cause);
+    throw new ClientError("OPTIONS", `the TLS options are not usable: ${reason}`, { cause });
   }
+}
+
+/** Replaces the handshake of grpc-js, which gives no access to the socket before it ends. */
+function handshake(plain: Socket, given: ConnectionOptions, trust: DirectTrust) {
+  const options = { ...given, socket: plain };
+  // grpc-js sends the host as the server's name (SNI), also an IP address. RFC 6066 forbids that,
+  // and Node refuses it from 25 on. The certificate is still checked against the address.
+  if (isIP(options.servername ?? "") !== 0) delete options.servername;
+  return new Promise<TLSSocket>((resolve, reject) => {
+    const socket = nodeTls.connect(options, () => resolve(socket));
+    trust.attach(socket, "serverAuth");
+    socket.on("error", (error) => {
+      reject(error);
+      // TLS 1.3 refuses a client after the handshake, and grpc-js leaves that socket open.
+      socket.destroy();
+    });
+  });
 }

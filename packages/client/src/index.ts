@@ -12,6 +12,7 @@ export type {
   CallOptions,
   ClientOptions,
   EndpointCallOptions,
+  TlsCertificates,
   TlsOptions,
 } from "./client-options.js";
 export { Cluster } from "./cluster.js";

@@ -3,6 +3,7 @@ import type { Timer } from "@kvorum/base";
 import { asClientError, ClientError } from "./client-error.js";
 import { limits } from "./limits.js";
 import type { Method } from "./method.js";
+import { OutageReport } from "./outage-report.js";
 import { isTurnedAway } from "./retries.js";
 import type { Transport } from "./transport.js";
 
@@ -28,6 +29,7 @@ export class LastingStream<Request, Response> {
   readonly #transport: Transport;
   readonly #method: Method<Request, Response>;
   readonly #user: LastingStreamUser<Response>;
+  readonly #outage: OutageReport;
   #stream: ClientDuplexStream<Request, Response> | undefined;
   /** The one that broke last; the next goes to another endpoint. */
   #failed: object | undefined;
@@ -43,6 +45,7 @@ export class LastingStream<Request, Response> {
     this.#transport = transport;
     this.#method = method;
     this.#user = user;
+    this.#outage = new OutageReport(method.path, transport);
   }
 
   get isOpen(): boolean {
@@ -72,12 +75,17 @@ export class LastingStream<Request, Response> {
   leaveSilent(): void {
     if (this.#stream === undefined || !this.#transport.hasSeveralEndpoints) return;
     this.#transport.wasSilent(this.#stream);
-    this.end();
+    this.#drop();
     void this.open();
   }
 
   /** Ends the stream, or the wait for the next one. */
   end(): void {
+    this.#outage.end();
+    this.#drop();
+  }
+
+  #drop(): void {
     this.#reopenTimer?.clear();
     this.#reopenTimer = undefined;
     const stream = this.#stream;
@@ -93,6 +101,7 @@ export class LastingStream<Request, Response> {
     stream.on("data", (response: Response) => {
       if (stream !== this.#stream) return;
       this.#failures = 0;
+      this.#outage.end();
       this.#user.received(response);
     });
     stream.once("error", (error: unknown) => {
@@ -107,7 +116,7 @@ export class LastingStream<Request, Response> {
 
   #broken(error: ClientError): void {
     this.#failed = this.#stream ?? this.#failed;
-    this.end();
+    this.#drop();
     const isPassing =
       error.code === "UNAVAILABLE" ||
       error.code === "INTERNAL" ||
@@ -116,7 +125,11 @@ export class LastingStream<Request, Response> {
       isTurnedAway(error) ||
       this.#transport.isForAnother(error);
     const isFinal = !isPassing && !this.#transport.forgetTokenOf(error);
-    if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) return;
+    if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) {
+      this.#outage.end();
+      return;
+    }
+    this.#outage.failed(error);
     const waitMs = Math.min(limits.reopenWaitMs * 2 ** this.#failures, this.#user.reopenWaitMsMax);
     this.#failures = Math.min(this.#failures + 1, 16);
     this.#reopenTimer = this.#transport.clock.after(waitMs, () => {

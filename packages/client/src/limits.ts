@@ -42,6 +42,10 @@ export const limits = {
   /** First wait before a broken watch or keepalive stream is opened again; doubled each time. */
   reopenWaitMs: 50,
   reopenWaitMsMax: 3_000,
+  /** A stream that stays down is reported after this long, which outlasts an election. */
+  outageWarningMs: 5_000,
+  /** The report is repeated at this interval. */
+  outageReminderMs: 60_000,
   /** The longest wait for a new keepalive stream, as leases run out meanwhile; clientv3: 500 ms. */
   renewalReopenWaitMsMax: 250,
   /** The longest wait before an endpoint is dialed again. It comes off a lease's time, too. */

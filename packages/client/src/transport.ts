@@ -54,6 +54,7 @@ const ANSWERED: CallEnd = { code: status.OK, details: "" };
  */
 export class Transport {
   readonly clock: Clock;
+  readonly onWarning: ClientOptions["onWarning"];
   readonly dialTimeoutMs: number;
   readonly #connections: Connections;
   readonly #authenticator: Authenticator;
@@ -67,6 +68,7 @@ export class Transport {
   /** @throws ClientError "OPTIONS" */
   constructor(options: ClientOptions) {
     this.clock = options.clock ?? nodeClock;
+    this.onWarning = options.onWarning;
     this.#connections = new Connections(options);
     this.#authenticator = new Authenticator(options.auth);
     this.#retries = new RetryLine(this.clock);

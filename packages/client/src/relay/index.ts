@@ -1,1 +1,2 @@
+export { readMetrics } from "./read-metrics.js";
 export { Relay, type RelayedCall, type RelayedStream } from "./relay.js";

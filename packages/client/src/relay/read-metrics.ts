@@ -1,25 +1,28 @@
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { isIP } from "node:net";
-import { type ConnectionOptions, checkServerIdentity } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { type Clock, messageOf } from "@kvorum/base";
+import { checkServerName, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
-import { pemOf } from "../credentials.js";
 import { parseEndpoint } from "../endpoint.js";
+import { prepareTls, reloadTls } from "../prepare-tls.js";
 
 /** A page of metrics has a tenth of this. */
 const PAGE_BYTES_MAX = 8 * 1024 ** 2;
 
 interface ReadOptions {
   readonly tls: TlsOptions | undefined;
+  readonly onWarning?: ((text: string) => void) | undefined;
   readonly timeoutMs: number;
   readonly clock: Clock;
 }
 
 /** Reads /metrics of an endpoint over HTTP, with the same TLS as gRPC. @throws ClientError */
-export function readMetrics(endpoint: string, options: ReadOptions): Promise<string> {
+export async function readMetrics(endpoint: string, options: ReadOptions): Promise<string> {
   const { timeoutMs, clock } = options;
+  const tls = options.tls && (await reloadTls(options.tls));
   const cancelled = new AbortController();
   const timer = clock.after(timeoutMs, () => cancelled.abort());
   return new Promise<string>((resolve, reject) => {
@@ -27,7 +30,7 @@ export function readMetrics(endpoint: string, options: ReadOptions): Promise<str
       const message = `${endpoint}/metrics can't be read: ${reason}`;
       reject(new ClientError("UNAVAILABLE", message, { cause, grpcCode: 14 }));
     };
-    const request = open(endpoint, options.tls, cancelled.signal);
+    const request = open(endpoint, { ...options, tls }, cancelled.signal);
     request.once("error", (error) => {
       fail(cancelled.signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error), error);
     });
@@ -49,7 +52,7 @@ export function readMetrics(endpoint: string, options: ReadOptions): Promise<str
   }).finally(() => timer.clear());
 }
 
-function open(text: string, tls: TlsOptions | undefined, signal: AbortSignal) {
+function open(text: string, { tls, onWarning = warnOfMisuse }: ReadOptions, signal: AbortSignal) {
   const endpoint = parseEndpoint(text);
   const isSecure = endpoint.tls === "require" || (endpoint.tls !== "never" && tls !== undefined);
   const isSocket = endpoint.target.startsWith("unix:");
@@ -63,18 +66,13 @@ function open(text: string, tls: TlsOptions | undefined, signal: AbortSignal) {
   const url = `${isSecure ? "https" : "http"}://${isSocket ? "localhost" : endpoint.target}`;
   if (!isSecure) return requestPlain(url, common);
   const serverName = tls?.serverName ?? endpoint.serverName;
-  return requestSecure(url, {
+  const { trust, ...prepared } = prepareTls(tls ?? {}, onWarning);
+  const request = requestSecure(url, {
     ...common,
-    ca: pemOf(tls, "ca") ?? undefined,
-    cert: pemOf(tls, "cert") ?? undefined,
-    key: pemOf(tls, "key") ?? undefined,
-    rejectUnauthorized: !(tls?.insecureSkipVerify ?? false),
-    ...(serverName === undefined ? {} : expecting(serverName)),
+    ...prepared,
+    // An IP address is verified, but may not be sent as the server's name.
+    ...(serverName === undefined ? {} : { servername: isIP(serverName) === 0 ? serverName : "" }),
+    checkServerIdentity: (host, peer) => checkServerName(serverName ?? host, peer, onWarning),
   });
-}
-
-/** An IP address is verified, but may not be sent as the server's name. */
-function expecting(name: string): ConnectionOptions {
-  if (isIP(name) === 0) return { servername: name };
-  return { servername: "", checkServerIdentity: (_, peer) => checkServerIdentity(name, peer) };
+  return request.once("socket", (socket) => trust.attach(socket as TLSSocket, "serverAuth"));
 }

@@ -53,11 +53,16 @@ export class Relay {
 
   /** The page /metrics of the first endpoint that has one. @throws ClientError */
   async metrics(timeoutMs: number): Promise<string> {
-    const { endpoints, tls } = this.#options;
+    const { endpoints, tls, onWarning } = this.#options;
     let failure: unknown;
     for (const endpoint of endpoints) {
       try {
-        return await readMetrics(endpoint, { tls, timeoutMs, clock: this.#transport.clock });
+        return await readMetrics(endpoint, {
+          tls,
+          onWarning,
+          timeoutMs,
+          clock: this.#transport.clock,
+        });
       } catch (error) {
         failure = error;
       }

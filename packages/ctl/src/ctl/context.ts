@@ -4,6 +4,7 @@ import type { Flags, FlagValues } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
 import type { GlobalValues } from "../cli/program.js";
 import { type Verb, type VerbSpec, verb } from "../cli/verb.js";
+import { warn } from "../cli/warn.js";
 import { Display } from "../output/display.js";
 import type { globals } from "./globals.js";
 import { readAuth, readTls } from "./security.js";
@@ -109,6 +110,7 @@ export class CtlContext {
       dialTimeoutMs: flags["dial-timeout"],
       keepaliveTimeMs: flags["keepalive-time"],
       keepaliveTimeoutMs: flags["keepalive-timeout"],
+      onWarning: (text) => warn(this.io, text),
       ...(flags["max-request-bytes"] > 0 ? { sendBytesMax: flags["max-request-bytes"] } : {}),
       ...(flags["max-recv-bytes"] > 0 ? { receiveBytesMax: flags["max-recv-bytes"] } : {}),
       ...(tls === undefined ? {} : { tls }),

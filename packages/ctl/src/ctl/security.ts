@@ -1,5 +1,5 @@
 import { nodeFileSystem } from "@kvorum/base/node";
-import type { AuthOptions, TlsOptions } from "@kvorum/client";
+import type { AuthOptions, TlsCertificates, TlsOptions } from "@kvorum/client";
 import { badArguments, CtlError } from "../cli/ctl-error.js";
 import type { Io } from "../cli/io.js";
 import { systemText } from "../output/system-text.js";
@@ -16,7 +16,11 @@ export interface TlsFlags {
   readonly isPlain?: boolean;
 }
 
-/** Undefined without TLS. @throws CtlError "badArguments" */
+/**
+ * Undefined without TLS. The files are read now, and again for each connection, so that a
+ * long-running command picks up renewed ones.
+ * @throws CtlError "badArguments"
+ */
 export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> {
   const names = [flags.cert, flags.key, flags.cacert];
   const isAsked = names.some((name) => name !== "") || flags.insecureSkipVerify;
@@ -27,7 +31,17 @@ export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> 
     );
   }
   const files = await Promise.all(names.map(readIfNamed));
-  const [certFile, keyFile, caFile] = files;
+  return {
+    ...certificatesOf(files, flags),
+    reload: async () => certificatesOf(await Promise.all(files.map(readAgain)), flags),
+    insecureSkipVerify: flags.insecureSkipVerify,
+  };
+}
+
+function certificatesOf(
+  [certFile, keyFile, caFile]: readonly (NamedFile | undefined)[],
+  flags: TlsFlags,
+): TlsCertificates {
   const cert = certFile && pemOf(certFile, "certificate");
   const key = keyFile && pemOf(keyFile, "key");
   // An idle CA file may hold anything; the client refuses it if it comes to be used.
@@ -38,7 +52,6 @@ export async function readTls(flags: TlsFlags): Promise<TlsOptions | undefined> 
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
-    insecureSkipVerify: flags.insecureSkipVerify,
   };
 }
 
@@ -55,10 +68,21 @@ export async function readAuth(
   return { username: user, password: await io.askSecret(given.prompt) };
 }
 
-async function readIfNamed(path: string): Promise<PemFile | undefined> {
+interface NamedFile extends PemFile {
+  /** It can be read only once, like `<(command)` or /dev/stdin. */
+  readonly isPipe: boolean;
+}
+
+async function readAgain(file: NamedFile | undefined): Promise<NamedFile | undefined> {
+  return file === undefined || file.isPipe ? file : readIfNamed(file.path);
+}
+
+async function readIfNamed(path: string): Promise<NamedFile | undefined> {
   if (path === "") return undefined;
   try {
-    return { path, bytes: await nodeFileSystem.readFile(path) };
+    const isPipe =
+      /^\/dev\/(stdin$|fd\/)/.test(path) || (await nodeFileSystem.stat(path))?.isSpecial;
+    return { path, bytes: await nodeFileSystem.readFile(path), isPipe: isPipe ?? false };
   } catch (cause) {
     throw new CtlError("badArguments", `open ${path}: ${systemText(cause)}`, { cause });
   }

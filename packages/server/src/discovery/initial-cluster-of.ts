@@ -72,6 +72,7 @@ async function joinedCluster(
     receiveBytesMax: discoveryLimits.answerBytesMax,
     clock: nodeClock,
     ...tlsOf(service),
+    onWarning: (error) => logger.warn("problem with the discovery service's connection", { error }),
     ...(userName === "" ? {} : { auth: { username: userName, password } }),
   });
   logger.info("Bootstrapping cluster using v3 discovery.");
@@ -126,12 +127,11 @@ function tlsOf(service: DiscoveryService): { readonly tls?: TlsOptions } {
     path === undefined
       ? {}
       : { [name]: readPemFile(path, name === "key" ? "private key" : "certificate") };
-  return {
-    tls: {
-      insecureSkipVerify,
-      ...file("cert", certFile),
-      ...file("key", keyFile),
-      ...file("ca", caFile),
-    },
-  };
+  const read = () => ({
+    ...file("cert", certFile),
+    ...file("key", keyFile),
+    ...file("ca", caFile),
+  });
+  // Waiting for the other members can outlast a certificate.
+  return { tls: { insecureSkipVerify, ...read(), reload: read } };
 }
