@@ -25,6 +25,8 @@ export interface Http2Exchange {
   /** Bytes written and not yet handed to the socket. */
   readonly queuedBytes: number;
   end(): void;
+  /** Resets the stream, so that the client does not take a partial body for the whole. */
+  reset(): void;
 }
 
 export type Http2Handler = (exchange: Http2Exchange) => void;
@@ -63,5 +65,6 @@ export function createExchange(
     begin: (status, fields) => begin(stream, status, fields),
     write: (bytes) => stream.write(bytes),
     end: () => stream.end(),
+    reset: () => stream.reset(),
   };
 }

@@ -309,6 +309,13 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.#host.sender.finish(this);
   }
 
+  /** Ends the stream with RST_STREAM, drops what is queued, and tells the handler. */
+  reset(): void {
+    if (this.closed) return;
+    this.#host.abandon(this);
+    this.cancel();
+  }
+
   /** Fails the call for what its client did, and tells the handler to stop working for it. */
   abort(code: StatusCode, message: string): void {
     if (this.ended || this.cancelled) return;

@@ -67,8 +67,7 @@ class Http2Response implements PageResponse {
     else this.#exchange.onCancel = listener;
   }
 
-  /** The client sees by the length in the head that the body is not whole. */
   destroy(): void {
-    this.#exchange.end();
+    this.#exchange.reset();
   }
 }
