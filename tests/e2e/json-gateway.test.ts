@@ -93,7 +93,7 @@ describe("the gateway", () => {
     expect((await second).key).not.toBe(key);
   });
 
-  test("gives long answers whole, and refuses those that are too long", async () => {
+  test("gives long answers whole, also that of a deletion", async () => {
     const value = base64("x".repeat(1_000_000));
     for (let i = 0; i < 17; i++) await json("kv/put", { key: base64(`long${i + 10}`), value });
     const request = { key: base64("long"), range_end: base64("lonh") };
@@ -102,10 +102,11 @@ describe("the gateway", () => {
     expect((many.kvs as { value: string }[]).map((kv) => kv.value === value)).toEqual(
       Array(12).fill(true),
     );
-    const all = await post("kv/range", request);
-    expect(all.status).toBe(429);
-    expect(await all.json()).toMatchObject({ code: 8 });
-    await json("kv/deleterange", request);
+    const valuesOf = (kvs: unknown) => (kvs as { value: string }[]).map((kv) => kv.value === value);
+    const all = await json("kv/range", { ...request, sort_order: "DESCEND", sort_target: "VALUE" });
+    expect(valuesOf(all.kvs)).toEqual(Array(17).fill(true));
+    const { deleted, prev_kvs } = await json("kv/deleterange", { ...request, prev_kv: true });
+    expect([deleted, valuesOf(prev_kvs)]).toEqual(["17", Array(17).fill(true)]);
   });
 
   test("says who may do what", async () => {

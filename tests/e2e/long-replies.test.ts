@@ -63,16 +63,19 @@ test("arrive whole, with their count, in either order", async () => {
   expect([isOf(pairs.slice(100), lastValues), last.count, last.more]).toEqual([true, 400, true]);
 });
 
-test("in JSON too, up to the gateway's bound", async () => {
+test("in JSON too, converted whole or streamed", async () => {
   const ask = (limit: number) =>
     fetch(`http://${node.endpoint}/v3/kv/range`, {
       method: "POST",
       body: JSON.stringify({ key: btoa("k"), range_end: btoa("l"), limit }),
     });
-  const { kvs } = (await (await ask(250)).json()) as { kvs: { value: string }[] };
-  const values = kvs.map(({ value }) => Buffer.from(value, "base64"));
-  expect(isOf(pairs.slice(0, 250), values)).toBe(true);
-  expect(await (await ask(0)).text()).toMatch(/larger than max \(24\d{6} vs. 16777216\)/);
+  for (const limit of [250, 400]) {
+    const response = await ask(limit);
+    const { kvs } = (await response.json()) as { kvs: { value: string }[] };
+    const values = kvs.map(({ value }) => Buffer.from(value, "base64"));
+    expect(isOf(pairs.slice(0, limit), values)).toBe(true);
+    expect(response.headers.has("content-length")).toBe(limit === 250);
+  }
 });
 
 test("of a transaction, and to those who watch it, in gRPC and in JSON", async () => {

@@ -3,7 +3,7 @@ export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
 export type { KeepaliveOptions } from "./keepalive.js";
 export type { TransportLimits } from "./limits.js";
-export { defaultLimits as transportLimits } from "./limits.js";
+export { defaultLimits as transportLimits, REPLY_BYTES_MAX } from "./limits.js";
 export { NO_REQUEST_MESSAGE } from "./message-receiver.js";
 export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export {

@@ -137,6 +137,8 @@ export interface UnaryCall extends Call {
   refusesReply?(length: number): boolean;
   /** Begins a reply that is produced as the client reads. Absent if the call needs it whole. */
   respondInPieces?(length: number): ReplyPieces;
+  /** Replies up to this length are better given whole. Absent: none. */
+  readonly wholeReplyBytesMax?: number;
 }
 
 /** A reply under way. The call's `fail` ends it amid the message. */

@@ -243,13 +243,21 @@ describe("messageToJson", () => {
         '{"TTL":"-1","keys":["YQ==",""]}',
       ],
       // Field 15 is none of it.
-      ["DeleteRange", Buffer.from([0x10, 1, 0x10, 2]), '{"deleted":"2"}'],
       ["Put", Buffer.from([0x7a, 1, 0x61, 0x0a, 0]), '{"header":{}}'],
     ];
     for (const [name, bytes, json] of cases) {
       const desc = methods.message(`etcdserverpb.${name}Response`);
       expect(messageToJson(desc, bytes)).toBe(json);
       expect([...messageToJsonPieces(desc, bytes, 1)].join("")).toBe(json);
+    }
+  });
+
+  it("takes the last of a repeated scalar; in pieces it refuses to write a name twice", () => {
+    const desc = methods.message("etcdserverpb.DeleteRangeResponse");
+    const twice = Buffer.from([0x10, 1, 0x10, 2]);
+    expect(messageToJson(desc, twice)).toBe('{"deleted":"2"}');
+    for (const bytes of [twice, Buffer.from([0x1a, 0, 0x10, 1, 0x1a, 0])]) {
+      expect(() => [...messageToJsonPieces(desc, bytes, 1)]).toThrow("occurs in two places");
     }
   });
 });

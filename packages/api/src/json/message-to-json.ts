@@ -15,62 +15,6 @@ export function messageToJson(desc: DescMessage, bytes: Uint8Array): string {
   return writeMessage(desc, new WireReader(bytes), bytes.length);
 }
 
-/**
- * The same text in pieces, each made of about `pieceBytes` of the message when it is asked for.
- * A piece may be empty.
- * @param bytes must not change until the last piece is taken
- * @throws WireError, while iterating
- */
-export function* messageToJsonPieces(
-  desc: DescMessage,
-  bytes: Uint8Array,
-  pieceBytes: number,
-): Generator<string, void, void> {
-  const { fields, byNumber } = shapeOf(desc);
-  const reader = new WireReader(bytes);
-  // Where the values of each field stand: the message may have them in another order.
-  const places = fields.map((): number[] => []);
-  while (reader.position < bytes.length) {
-    const tag = reader.varint32();
-    const field = byNumber.get(tag >>> 3);
-    if (field !== undefined) places[field.index]!.push(reader.position);
-    reader.skipField(tag);
-    if (field !== undefined && places[field.index]!.length % PLACES_OF_PIECE === 0) yield "";
-  }
-  let json = "{";
-  let comma = "";
-  let takenBytes = 0;
-  for (const { index, key, isList, leftOut, write } of fields) {
-    const { message } = desc.fields[index]!;
-    let lead = `${comma}${key}${isList ? "[" : ""}`;
-    for (const place of places[index]!.slice(isList ? 0 : -1)) {
-      reader.position = place;
-      const inner = message === undefined ? undefined : reader.bytes();
-      if (inner !== undefined && inner.length > pieceBytes) {
-        yield json + lead;
-        json = "";
-        yield* messageToJsonPieces(message!, inner, pieceBytes);
-      } else {
-        reader.position = place;
-        const text = write(reader);
-        if (text === leftOut) continue;
-        json += lead + text;
-      }
-      lead = comma = ",";
-      takenBytes += reader.position - place;
-      if (takenBytes < pieceBytes) continue;
-      yield json;
-      json = "";
-      takenBytes = 0;
-    }
-    if (isList && lead === ",") json += "]";
-  }
-  yield `${json}}`;
-}
-
-/** Elements of a list that are stepped over in about a millisecond. */
-const PLACES_OF_PIECE = 16_384;
-
 function writeMessage(desc: DescMessage, reader: WireReader, end: number): string {
   const { fields, byNumber } = shapeOf(desc);
   const texts: (string | undefined)[] = new Array(fields.length);
@@ -97,25 +41,27 @@ function writeMessage(desc: DescMessage, reader: WireReader, end: number): strin
   return `{${json}}`;
 }
 
-interface FieldShape {
+export interface FieldShape {
   readonly index: number;
   /** The name in quotation marks, and a colon. */
   readonly key: string;
   readonly isList: boolean;
+  /** The type of its values, if they are messages. */
+  readonly message: DescMessage | undefined;
   /** The text of the default, where it is not written. */
   readonly leftOut: string | undefined;
   /** Reads a value behind its tag. */
   readonly write: (reader: WireReader) => string;
 }
 
-interface Shape {
+export interface Shape {
   readonly fields: readonly FieldShape[];
   readonly byNumber: ReadonlyMap<number, FieldShape>;
 }
 
 const shapes = new WeakMap<DescMessage, Shape>();
 
-function shapeOf(desc: DescMessage): Shape {
+export function shapeOf(desc: DescMessage): Shape {
   let shape = shapes.get(desc);
   if (shape === undefined) {
     const fields = desc.fields.map(fieldShapeOf);
@@ -134,7 +80,7 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
   const { message, scalar } = field;
   if (message !== undefined) {
     const write = (reader: WireReader) => writeMessage(message, reader, reader.delimited());
-    return { index, key, isList, leftOut: undefined, write };
+    return { index, key, isList, message, leftOut: undefined, write };
   }
   const writer = field.enum === undefined ? SCALARS[scalar ?? 0] : enumWriter(field.enum);
   if (writer === undefined || (isList && !writer.isDelimited)) {
@@ -142,7 +88,7 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
   }
   const isAlwaysWritten = isList || field.oneof !== undefined;
   return {
-    ...{ index, key, isList, write: writer.write },
+    ...{ index, key, isList, message, write: writer.write },
     leftOut: isAlwaysWritten ? undefined : writer.default,
   };
 }

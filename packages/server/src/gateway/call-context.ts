@@ -23,6 +23,8 @@ export interface CallContext {
   readonly limits: GatewayLimits;
   readonly traffic: Traffic;
   readonly longJson: LongJson;
+  /** The unary calls whose replies are being streamed. A call is removed when it is over. */
+  readonly streamedReplies: Set<object>;
   /** The call is over, however it ended. */
   readonly onOver: () => void;
 }

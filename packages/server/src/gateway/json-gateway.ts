@@ -1,5 +1,6 @@
+import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
-import { type Clock, waitForSign } from "@kvorum/base";
+import { type Clock, messageOf, waitForSign } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadRoom } from "@kvorum/grpc";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
 import { type Waiter, WorkTurns } from "../work-turns.js";
@@ -9,10 +10,11 @@ import { type GatewayLimits, gatewayLimits } from "./limits.js";
 import { LongJson } from "./long-json.js";
 import { refusalOf } from "./refusal.js";
 import { respondRefusal } from "./reply.js";
-import { type HeldBodies, readMessages } from "./request-messages.js";
+import { type HeldBodies, readMessages, valueBytesMaxOf } from "./request-messages.js";
 import { createRoutes, type Route } from "./routes.js";
 import { StreamJsonCall } from "./stream-json-call.js";
 import { UnaryJsonCall } from "./unary-json-call.js";
+import type { WebSocketServer } from "./websocket-server.js";
 
 export interface JsonGatewayOptions {
   /** As the gRPC server has them: guarded. */
@@ -32,6 +34,9 @@ export interface JsonGatewayOptions {
  *  body -> JSON values -> message -> Method (guard, service) -> message -> JSON -> response
  *  paced-body.ts, request-messages.ts      unary-json-call.ts, stream-json-call.ts, long-json.ts
  * ```
+ *
+ * A very long message goes through streamed-json.ts. A WebSocket becomes such a request and response
+ * in websocket-server.ts.
  */
 export class JsonGateway {
   readonly #options: JsonGatewayOptions;
@@ -47,6 +52,9 @@ export class JsonGateway {
   readonly #longAnswers: LongJson;
   /** A separate queue: streams never wait for room, and would leave none for the reads. */
   readonly #longLines: LongJson;
+  readonly #streamedReplies = new Set<object>();
+  /** Loaded for the first handshake: most members never see one. */
+  #webSockets: Promise<WebSocketServer> | undefined;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
   /** Those with a complete request that end by themselves, even if they still wait for a turn. */
   readonly #awaited = new WeakSet<object>();
@@ -67,6 +75,10 @@ export class JsonGateway {
 
   /** Serves a request whose path begins with /v3/. */
   readonly pages: Pages = (request, response) => {
+    if (request.upgrade) {
+      this.#upgrade(request as IncomingMessage, response);
+      return;
+    }
     this.#routes ??= createRoutes(this.#options.methods);
     const route = this.#routes.get(pathOf(request));
     if (route === undefined) {
@@ -97,6 +109,29 @@ export class JsonGateway {
     });
   }
 
+  #upgrade(handshake: IncomingMessage, response: PageResponse): void {
+    this.#webSockets ??= this.#loadWebSockets();
+    this.#webSockets.then(
+      (server) => server.accept(handshake),
+      (error: unknown) => {
+        this.#webSockets = undefined;
+        const message = `failed to load the WebSocket server: ${messageOf(error)}`;
+        respondRefusal(response, { code: Status.INTERNAL, message });
+      },
+    );
+  }
+
+  async #loadWebSockets(): Promise<WebSocketServer> {
+    const { WebSocketServer } = await import("./websocket-server.js");
+    const limits = this.#limits;
+    return new WebSocketServer({
+      pages: this.pages,
+      messageBytesMax: valueBytesMaxOf({ ...this.#options, limits }),
+      held: this.#held,
+      heldBytesMax: limits.heldBodyBytesMax,
+    });
+  }
+
   #call(route: Route, request: PageRequest, response: PageResponse): void {
     // The page's host waits for a member before it passes a request on.
     if (response.destroyed) return;
@@ -122,6 +157,7 @@ export class JsonGateway {
       metadata: new CallMetadata(request.headers),
       peer: { ...peerOf(request), room: this.#longAnswers },
       longJson: route.json.givesStream ? this.#longLines : this.#longAnswers,
+      streamedReplies: this.#streamedReplies,
     };
     if (route.json.takesStream) this.#openStream(context, request);
     else this.#callOnce(context, request);
@@ -212,6 +248,7 @@ export class JsonGateway {
   }
 
   #over(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
+    this.#streamedReplies.delete(call);
     if (this.#calls.delete(call) && isLasting(route)) this.#lasting--;
     if (this.#calls.size === 0) this.#onDrained?.();
   }

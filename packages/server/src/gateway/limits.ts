@@ -1,3 +1,5 @@
+import { REPLY_BYTES_MAX } from "@kvorum/grpc";
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -30,7 +32,18 @@ export interface GatewayLimits {
   readonly jsonTurnMs: number;
   /** Bytes of unary replies waiting for conversion to JSON; above this, long reads wait too. */
   readonly jsonWaitingBytesMax: number;
-  /** Encoded reply of one message: it becomes up to eight times as many bytes of JSON. */
+  /**
+   * An encoded unary reply up to this length is converted whole, so that it has a Content-Length and
+   * can't break off. A longer one is streamed. JSON takes up to eight times as many bytes.
+   */
+  readonly wholeReplyBytesMax: number;
+  /** The same for a message of a stream, which clients expect in one HTTP/1.1 chunk. */
+  readonly wholeMessageBytesMax: number;
+  /** Encoded bytes of a streamed message that are converted before the next write to the client. */
+  readonly jsonStepBytes: number;
+  /** With more streamed replies in flight, new reads start with one step's bytes, not megabytes. */
+  readonly calmStreamedRepliesMax: number;
+  /** A longer encoded range or message of a stream is refused. Source: as over gRPC. */
   readonly replyBytesMax: number;
   /** JSON that a stream's client has not read, above which its call fails. */
   readonly streamQueueBytesMax: number;
@@ -51,7 +64,11 @@ export const gatewayLimits: GatewayLimits = {
   jsonPieceBytes: 64 * KIB,
   jsonTurnMs: 10,
   jsonWaitingBytesMax: 16 * MIB,
-  replyBytesMax: 16 * MIB,
+  wholeReplyBytesMax: 16 * MIB,
+  wholeMessageBytesMax: 64 * MIB,
+  jsonStepBytes: 256 * KIB,
+  calmStreamedRepliesMax: 8,
+  replyBytesMax: REPLY_BYTES_MAX,
   streamQueueBytesMax: 64 * MIB,
   streamWaitingBytesMax: 8 * MIB,
 };

@@ -20,11 +20,15 @@ export interface LongMessage {
   readonly onMade: (pieces: readonly Buffer[]) => void;
 }
 
-interface Job extends Pick<LongMessage, "call" | "onMade"> {
+/** A message or a part of one, whose conversion goes on as `texts` is iterated. */
+export interface JsonTexts extends Pick<LongMessage, "call" | "onMade"> {
   readonly texts: Iterator<string, void>;
-  readonly pieces: Buffer[];
   readonly messageBytes: number;
   readonly isStreamed: boolean;
+}
+
+interface Job extends JsonTexts {
+  readonly pieces: Buffer[];
 }
 
 /**
@@ -56,17 +60,14 @@ export class LongJson implements ConnectionRoom {
   }
 
   add({ output, parts, call, onMade, isStreamed = false }: LongMessage): void {
-    const messageBytes = lengthOfParts(parts);
-    this.#jobs.push({
-      call,
-      onMade,
-      texts: this.#textsOf(output, parts),
-      pieces: [],
-      messageBytes,
-      isStreamed,
-    });
-    if (isStreamed) this.#streamedJobs++;
-    this.#waitingBytes += messageBytes;
+    const texts = this.#textsOf(output, parts);
+    this.addTexts({ call, onMade, texts, messageBytes: lengthOfParts(parts), isStreamed });
+  }
+
+  addTexts(texts: JsonTexts): void {
+    this.#jobs.push({ ...texts, pieces: [] });
+    if (texts.isStreamed) this.#streamedJobs++;
+    this.#waitingBytes += texts.messageBytes;
     this.#schedule();
   }
 

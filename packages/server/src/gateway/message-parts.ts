@@ -24,7 +24,7 @@ export function wholeOfParts(parts: readonly MessagePart[]): Uint8Array {
 
 /** What etcd's gateway says of an answer that it does not take, and the remedy. */
 export function tooLongText(length: number, lengthMax: number): string {
-  return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts, or by gRPC`;
+  return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts`;
 }
 
 /** A zero byte, then the length of the message in four. */

@@ -24,7 +24,7 @@ export interface RequestMessagesOptions extends BodyPace {
 
 /**
  * Reads the consecutive JSON messages in a request's body. For a method that takes one message, the
- * rest of the body is ignored, as in etcd's gateway.
+ * rest of the body is ignored, as in etcd's gateway; an endless body ends with that message.
  * @returns a function to call when the call is over; it drops what is still buffered
  */
 export function readMessages(
@@ -49,7 +49,11 @@ export function readMessages(
     isOver = true;
     hold(0);
   };
-  const valueBytesMax = 2 * messageBytesMax + limits.valueExtraBytes;
+  const end = () => {
+    close();
+    onEnd();
+  };
+  const valueBytesMax = valueBytesMaxOf(options);
   const values = new JsonValues({
     valueBytesMax,
     isOne: !method.takesStream,
@@ -58,6 +62,7 @@ export function readMessages(
       const message = jsonToMessage(method.input, text);
       if (message.length > messageBytesMax) throw tooLong(message.length);
       onMessage(Buffer.from(message.buffer, message.byteOffset, message.length));
+      if (request.isEndless && !method.takesStream) end();
     },
     tooLong,
   });
@@ -81,14 +86,21 @@ export function readMessages(
     onEnd: () =>
       guarded(() => {
         values.end();
-        close();
-        onEnd();
+        end();
       }),
   });
   return () => {
     close();
     body.close();
   };
+}
+
+/** The longest JSON text of one message. */
+export function valueBytesMaxOf({
+  messageBytesMax,
+  limits,
+}: Pick<RequestMessagesOptions, "messageBytesMax" | "limits">): number {
+  return 2 * messageBytesMax + limits.valueExtraBytes;
 }
 
 function tooLongOf(bytes: number, bytesMax: number): Refusal {

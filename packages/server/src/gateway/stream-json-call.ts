@@ -14,6 +14,7 @@ import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./me
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
 import { shortJson } from "./short-json.js";
+import { type JsonPosition, StreamedJson } from "./streamed-json.js";
 
 /** What a message that waits takes beside its bytes, about. */
 const MESSAGE_OVERHEAD_BYTES = 128;
@@ -40,6 +41,8 @@ export class StreamJsonCall implements StreamCall {
   /** The pieces of a message so far; it is converted to JSON as a whole. */
   #pieces: MessagePart[] = [];
   #pieceBytesLeft = 0;
+  /** Takes the pieces instead, if the message is too long to be held. */
+  #streamed: StreamedJson | undefined;
   /** Bytes of the long message being converted and of those queued after it, including overhead. */
   #unsentBytes = 0;
   #isEnding = false;
@@ -58,7 +61,9 @@ export class StreamJsonCall implements StreamCall {
     };
     this.callEnd = new CallEnd(context, { call: this, onDeadline });
     context.response.on("drain", () => {
-      if (!this.callEnd.isOver && this.#unsentBytes === 0) this.onDrain?.();
+      if (this.callEnd.isOver) return;
+      if (this.#unsentBytes === 0) this.onDrain?.();
+      else this.#streamed?.resume();
     });
   }
 
@@ -117,23 +122,37 @@ export class StreamJsonCall implements StreamCall {
     }
     const bytes = length + MESSAGE_OVERHEAD_BYTES;
     this.#unsentBytes += bytes;
-    const onMade = (json: readonly Buffer[]) => this.#sendLate(json, bytes);
+    const onMade = (json: readonly Buffer[]) => this.#sendLate([LINE_START, ...json], bytes);
     longJson.add({ output, parts: [...parts], call: this, onMade, isStreamed: true });
     return false;
   }
 
   refusesReply(length: number): boolean {
-    const { streamQueueBytesMax } = this.#context.limits;
-    if (length <= streamQueueBytesMax) return false;
-    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, streamQueueBytesMax));
+    const { replyBytesMax } = this.#context.limits;
+    if (length <= replyBytesMax) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
     return true;
   }
 
   beginPieces(length: number): void {
     this.#pieceBytesLeft = length;
+    if (length <= this.#context.limits.wholeMessageBytesMax) return;
+    this.#unsentBytes += MESSAGE_OVERHEAD_BYTES;
+    this.#streamed = new StreamedJson(this.#context, {
+      call: this,
+      messageBytes: length,
+      send: (json, position) => this.#sendStreamed(json, position),
+      onDrain: () => {
+        if (this.#streamed !== undefined) this.onDrain?.();
+      },
+    });
   }
 
   writePieces(parts: readonly MessagePart[]): boolean {
+    if (this.#streamed !== undefined) {
+      this.#streamed.write(parts);
+      return false;
+    }
     this.#pieces = this.#pieces.concat(parts);
     this.#pieceBytesLeft -= lengthOfParts(parts);
     return this.#pieceBytesLeft > 0 || this.writeParts(this.#pieces.splice(0));
@@ -174,9 +193,21 @@ export class StreamJsonCall implements StreamCall {
     if (this.callEnd.cancel(refusal.code)) this.#endWith(refusal);
   }
 
-  #sendLate(json: readonly Buffer[], bytes: number): void {
+  #sendStreamed(json: Buffer, { isFirst, isLast }: JsonPosition): boolean {
+    const parts = isFirst ? [LINE_START, json] : [json];
+    if (isLast) {
+      this.#streamed = undefined;
+      this.#sendLate(parts, MESSAGE_OVERHEAD_BYTES);
+      return true;
+    }
+    this.#beginResponse();
+    return writeApart(this.#context.response, Buffer.concat(parts));
+  }
+
+  /** Ends a line that counted as `bytes` of `#unsentBytes`. */
+  #sendLate(parts: readonly Buffer[], bytes: number): void {
     this.#unsentBytes -= bytes;
-    const mayGoOn = this.#send(Buffer.concat([LINE_START, ...json, LINE_END]));
+    const mayGoOn = this.#send(Buffer.concat([...parts, LINE_END]));
     if (this.#unsentBytes > 0) return;
     if (this.#isEnding) this.end();
     else if (mayGoOn) this.onDrain?.();
@@ -215,6 +246,10 @@ export class StreamJsonCall implements StreamCall {
 
   #endWith(refusal: Refusal): void {
     const { response } = this.#context;
+    if (this.#streamed?.hasBegun) {
+      response.destroy();
+      return;
+    }
     if (!response.headersSent) response.writeHead(httpStatusOf(refusal.code), JSON_TYPE);
     response.end(`{"error":${refusalJson(refusal)}}\n`);
   }

@@ -2,6 +2,7 @@ import {
   type MessagePart,
   type Metadata,
   type Peer,
+  type ReplyPieces,
   type SplicedMessage,
   Status,
   type StatusCode,
@@ -11,20 +12,25 @@ import type { CallContext } from "./call-context.js";
 import { CallEnd } from "./call-end.js";
 import { bytesOfParts, lengthOfParts, tooLongText, wholeOfParts } from "./message-parts.js";
 import type { Refusal } from "./refusal.js";
-import { respondJson, respondRefusal } from "./reply.js";
+import { CALL_HEADERS, JSON_TYPE, respondJson, respondRefusal } from "./reply.js";
 import { shortJson } from "./short-json.js";
+import { StreamedJson } from "./streamed-json.js";
+
+const RANGE = "/etcdserverpb.KV/Range";
 
 /** A unary call whose answer becomes the JSON body of a response. */
-export class UnaryJsonCall implements UnaryCall {
+export class UnaryJsonCall implements UnaryCall, ReplyPieces {
   readonly path: string;
   readonly metadata: Metadata;
   readonly peer: Peer;
   readonly deadlineMs: number;
   readonly callEnd: CallEnd;
   onCancel: (() => void) | undefined = undefined;
+  onDrain: (() => void) | undefined = undefined;
   startMs = 0;
   state: unknown = undefined;
   readonly #context: CallContext;
+  #streamed: StreamedJson | undefined;
 
   constructor(context: CallContext) {
     this.#context = context;
@@ -32,7 +38,7 @@ export class UnaryJsonCall implements UnaryCall {
     this.metadata = context.metadata;
     this.peer = context.peer;
     this.deadlineMs = context.deadlineMs;
-    const onDeadline = (refusal: Refusal) => respondRefusal(context.response, refusal);
+    const onDeadline = (refusal: Refusal) => this.#endWith(refusal);
     this.callEnd = new CallEnd(context, { call: this, onDeadline });
   }
 
@@ -44,6 +50,17 @@ export class UnaryJsonCall implements UnaryCall {
     return this.#context.longJson.isShort;
   }
 
+  /** A reply keeps its first portion until its client has read it, which a stalled one never does. */
+  get portionBytes(): number {
+    const { streamedReplies, limits } = this.#context;
+    const isCalm = streamedReplies.size <= limits.calmStreamedRepliesMax;
+    return isCalm ? Number.POSITIVE_INFINITY : limits.jsonStepBytes;
+  }
+
+  get wholeReplyBytesMax(): number {
+    return this.#context.limits.wholeReplyBytesMax;
+  }
+
   respond(message: Uint8Array): void {
     this.respondParts([message]);
   }
@@ -53,9 +70,13 @@ export class UnaryJsonCall implements UnaryCall {
     if (this.refusesReply(length) || this.callEnd.isOver) return;
     const { route, traffic, limits, longJson } = this.#context;
     const { output } = route.json;
-    traffic.sentBytes += length;
     // The handler is done, whatever becomes of the call.
     this.onCancel = undefined;
+    if (length > limits.wholeReplyBytesMax) {
+      this.respondInPieces(length).writePieces(parts);
+      return;
+    }
+    traffic.sentBytes += length;
     const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
     if (length > limits.jsonPieceBytes) {
       // Always a copy, which `respondCopy` relies on.
@@ -76,19 +97,56 @@ export class UnaryJsonCall implements UnaryCall {
     this.respond(Buffer.concat([head, body, message.tail]));
   }
 
+  respondInPieces(length: number): ReplyPieces {
+    if (this.callEnd.isOver) return this;
+    const { response, streamedReplies } = this.#context;
+    const streamed = new StreamedJson(this.#context, {
+      call: this,
+      messageBytes: length,
+      send: (json, { isFirst, isLast }) => {
+        if (isFirst) response.writeHead(200, { ...JSON_TYPE, ...CALL_HEADERS });
+        if (!isLast) return response.write(json);
+        this.callEnd.finish(Status.OK);
+        response.end(json);
+        return true;
+      },
+      onDrain: () => this.onDrain?.(),
+    });
+    this.#streamed = streamed;
+    streamedReplies.add(this);
+    response.on("drain", () => streamed.resume());
+    return this;
+  }
+
+  writePieces(parts: readonly MessagePart[]): boolean {
+    this.#streamed?.write(parts);
+    return false;
+  }
+
+  /** The response ends by itself, after the last byte of the announced length. */
+  end(): void {}
+
   fail(code: StatusCode, message: string): void {
-    if (this.callEnd.finish(code)) respondRefusal(this.#context.response, { code, message });
+    if (this.callEnd.finish(code)) this.#endWith({ code, message });
   }
 
-  abort({ code, message }: Refusal): void {
-    this.fail(code, message);
+  /** Like `fail`, but also notifies the handler. */
+  abort(refusal: Refusal): void {
+    if (this.callEnd.cancel(refusal.code)) this.#endWith(refusal);
   }
 
+  /** Only a range is refused: after a write, status 429 would suggest that nothing was written. */
   refusesReply(length: number): boolean {
     const { replyBytesMax } = this.#context.limits;
-    if (length <= replyBytesMax) return false;
+    if (length <= replyBytesMax || this.path !== RANGE) return false;
     this.fail(Status.RESOURCE_EXHAUSTED, tooLongText(length, replyBytesMax));
     return true;
+  }
+
+  #endWith(refusal: Refusal): void {
+    const { response } = this.#context;
+    if (this.#streamed?.hasBegun) response.destroy();
+    else respondRefusal(response, refusal);
   }
 
   #send(json: readonly (string | Buffer)[]): void {

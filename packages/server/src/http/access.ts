@@ -107,9 +107,12 @@ function allowsAll(list: readonly string[] | undefined): boolean {
   return list?.includes("*") === true;
 }
 
-/** These methods change nothing, and the browser hides the answer from other sites. */
-function isReading({ method = "" }: PageRequest): boolean {
-  return ["GET", "HEAD", "OPTIONS"].includes(method);
+/**
+ * These methods change nothing, and the browser hides the answer from other sites. Neither holds
+ * for a WebSocket, although its handshake is a GET.
+ */
+function isReading({ method = "", upgrade }: PageRequest): boolean {
+  return !upgrade && ["GET", "HEAD", "OPTIONS"].includes(method);
 }
 
 function isLoopback({ localAddress = "" }: Socket): boolean {

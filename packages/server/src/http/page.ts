@@ -16,6 +16,10 @@ export interface PageRequest {
   };
   /** A TLSSocket when the client came over TLS. */
   readonly socket: Socket;
+  /** A WebSocket handshake; the request is then Node's own object. See websocket-upgrades.ts. */
+  readonly upgrade?: boolean;
+  /** The client can't end the body and still get a response, as over a WebSocket. */
+  readonly isEndless?: boolean;
   pause(): unknown;
   resume(): unknown;
   on(event: "data", listener: (chunk: Buffer) => void): unknown;

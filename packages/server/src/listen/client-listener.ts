@@ -7,6 +7,7 @@ import { createHttp2Pages } from "../http/http2-pages.js";
 import { OpenResponses } from "../http/open-responses.js";
 import type { Pages } from "../http/page.js";
 import { createSocketHttp } from "../http/socket-http.js";
+import { routeWebSocketUpgrades, UpgradableRequest } from "../http/websocket-upgrades.js";
 import { serverLimits } from "../limits.js";
 import { AcceptTurns } from "./accept-turns.js";
 import { HeldPort, type HeldPortOptions } from "./held-port.js";
@@ -75,7 +76,9 @@ export class ClientListener {
         keepAliveTimeout: 0,
         // A watch's request goes on for as long as its client likes. The gateway bounds the others.
         requestTimeout: 0,
+        IncomingMessage: UpgradableRequest,
       });
+      routeWebSocketUpgrades(this.#http);
       this.#responses = new OpenResponses(this.#http);
       this.#http2Pages = createHttp2Pages(servers.http, this.#clock);
       if (servers.grpc === undefined) this.#pagesOnly = createPagesServer(this.#clock);

@@ -36,7 +36,8 @@ export async function sendLongReply(
   let length = 0;
   for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
   if (call.cancelled || call.refusesReply?.(length) === true) return;
-  const pieces = call.respondInPieces?.(length);
+  const isWhole = length <= (call.wholeReplyBytesMax ?? 0);
+  const pieces = isWhole ? undefined : call.respondInPieces?.(length);
   if (pieces === undefined) return sendWhole(call, reply, options);
   const { clock, turns } = options;
   const pace = new Pace(pieces);
@@ -63,7 +64,7 @@ export async function sendLongReply(
   }
 }
 
-/** For a call that takes no pieces, as one in JSON. It waits for room as a read does. */
+/** For a call that wants this reply whole. It waits for room as a read does. */
 async function sendWhole(
   call: UnaryCall,
   reply: LongReply,

@@ -3,6 +3,7 @@ import { type AddressInfo, connect } from "node:net";
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { CallObserver, Method } from "@kvorum/grpc";
+import { routeWebSocketUpgrades, UpgradableRequest } from "../../http/websocket-upgrades.js";
 import { JsonGateway, type JsonGatewayOptions } from "../json-gateway.js";
 
 export type Handle = Extract<Method, { kind: "unary" }>["handle"];
@@ -44,10 +45,16 @@ export async function serve(
     ...{ methods: new Map(table), clock: nodeClock, messageBytesMax: 1000 },
     ...options,
   });
-  const listening = createServer(gateway.pages);
+  const listening = createServer({ IncomingMessage: UpgradableRequest }, gateway.pages);
+  routeWebSocketUpgrades(listening);
   server = listening;
   await new Promise<void>((resolve) => listening.listen(0, "127.0.0.1", resolve));
   return gateway;
+}
+
+export function servedPort(): number {
+  assert(server !== undefined, "serve comes first");
+  return (server.address() as AddressInfo).port;
 }
 
 export function stopServing(): void {
@@ -57,9 +64,7 @@ export function stopServing(): void {
 
 /** A request whose body the test writes to `sent`; `parts` grows with what comes back. */
 export function begin(path: string, headers: Record<string, string> = {}, method = "POST") {
-  assert(server !== undefined, "serve comes first");
-  const { port } = server.address() as AddressInfo;
-  const sent = request({ host: "127.0.0.1", port, path, method, headers });
+  const sent = request({ host: "127.0.0.1", port: servedPort(), path, method, headers });
   const parts: string[] = [];
   const answer = new Promise<Answer>((resolve, reject) => {
     sent.on("error", reject).on("response", (response) => {
@@ -86,8 +91,7 @@ export async function ask(
 
 /** The chunks of HTTP/1.1 in which an answer comes; Node's client would join or split them. */
 export async function chunksOf(path: string, body: string): Promise<string[]> {
-  assert(server !== undefined, "serve comes first");
-  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  const socket = connect(servedPort(), "127.0.0.1");
   const head = `POST ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: ${body.length}`;
   socket.write(`${head}\r\n\r\n${body}`);
   const answer = Buffer.concat(await socket.toArray()).toString();
