@@ -24,7 +24,9 @@ const KEEP_AFTER_MS = 2_000;
 const THREADS_UP_MS = 700;
 /** What a pipe that polls as writable takes without blocking. Source: PIPE_BUF in limits.h. */
 const PIPE_BUF_BYTES = process.platform === "linux" ? 4_096 : 512;
-/** The same on Linux and macOS. Source: poll.h. */
+/** The same for a terminal: the unit in which Linux allocates its buffers. */
+const TERMINAL_BYTES = 256;
+/** Linux and macOS have this number. Source: poll.h. */
 const POLLOUT = 4;
 /** The longest pause before a stream tries a stalled reader again. */
 const RETRY_MS_MAX = 50;
@@ -147,7 +149,7 @@ function replaceStream(fd, run) {
   let value;
   if (own === undefined) {
     const openNodeStream = Object.getOwnPropertyDescriptor(process, name).get;
-    value = retryingStream(sharedWriter(fd, run, openNodeStream));
+    value = retryingStream(sharedWriter({ fd, run, isTerminal, openNodeStream }));
   } else if (isTerminal) {
     value = retryingStream((bytes) => writeSync(own, bytes));
   } else {
@@ -182,7 +184,7 @@ function reopen(fd) {
  * A non-blocking write to a descriptor that has to stay blocking: it polls first. It can still
  * block if another writer takes the free space in between, until the reader has read some more.
  */
-function sharedWriter(fd, run, openNodeStream) {
+function sharedWriter({ fd, run, isTerminal, openNodeStream }) {
   // Most runs of a tool print little, and loading koffi would slow each of them down.
   let unpolledBytes = run === "short" ? PIPE_BUF_BYTES : 0;
   let isWritable;
@@ -190,8 +192,18 @@ function sharedWriter(fd, run, openNodeStream) {
     unpolledBytes -= bytes.length;
     if (unpolledBytes < 0) isWritable ??= loadPoll(fd, openNodeStream);
     if (isWritable?.() === false) throw Object.assign(new Error("EAGAIN"), { code: "EAGAIN" });
-    return writeSync(fd, bytes, 0, Math.min(bytes.length, PIPE_BUF_BYTES));
+    return writeSync(fd, isTerminal ? terminalPart(bytes) : bytes.subarray(0, PIPE_BUF_BYTES));
   };
+}
+
+/**
+ * What a terminal that polls as writable takes without blocking. Linux checks for space again at
+ * each control character, such as a newline, so those go one by one.
+ */
+function terminalPart(bytes) {
+  const part = bytes.subarray(0, TERMINAL_BYTES);
+  const control = part.findIndex((byte) => byte < 0x20);
+  return control < 0 ? part : part.subarray(0, Math.max(control, 1));
 }
 
 /** @returns a function that says whether a write would return at once, if only with an error */

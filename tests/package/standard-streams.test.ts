@@ -46,6 +46,16 @@ function killAfterTest(child: ChildProcess): void {
   });
 }
 
+/** A directory in which start.cjs runs `command` as one.js. */
+function packageWith(command: string, { hasKoffi }: { readonly hasKoffi: boolean }): string {
+  const cwd = scratchDirectory("streams");
+  copyFileSync(inRepository("scripts/package/start.cjs"), join(cwd, "start.cjs"));
+  mkdirSync(join(cwd, "commands"));
+  writeFileSync(join(cwd, "commands", "one.js"), command);
+  if (hasKoffi) symlinkSync(inRepository("node_modules"), join(cwd, "node_modules"));
+  return cwd;
+}
+
 async function put(cwd: string): Promise<string> {
   const args = ["--endpoints", "unix://c:1", "--command-timeout", "30s", "put", "k", "v"];
   const ctl = inRepository("dist/bin/kvorumctl.cjs");
@@ -81,6 +91,31 @@ testWithTerminal.each(["stderr", "/dev/tty"])(
   },
 );
 
+/** Fills its terminal, which it may not open again, as if it were another user's. */
+const FILL_TERMINAL = `
+const fs = require("node:fs");
+fs.readlinkSync = () => { throw new Error("EACCES"); };
+require("./start.cjs").start("one.js", "long");
+let line = Buffer.alloc(0);
+try {
+  for (;;) {
+    if (line.length === 0) line = Buffer.from("x".repeat(300) + "\\n");
+    line = line.subarray(process.stdout.tryWrite(line));
+  }
+} catch (error) {
+  fs.writeFileSync("ended", error.code);
+}`;
+
+testWithTerminal("a write to another user's full terminal returns", async () => {
+  const cwd = packageWith("", { hasKoffi: true });
+  writeFileSync(join(cwd, "fill.cjs"), FILL_TERMINAL);
+  writeFileSync(join(cwd, "ended"), "");
+  // script(1) reads the terminal, so it is stopped first.
+  const command = `kill -STOP $PPID; exec '${process.execPath}' fill.cjs`;
+  killAfterTest(spawn("script", ["-qc", command, "/dev/null"], { cwd }));
+  await expect.poll(() => readFileSync(join(cwd, "ended"), "utf8")).toBe("EAGAIN");
+});
+
 /** Writes more than a socket holds, and reports that it is still running. */
 const COMMAND = `
 for (let i = 0; i < 20; i++) process.stdout.write(String(i % 10).repeat(100_000));
@@ -91,11 +126,7 @@ testOnLinux.each([
   ["long", true],
   ["long", false],
 ])("a %s command's output waits for its reader; with koffi: %s", async (run, hasKoffi) => {
-  const cwd = scratchDirectory("streams");
-  copyFileSync(inRepository("scripts/package/start.cjs"), join(cwd, "start.cjs"));
-  mkdirSync(join(cwd, "commands"));
-  writeFileSync(join(cwd, "commands", "one.js"), COMMAND);
-  if (hasKoffi) symlinkSync(inRepository("node_modules"), join(cwd, "node_modules"));
+  const cwd = packageWith(COMMAND, { hasKoffi });
   const args = ["-e", `require("./start.cjs").start("one.js", "${run}")`];
   const child = spawn(process.execPath, args, { cwd, env: {} });
   killAfterTest(child);
