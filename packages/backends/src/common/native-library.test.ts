@@ -36,7 +36,7 @@ test.each([
   ["/a/b.node: failed to map segment from shared object", /noexec/],
   ["The module '/a/b.node'\nwas compiled against NODE_MODULE_VERSION 115", /npm rebuild some-lock/],
 ])("the system's reason is shown, also from behind a loader's error: %s", (reason, remedy) => {
-  const cause = Object.assign(new Error(reason), { code: "ERR_DLOPEN_FAILED" });
+  const cause = new Error(reason, { cause: new Error("Cannot find module './b.node'") });
   for (const thrown of [cause, new Error("Cannot load addon", { cause })]) {
     const { message } = nativeError("some-lock", thrown);
     expect(message).toContain(reason.replace("\n", " "));

@@ -29,11 +29,16 @@ export function nativeError(name: string, cause: unknown): BackendError {
 
 /** Some loaders say only that they have no binary, and put the system's reason in `cause`. */
 function reasonOf(error: unknown): string {
+  let failure = error;
   for (let inner = error; isError(inner); inner = inner.cause) {
-    // The first line of the one about NODE_MODULE_VERSION has only the path.
-    if (isDlopenError(inner)) return inner.message.replaceAll("\n", " ").split(". Please")[0]!;
+    // Loaders also list the candidates that are not installed.
+    if (!inner.message.startsWith("Cannot find module")) failure = inner;
   }
-  return messageOf(error).split("\n", 1)[0]!;
+  const message = messageOf(failure);
+  // Node wraps this one message, and its first line has only the path.
+  return message.includes("NODE_MODULE_VERSION")
+    ? message.replaceAll("\n", " ").split(". Please", 1)[0]!
+    : message.split("\n", 1)[0]!;
 }
 
 /** Whether a binary is there, and the system or Node refuses it. */
