@@ -9,6 +9,7 @@ import type { NameLookup } from "./discovery/url-mismatch.js";
 import type { Logger } from "./observe/logger.js";
 import type { Metrics } from "./observe/metrics.js";
 import type { PeerClient } from "./peer/peer-client.js";
+import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.js";
 import type { StreamTimeouts } from "./peer/stream-timeouts.js";
 import type { DialTls } from "./tls/dial-tls.js";
 
@@ -20,6 +21,9 @@ export interface CorruptionChecks {
   /** --compact-hash-check-time; undefined: never. */
   readonly compactHashMs: number | undefined;
 }
+
+/** What a member uses of its transport. Unlike the class, a simulation can implement it. */
+export type MemberTransport = Omit<PeerTransport, "addRemote">;
 
 /** Everything a member is told at its start. Times in milliseconds, sizes in bytes. */
 export interface MemberOptions {
@@ -49,6 +53,8 @@ export interface MemberOptions {
   readonly peerTimeouts?: StreamTimeouts;
   /** Looks up host names in the peer URLs of a cluster that is joined; undefined: never. */
   readonly nameLookup?: NameLookup;
+  /** Carries Raft messages and snapshots; absent: etcd's protocol over HTTP. */
+  readonly createTransport?: (options: PeerTransportOptions) => MemberTransport;
   /** Asks other members. */
   readonly peerClient: PeerClient;
   /** Whether it may open more connections to them than descriptors are kept for; absent: no. */
@@ -65,6 +71,8 @@ export interface MemberOptions {
   /** Applied entries between two snapshots of the log. */
   readonly snapshotCountEntries: number;
   readonly snapshotCatchUpEntries: number;
+  /** Size at which the WAL begins a new file; absent: etcd's 64 MB. */
+  readonly walSegmentBytes?: number;
   /** Files kept, 0 for all. */
   readonly walsMax: number;
   readonly snapshotsMax: number;

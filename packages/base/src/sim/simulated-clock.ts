@@ -74,11 +74,12 @@ export class SimulatedClock implements Clock {
   /**
    * Like `advance`, but lets promises go on after every callback, so that what they set off within
    * the time happens at its own time. Only promises: real IO is not waited for.
+   * @param drain resolves once no promise job is left; by default after a turn of the event loop
    */
-  async run(byMs: number): Promise<void> {
+  async run(byMs: number, drain = drainMicrotasks): Promise<void> {
     const endMs = this.#nowMs + byMs;
-    await drainMicrotasks();
-    while (this.#runNext(endMs)) await drainMicrotasks();
+    await drain();
+    while (this.#runNext(endMs)) await drain();
     this.#nowMs = endMs;
   }
 

@@ -18,6 +18,7 @@ import { clusterId, memberId } from "../cluster/ids.js";
 import type { InitialCluster } from "../config/initial-cluster.js";
 import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
+import { SEGMENT_BYTES } from "../storage/limits.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { Wal } from "../storage/wal/wal.js";
 import { LogWrites } from "./log-writes.js";
@@ -153,6 +154,7 @@ export async function createRaftLog(
   };
 }
 
-function walOptions({ fs, clock, unsafeNoSync }: MemberOptions, writes: LogWrites) {
-  return { fs, clock, isDurable: !unsafeNoSync, onWritten: writes.note.bind(writes) };
+function walOptions(options: MemberOptions, writes: LogWrites) {
+  const { fs, clock, unsafeNoSync, walSegmentBytes: segmentBytes = SEGMENT_BYTES } = options;
+  return { fs, clock, segmentBytes, isDurable: !unsafeNoSync, onWritten: writes.note.bind(writes) };
 }

@@ -28,14 +28,14 @@ export interface SnapshotParts {
 export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
   const { parts, consensus, applyLoop, peers, received } = wiring;
   const { options, disk, opened, opening, cluster, position } = parts;
-  const { logger } = options;
+  const { logger, walSegmentBytes = SEGMENT_BYTES } = options;
   const { log, dataDir, backend } = disk;
   const lagging = new LaggingFollowers({
     member: options,
     status: () => consensus.node.status(),
     isConnected: (id) => peers.connectedSinceMs(id) !== undefined,
     logBytesAfter: (index) =>
-      (1 + log.wal.segmentsBetween(index, Number.POSITIVE_INFINITY)) * SEGMENT_BYTES,
+      (1 + log.wal.segmentsBetween(index, Number.POSITIVE_INFINITY)) * walSegmentBytes,
     storeBytes: () => opened.buffered.stat().sizeInUseBytes,
   });
   const compactor = new LogCompactor(
@@ -47,7 +47,7 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
       isPersistent: backend.capabilities.persistent,
       isLogNeeded: () => peers.needsLog(),
       spareFollowers: (wanted) => lagging.spare(wanted),
-      storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / SEGMENT_BYTES),
+      storeSegments: () => Math.ceil(opened.buffered.sizes.heldBytes / walSegmentBytes),
       proposedBytes: () => consensus.proposer.keptBytes,
       flush: () => opened.buffered.flush(),
       applied: () => position.current,

@@ -8,7 +8,7 @@ import type { Cluster } from "../cluster/cluster.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
-import type { MemberOptions } from "../member-options.js";
+import type { MemberOptions, MemberTransport } from "../member-options.js";
 import { KeptConnections } from "../peer/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
@@ -38,7 +38,7 @@ export class PeerLink implements Peers {
   /** For the peer port. */
   readonly handle: RequestListener;
   readonly #options: PeerLinkOptions;
-  readonly #transport: PeerTransport;
+  readonly #transport: MemberTransport;
   readonly #snapshots: SnapshotExchange;
   /** Reused, because a leader keeps polling the members' versions. */
   readonly #kept = new KeptConnections();
@@ -57,7 +57,8 @@ export class PeerLink implements Peers {
       });
       return this.#answers;
     };
-    this.#transport = new PeerTransport({
+    const { createTransport = (wiring) => new PeerTransport(wiring) } = member;
+    this.#transport = createTransport({
       memberId: id,
       clusterId: cluster.id,
       ownPeerUrls: member.advertisePeerUrls,
