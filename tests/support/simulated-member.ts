@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import {
   type Clock,
@@ -15,7 +16,7 @@ import { PeerClient } from "../../packages/server/src/peer/peer-client.js";
 
 const PEER_URL = "http://127.0.0.1:1";
 const DATA_DIR = "/data";
-/** The disk and the engine take up to this long for an operation. */
+/** By default, the disk and the engine take up to this long for an operation. */
 const LATENCY_MS_MAX = 3;
 const START_WITHIN_MS = 60_000;
 
@@ -51,12 +52,21 @@ class ProcessClock implements Clock {
   }
 }
 
+/** The machine that a member runs on. */
+export interface SimulatedMachine {
+  /** Shared by the members of a cluster. */
+  readonly clock?: SimulatedClock;
+  readonly diskLatencyMsMax?: number;
+  readonly commitLatencyMs?: number;
+}
+
 /**
  * A whole member, log and engine included, on a simulated disk and in simulated time; it can be
  * crashed at any moment and started again on what the crash left.
  */
 export class SimulatedMember {
-  readonly clock = new SimulatedClock();
+  readonly clock: SimulatedClock;
+  readonly #commitLatencyMs: number;
   readonly #prng: Prng;
   readonly #disk = new MemoryDisk();
   readonly #options: Partial<MemberOptions>;
@@ -66,15 +76,18 @@ export class SimulatedMember {
   #process: ProcessClock;
   #member: Member | undefined;
   #isLogBroken = false;
+  #volumes = 0;
 
-  constructor(prng: Prng, options: Partial<MemberOptions> = {}) {
+  constructor(prng: Prng, options: Partial<MemberOptions> = {}, machine: SimulatedMachine = {}) {
+    this.clock = machine.clock ?? new SimulatedClock();
+    this.#commitLatencyMs = machine.commitLatencyMs ?? LATENCY_MS_MAX;
     this.#prng = prng;
     this.#options = options;
     this.#process = new ProcessClock(this.clock);
     this.#fs = new MemoryFileSystem({
       seed: prng.below(2 ** 32),
       clock: this.clock,
-      latencyMsMax: LATENCY_MS_MAX,
+      latencyMsMax: machine.diskLatencyMsMax ?? LATENCY_MS_MAX,
     });
   }
 
@@ -91,10 +104,17 @@ export class SimulatedMember {
     return member;
   }
 
-  /** A start that may be crashed before it is through. */
-  begin(): Promise<Member> {
+  /**
+   * A start that may be crashed before it is through.
+   * @param optionsFor options for this start alone, given the new process's clock
+   */
+  begin(
+    optionsFor: (clock: Clock) => Partial<MemberOptions> = () => ({}),
+    onOpened: (member: Member) => void = () => {},
+  ): Promise<Member> {
     this.#process = new ProcessClock(this.clock);
-    return Member.start(this.#memberOptions(this.#process), () => {});
+    const options = { ...this.#memberOptions(this.#process), ...optionsFor(this.#process) };
+    return Member.start(options, (_, member) => onOpened(member));
   }
 
   /** The log's next write fails. The member reports a fault then, which is not noted. */
@@ -175,14 +195,34 @@ export class SimulatedMember {
     };
   }
 
-  /** With a medium of its own: what it committed survives, some time after it was told to. */
+  /**
+   * A commit becomes durable after a delay. The records are in a volume of `#disk`, and a file in
+   * the engine's directory names the volume. So removing or losing the directory loses the records.
+   */
   #engine(clock: ProcessClock): MemberOptions["engine"] {
-    return createMemoryEngine({
+    const fs = this.#fs;
+    const engine = createMemoryEngine({
       disk: this.#disk,
       schedule: (apply) => {
-        clock.after(LATENCY_MS_MAX, apply);
+        clock.after(this.#commitLatencyMs, apply);
       },
       pause: () => Promise.resolve(),
     });
+    const volumeOf = async (directory: string): Promise<string> => {
+      const path = `${directory}/volume`;
+      const found = (await fs.stat(path)) && String(await fs.readFile(path));
+      if (found?.startsWith("volume-")) return found;
+      const volume = `volume-${++this.#volumes}`;
+      await fs.makeDirectory(directory);
+      await fs.writeFile(path, Buffer.from(volume));
+      await fs.syncDirectory(directory);
+      await fs.syncDirectory(dirname(directory));
+      return volume;
+    };
+    return {
+      ...engine,
+      open: async (options) =>
+        engine.open({ ...options, directory: await volumeOf(options.directory) }),
+    };
   }
 }

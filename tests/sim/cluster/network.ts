@@ -1,0 +1,95 @@
+import { type Clock, pause } from "@kvorum/base";
+import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
+import type { World } from "./world.js";
+
+/** TCP sends a lost SYN again after this time. Source: RFC 6298, the initial time-out. */
+const RETRANSMIT_MS = 1_000;
+
+/** Shared, because stack traces for every failed dial would take a good part of a run. */
+const TIMED_OUT = new PeerError("TIMED_OUT", "i/o timeout");
+const RESET = new PeerError("UNREACHABLE", "connection reset");
+
+/** A process that opens connections. Its clock stops when it dies. */
+export interface Dialing {
+  readonly url: string;
+  readonly clock: Clock;
+}
+
+/** The links between the machines, each of which is known by its peer URL. */
+export class Network<Listener> {
+  /** The processes whose peer port is open. */
+  readonly listeners = new Map<string, Listener>();
+  /** The probability that a message, a request or a response is lost. */
+  lossRate = 0;
+  /** The probability that a message arrives twice. */
+  repeatRate = 0;
+  readonly #world: World;
+  readonly #latencyMs: number;
+  readonly #cuts = new Set<string>();
+
+  constructor(world: World, latencyMs: number) {
+    this.#world = world;
+    this.#latencyMs = latencyMs;
+  }
+
+  /** Drops the packets of the connections that `dialer` opens to `listener`, as a firewall does. */
+  cut(dialer: string, listener: string): void {
+    this.#world.note("network", () => `cuts ${dialer} off from ${listener}`);
+    this.#cuts.add(`${dialer} ${listener}`);
+  }
+
+  isCut(dialer: string, listener: string): boolean {
+    return this.#cuts.size > 0 && this.#cuts.has(`${dialer} ${listener}`);
+  }
+
+  heal(): void {
+    this.#world.note("network", () => "heals");
+    this.#cuts.clear();
+    this.lossRate = 0;
+    this.repeatRate = 0;
+  }
+
+  /** One way. A lossy network also delays some packets by hundreds of milliseconds. */
+  delayMs(): number {
+    const world = this.#world;
+    const spanMs = world.chance(this.lossRate) ? 600 : this.#latencyMs;
+    return this.#latencyMs / 2 + world.prng.float() * spanMs;
+  }
+
+  /**
+   * One request on a connection of its own. It may have been served even if it fails.
+   * @throws PeerError
+   */
+  async call<Answer>(
+    from: Dialing,
+    url: string,
+    serve: (listener: Listener) => Answer | Promise<Answer>,
+    timeoutMs = 2 * RETRANSMIT_MS,
+  ): Promise<Answer> {
+    const { clock } = this.#world;
+    return new Promise<Answer>((resolve, reject) => {
+      const timer = from.clock.after(timeoutMs, () => reject(TIMED_OUT));
+      const answer = (settle: () => void) => {
+        if (this.isCut(from.url, url)) return;
+        from.clock.after(this.delayMs(), () => {
+          timer.clear();
+          settle();
+        });
+      };
+      const fail = (error: unknown) => answer(() => reject(error));
+      const reset = () => fail(RESET);
+      const request = async () => {
+        const waitMs = this.isCut(from.url, url) ? RETRANSMIT_MS : 0;
+        await pause(clock, waitMs + this.delayMs());
+        if (this.isCut(from.url, url)) return;
+        const listener = this.listeners.get(url);
+        if (listener === undefined || this.#world.chance(this.lossRate)) return reset();
+        const value = await serve(listener);
+        const isLost = this.listeners.get(url) !== listener || this.#world.chance(this.lossRate);
+        if (isLost) reset();
+        else answer(() => resolve(value));
+      };
+      request().catch((error) => (error instanceof PeerError ? fail : this.#world.fail)(error));
+    });
+  }
+}

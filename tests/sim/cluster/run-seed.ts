@@ -1,0 +1,127 @@
+import { ApiError, etcdserverpb } from "@kvorum/api";
+import { Clients } from "./clients.js";
+import { Faults } from "./faults.js";
+import type { Machine } from "./machine.js";
+import { SimulatedCluster } from "./simulated-cluster.js";
+import { Watches } from "./watches.js";
+import { World } from "./world.js";
+
+const { hashKV } = etcdserverpb.MaintenanceDefinition.methods;
+
+const FAULTS = 5;
+/** How long clients keep sending after a fault: less than an election, or more than a time-out. */
+const PHASES_MS = [50, 400, 400, 1_500, 1_500, 3_000, 3_000, 7_500];
+const REQUEST_GAP_MS_MAX = 160;
+/** Once all faults are undone, the cluster must have converged within this time. */
+const CONVERGE_MS = 120_000;
+
+/**
+ * Runs a cluster through random requests and faults, lets it recover, and checks the outcome.
+ * @param trace is filled with all that happens
+ * @returns how often each path of interest was reached
+ */
+export async function runSeed(seed: number, trace?: string[]): Promise<Map<string, number>> {
+  const world = new World(seed, trace);
+  const cluster = new SimulatedCluster(world, sizeOf(seed));
+  const watches = new Watches(world);
+  const clients = new Clients(world, cluster, watches);
+  const faults = new Faults(world, cluster);
+  const load = async (forMs: number) => {
+    for (const endMs = world.clock.nowMs() + forMs; world.clock.nowMs() < endMs; ) {
+      cluster.provision();
+      for (const machine of cluster.machines) watches.attend(machine, 0.005);
+      clients.request();
+      await world.run(world.prng.float() * REQUEST_GAP_MS_MAX);
+    }
+  };
+  await load(world.pick([100, 3_000, 3_000])!);
+  for (let i = 0; i < FAULTS; i++) {
+    // A fault matters most while requests are in flight.
+    for (let burst = 0; burst < 6; burst++) clients.request();
+    await world.run(world.prng.float() * world.pick([1, 10, 50])!);
+    faults.inject();
+    await load(world.pick(PHASES_MS)!);
+    faults.recoverSome();
+    await load(world.pick([0, 500, 1_500])!);
+  }
+  await converge({ world, cluster, watches, clients, faults });
+  clients.check();
+  return world.reached;
+}
+
+/** The number of members that a run begins with. */
+export function sizeOf(seed: number): number {
+  return seed % 2 === 0 ? 3 : 5;
+}
+
+interface Run {
+  readonly world: World;
+  readonly cluster: SimulatedCluster;
+  readonly watches: Watches;
+  readonly clients: Clients;
+  readonly faults: Faults;
+}
+
+/** Waits until all members serve and have applied the same entries, then compares their states. */
+async function converge({ world, cluster, watches, clients, faults }: Run): Promise<void> {
+  const endMs = world.clock.nowMs() + CONVERGE_MS;
+  const applied = () => cluster.members.map(({ serving }) => serving?.applyLoop.appliedIndex);
+  const isLevel = () =>
+    cluster.members.every(({ serving }) => serving && watches.hasCaughtUp(serving)) &&
+    applied().every((index) => index === cluster.leader?.member?.consensus.node.lastIndex);
+  while (world.clock.nowMs() < endMs) {
+    cluster.provision();
+    faults.recoverAll();
+    for (const machine of cluster.machines) watches.attend(machine);
+    await world.run(250);
+    cluster.provision();
+    if (!isLevel()) continue;
+    const before = String(applied());
+    const states: string[] = [];
+    for (const machine of cluster.members) {
+      Promise.all([stateOf(cluster, machine), clients.readAll(machine)]).then(
+        ([state, hasRead]) => state !== undefined && hasRead && states.push(state),
+        world.fail,
+      );
+    }
+    await world.run(300);
+    // A late request or an expired lease may have changed the state meanwhile.
+    if (!isLevel() || String(applied()) !== before) continue;
+    if (states.length < cluster.members.length) continue;
+    world.note("cluster", () => `ends as ${states[0]}`);
+    if (new Set(states).size > 1) throw new Error(`the members differ:\n${states.join("\n")}`);
+    return;
+  }
+  const lines = cluster.machines.map(describe).join("\n");
+  throw new Error(
+    `the cluster has not converged ${CONVERGE_MS} ms after its last fault:\n${lines}`,
+  );
+}
+
+/** What must be equal on all members. */
+async function stateOf(cluster: SimulatedCluster, machine: Machine): Promise<string | undefined> {
+  const member = machine.serving!;
+  const response = await cluster.call(machine, "Maintenance", hashKV, {});
+  if (response instanceof ApiError) return undefined;
+  const { hash, compactRevision, hashRevision } = response;
+  const { voters, learners } = member.consensus.node.status().confState;
+  const members = member.cluster
+    .members()
+    .map(({ id, name, peerUrls, isLearner }) => [id, name, peerUrls, isLearner]);
+  const state = {
+    ...{ hash, compactRevision, hashRevision, members },
+    ...{ removed: [...member.cluster.removed()].sort(), voters, learners },
+  };
+  return JSON.stringify(state, (_, value) => (typeof value === "bigint" ? `${value}` : value));
+}
+
+function describe({ url, member, serving, isRunning, isRemoved }: Machine): string {
+  if (member === undefined) return `${url} ${isRemoved ? "removed" : isRunning ? "opens" : "down"}`;
+  const { node } = member.consensus;
+  const { softState, confState } = node.status();
+  return (
+    `${url} ${member.id.toString(16)} ${serving ? "serves" : "does not serve"} as ${softState.role}` +
+    ` in term ${node.term}, applied ${member.applyLoop.appliedIndex}, committed` +
+    ` ${node.committedIndex}, last ${node.lastIndex}, ${confState.voters.length} voters`
+  );
+}

@@ -1,0 +1,126 @@
+import { ApiError, type DecodableType } from "@kvorum/api";
+import type { Member } from "../../../packages/server/src/member/member.js";
+import type { MemberOptions } from "../../../packages/server/src/member-options.js";
+import type { Caller } from "../../../packages/server/src/rpc/local-client.js";
+import { Machine } from "./machine.js";
+import { Network } from "./network.js";
+import type { SimulatedTransport } from "./transport.js";
+import type { World } from "./world.js";
+
+const CALLER = { metadata: new Map(), peer: { address: "simulated" } } as unknown as Caller;
+
+/** A unary method of a generated service definition. */
+interface Method<Request, Response> {
+  readonly name: string;
+  readonly requestType: {
+    encode(request: Request): { finish(): Uint8Array };
+    decode(bytes: Uint8Array): Request;
+  };
+  readonly responseType: DecodableType<Response>;
+}
+
+/** The machines of one cluster and the network between them. The seed chooses their settings. */
+export class SimulatedCluster {
+  readonly machines: Machine[] = [];
+  readonly network: Network<SimulatedTransport>;
+  onLog: (machine: Machine, message: string) => void = () => {};
+  readonly #world: World;
+  readonly #settings: Partial<MemberOptions>;
+  /** The peer URLs of the members, as of the highest index that any member has applied. */
+  #members: { readonly urls: readonly string[]; readonly index: number };
+  #urls = 0;
+
+  constructor(world: World, size: number) {
+    this.#world = world;
+    this.network = new Network(world, world.pick([0.5, 2, 20])!);
+    this.#settings = {
+      heartbeatIntervalMs: world.pick([100, 200, 200])!,
+      preVote: world.chance(0.8),
+      strictReconfigCheck: world.chance(0.3),
+      initialElectionTickAdvance: world.chance(0.5),
+      snapshotCountEntries: world.pick([15, 30])!,
+      snapshotCatchUpEntries: world.pick([1, 10])!,
+      walSegmentBytes: world.pick([4_096, 16_384])!,
+      commitIntervalMs: world.pick([20, 100, 1_000])!,
+      indexCheckpoints: { sinceBytesMin: 1, lookIntervalMs: 2_000 },
+    };
+    this.#members = { urls: Array.from({ length: size }, () => this.newUrl()), index: size };
+    for (const url of this.#members.urls) this.#addMachine(url, "new");
+  }
+
+  /** The machines whose members take clients. */
+  get serving(): Machine[] {
+    return this.machines.filter((machine) => machine.serving !== undefined);
+  }
+
+  /** The machines of the present members. */
+  get members(): Machine[] {
+    return this.machines.filter(({ url }) => this.#members.urls.includes(url));
+  }
+
+  /** The leader of the highest term. */
+  get leader(): Machine | undefined {
+    const termOf = ({ member }: Machine) => member!.consensus.node.term;
+    const leaders = this.machines.filter(({ member }) => member?.consensus.node.isLeader);
+    return leaders.sort((a, b) => termOf(b) - termOf(a))[0];
+  }
+
+  newUrl(): string {
+    return `http://127.0.0.1:${++this.#urls}`;
+  }
+
+  /** Learns the members, and starts a machine for each one that was added, as an operator would. */
+  provision(): void {
+    for (const { member } of this.machines) {
+      const index = member?.applyLoop.appliedIndex ?? 0;
+      if (member === undefined || index <= this.#members.index) continue;
+      this.#members = { urls: member.cluster.members().map(({ peerUrls }) => peerUrls[0]!), index };
+    }
+    for (const url of this.#members.urls) {
+      if (!this.machines.some((machine) => machine.url === url)) this.#addMachine(url, "existing");
+    }
+  }
+
+  /**
+   * Sends a request to the handler that serves it for real clients. The promise stays pending if
+   * the process ends first.
+   * @returns the response, or the error that a client would get
+   */
+  call<Request, Response>(
+    machine: Machine,
+    service: "KV" | "Lease" | "Cluster" | "Maintenance",
+    { name, requestType, responseType }: Method<Request, Response>,
+    fields: Partial<NoInfer<Request>>,
+  ): Promise<Response | ApiError> {
+    const member: Member = machine.serving!;
+    const request = requestType.encode({ ...requestType.decode(new Uint8Array()), ...fields });
+    this.#world.note(machine.url, () => `is asked ${name}`);
+    return new Promise((resolve) => {
+      const settle = (outcome: Response | ApiError) => {
+        if (machine.member !== member) return;
+        const isError = outcome instanceof Error;
+        if (isError && !(outcome instanceof ApiError)) this.#world.fail(outcome);
+        this.#world.note(machine.url, () => `answers ${name} ${isError ? outcome : "OK"}`);
+        resolve(outcome);
+      };
+      member.local
+        .ask(CALLER, `/etcdserverpb.${service}/${name}`, request.finish(), responseType)
+        .then(settle, settle);
+    });
+  }
+
+  #addMachine(url: string, initialClusterState: "new" | "existing"): void {
+    const founders = this.#members.urls;
+    const initialCluster = () => {
+      const urls = initialClusterState === "new" ? founders : this.#members.urls;
+      return new Map(urls.map((each) => [each, [each]]));
+    };
+    const machine = new Machine(this.#world, this.network, {
+      url,
+      member: { ...this.#settings, initialClusterState, initialCluster },
+      onLog: (from, message) => this.onLog(from, message),
+    });
+    this.machines.push(machine);
+    machine.start();
+  }
+}

@@ -1,0 +1,351 @@
+import type { IncomingMessage } from "node:http";
+import { type Clock, type MemberId, pause, rethrowInvariant, type Timer } from "@kvorum/base";
+import { type Message, MessageType, messageName } from "@kvorum/raft";
+import type { MemberTransport } from "../../../packages/server/src/member-options.js";
+import { peerLimits } from "../../../packages/server/src/peer/limits.js";
+import { decodeMessage, messageToBytes } from "../../../packages/server/src/peer/message-codec.js";
+import {
+  NumberedProposals,
+  ProposalReceipts,
+} from "../../../packages/server/src/peer/numbered-proposals.js";
+import { SnapshotBody } from "../../../packages/server/src/peer/pages/snapshot-body.js";
+import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
+import type { PeerHost } from "../../../packages/server/src/peer/peer-host.js";
+import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
+import type { SnapshotContent } from "../../../packages/server/src/peer/send-snapshot.js";
+import type { SnapshotForm } from "../../../packages/server/src/peer/snapshot-form.js";
+import type { Network } from "./network.js";
+import { Stream } from "./stream.js";
+import type { World } from "./world.js";
+
+/** A snapshot arrives in pieces of this size, so that a fault can interrupt it. */
+const PIECE_BYTES = 4_096;
+
+/** Another member, as `Peer` keeps it. */
+interface Remote {
+  readonly id: MemberId;
+  readonly url: string;
+  readonly proposals: NumberedProposals;
+  readonly receipts: ProposalReceipts;
+  /** False if it is known only from its requests; it then gets posts, and no streams. */
+  isPeer: boolean;
+  isDialing: boolean;
+  outgoing?: Stream | undefined;
+  incoming?: Stream | undefined;
+  activeSinceMs?: number | undefined;
+  answersSinceMs?: number | undefined;
+}
+
+/**
+ * Stands in for `PeerTransport`, and follows its rules: a member writes on the stream that the
+ * other has dialed, and posts while there is none. Messages go through the real codec, and
+ * forwarded proposals are numbered and resent by the real code.
+ *
+ * In one respect it is worse than the real one: it may repeat any message except an unnumbered
+ * proposal. Raft has to tolerate that.
+ */
+export class SimulatedTransport implements MemberTransport {
+  readonly url: string;
+  readonly clock: Clock;
+  readonly host: PeerHost;
+  readonly options: PeerTransportOptions;
+  readonly #world: World;
+  readonly #network: Network<SimulatedTransport>;
+  readonly #remotes = new Map<MemberId, Remote>();
+  readonly #snapshots = new Set<Promise<void>>();
+  readonly #stopping = new AbortController();
+  readonly #timer: Timer;
+  readonly #form: SnapshotForm;
+
+  constructor(world: World, network: Network<SimulatedTransport>, options: PeerTransportOptions) {
+    this.#world = world;
+    this.#network = network;
+    this.options = options;
+    this.url = options.ownPeerUrls[0]!;
+    this.clock = options.clock;
+    this.host = options.host;
+    this.#form = world.chance(0.3) ? "database" : "records";
+    this.#timer = this.clock.every(peerLimits.redialMs, () => {
+      for (const remote of this.#remotes.values()) this.#check(remote);
+    });
+    network.listeners.set(this.url, this);
+  }
+
+  readonly handle = (): never => {
+    throw new Error("a simulated member has no peer port");
+  };
+
+  addPeer(id: MemberId, urls: readonly string[]): void {
+    const remote = this.#remote(id, urls[0]!);
+    if (remote === undefined) return;
+    remote.isPeer = true;
+    this.#check(remote);
+  }
+
+  /** Simulated members never change their URLs. */
+  updatePeer(): void {}
+
+  removePeer(id: MemberId): void {
+    const { incoming, outgoing } = this.#remotes.get(id) ?? {};
+    this.#remotes.delete(id);
+    if (incoming) incoming.isBroken = true;
+    // An orderly close still delivers what was written.
+    if (outgoing) this.#world.clock.after(this.#network.delayMs() * 3, () => breakStream(outgoing));
+  }
+
+  send(messages: readonly Message[]): void {
+    for (const unnumbered of messages) {
+      const remote = this.#remotes.get(unnumbered.to);
+      if (remote === undefined) continue;
+      const message = remote.proposals.number(unnumbered);
+      if (remote.outgoing) remote.outgoing.write(message);
+      else this.#post(remote, message);
+      const mayRepeat = message.type !== MessageType.Prop || message.index > 0;
+      if (mayRepeat && this.#world.chance(this.#network.repeatRate)) this.#repeat(remote, message);
+    }
+  }
+
+  snapshotForm(): SnapshotForm {
+    return this.#form;
+  }
+
+  snapshotCoding(): "brotli" {
+    return "brotli";
+  }
+
+  sendSnapshot(message: Message, content: SnapshotContent): void {
+    const remote = this.#remotes.get(message.to);
+    if (!remote?.isPeer) {
+      content.close();
+      this.host.reportSnapshot(message, false);
+      return;
+    }
+    const sending = this.#sendSnapshot(remote, message, content).catch(this.#world.fail);
+    this.#snapshots.add(sending);
+    void sending.then(() => this.#snapshots.delete(sending));
+  }
+
+  connectedSinceMs(id: MemberId): number | undefined {
+    const remote = this.#remotes.get(id);
+    return remote?.isPeer ? remote.activeSinceMs : undefined;
+  }
+
+  answersSinceMs(id: MemberId): number | undefined {
+    return this.#remotes.get(id)?.answersSinceMs;
+  }
+
+  stat(): ReturnType<MemberTransport["stat"]> {
+    const all = [...this.#remotes.values()];
+    const peers = all
+      .filter(({ isPeer }) => isPeer)
+      .map(({ id, activeSinceMs, incoming, outgoing }) => {
+        return { id, activeSinceMs, hasAllStreams: !!incoming && !!outgoing, bytesPending: 0 };
+      });
+    const remotes = all.filter(({ isPeer }) => !isPeer).map(({ id }) => id);
+    return { peers, remotes, snapshotsSending: this.#snapshots.size };
+  }
+
+  async stop(): Promise<void> {
+    this.kill();
+    this.#stopping.abort();
+    await Promise.all(this.#snapshots);
+  }
+
+  /** Closes the port and all connections, as the end of the process does. */
+  kill(): void {
+    this.#timer.clear();
+    if (this.#isOpen) this.#network.listeners.delete(this.url);
+    for (const id of [...this.#remotes.keys()]) this.removePeer(id);
+  }
+
+  get #isOpen(): boolean {
+    return this.#network.listeners.get(this.url) === this;
+  }
+
+  #remote(id: MemberId, url: string): Remote | undefined {
+    if (!this.#isOpen || id === this.options.memberId) return undefined;
+    const remote = this.#remotes.get(id) ?? {
+      ...{ id, url, isPeer: false, isDialing: false },
+      ...{ proposals: new NumberedProposals(this.host), receipts: new ProposalReceipts() },
+    };
+    this.#remotes.set(id, remote);
+    return remote;
+  }
+
+  #isCurrent(remote: Remote): boolean {
+    return this.#remotes.get(remote.id) === remote;
+  }
+
+  /** Notices broken streams, and dials again. */
+  #check(remote: Remote): void {
+    const { incoming, outgoing } = remote;
+    incoming?.check();
+    outgoing?.check();
+    if (outgoing?.isBroken) {
+      remote.outgoing = remote.activeSinceMs = undefined;
+      if (outgoing.hasMessagesInFlight) this.host.reportUnreachable(remote.id);
+    }
+    if (incoming?.isBroken) {
+      remote.incoming = remote.activeSinceMs = remote.answersSinceMs = undefined;
+    }
+    if (remote.isPeer && !remote.incoming && !remote.isDialing) {
+      this.#dial(remote).catch(this.#world.fail);
+    }
+  }
+
+  async #dial(remote: Remote): Promise<void> {
+    const deliver = (bytes: Buffer) => {
+      if (this.#isCurrent(remote)) this.#step(decodeMessage(bytes));
+      else breakStream(stream);
+    };
+    const ends = { reader: this.url, writer: remote.url, deliver };
+    const stream = new Stream(this.#world, this.#network, ends);
+    const { receipt } = remote.receipts;
+    remote.isDialing = true;
+    const answer = await this.#network
+      .call(this, remote.url, (other) => other.#accept(this, stream, receipt))
+      .catch(() => "no answer" as const);
+    remote.isDialing = false;
+    if (answer !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
+    if (!this.#isCurrent(remote)) return;
+    const nowMs = this.clock.nowMs();
+    remote.answersSinceMs = answer === "no answer" ? undefined : (remote.answersSinceMs ?? nowMs);
+    remote.activeSinceMs = answer === "accepted" ? (remote.activeSinceMs ?? nowMs) : undefined;
+    if (answer === "accepted") remote.incoming = stream;
+    if (answer === "removed") this.host.onRemoved();
+  }
+
+  /** The counterpart of `serveStream`. */
+  #accept(reader: SimulatedTransport, stream: Stream, receipt: string) {
+    const { memberId } = reader.options;
+    if (this.host.isRemoved(memberId)) return "removed";
+    const remote = this.#remote(memberId, reader.url);
+    if (!remote?.isPeer) return "unknown";
+    if (remote.outgoing?.hasMessagesInFlight) this.host.reportUnreachable(memberId);
+    if (remote.outgoing) breakStream(remote.outgoing);
+    remote.outgoing = stream;
+    remote.activeSinceMs ??= this.clock.nowMs();
+    for (const again of remote.proposals.resume(receipt)) {
+      this.#world.reach("proposal resent on a new stream");
+      stream.write(again);
+    }
+    return "accepted";
+  }
+
+  #post(remote: Remote, message: Message): void {
+    const bytes = messageToBytes(message);
+    const serve = (other: SimulatedTransport) => {
+      if (!other.host.isRemoved(message.from)) other.#remote(message.from, this.url);
+      return other.#step(decodeMessage(bytes));
+    };
+    this.#network
+      .call(this, remote.url, serve)
+      .catch(() => false)
+      .then((arrived) => this.#posted(remote, arrived))
+      .catch(this.#world.fail);
+  }
+
+  #posted(remote: Remote, arrived: boolean): void {
+    if (!this.#isCurrent(remote)) return;
+    if (arrived) {
+      remote.activeSinceMs ??= this.clock.nowMs();
+      return;
+    }
+    if (!remote.incoming || !remote.outgoing) remote.activeSinceMs = undefined;
+    this.host.reportUnreachable(remote.id);
+  }
+
+  /** A copy goes to the same process, whose receipts know the numbers of proposals. */
+  #repeat(remote: Remote, message: Message): void {
+    const other = this.#network.listeners.get(remote.url);
+    const bytes = messageToBytes(message);
+    if (other === undefined || this.#network.isCut(this.url, remote.url)) return;
+    this.#world.clock.after(this.#world.prng.below(1_500), () => {
+      if (other.#step(decodeMessage(bytes))) this.#world.reach("message repeated");
+    });
+  }
+
+  /** @returns false if the message is refused */
+  #step(message: Message): boolean {
+    if (!this.#isOpen || this.host.isRemoved(message.from)) return false;
+    const remote = this.#remotes.get(message.from);
+    if (remote?.isPeer && !remote.receipts.admits(message)) return true;
+    this.#world.note(this.url, () => describe(message));
+    this.host.step(message);
+    return true;
+  }
+
+  /** The store is small, so all of it fits into the sockets' buffers before the other end reads. */
+  async #sendSnapshot(remote: Remote, message: Message, content: SnapshotContent): Promise<void> {
+    const stopped = new Promise<false>((resolve) =>
+      this.#stopping.signal.addEventListener("abort", () => resolve(false)),
+    );
+    const upload = async () => {
+      const chunks: Buffer[] = [];
+      for await (const chunk of content.chunks) {
+        chunks.push(Buffer.from(chunk));
+        content.recycle?.(chunk);
+      }
+      const head = decodeMessage(messageToBytes(message));
+      const serve = (other: SimulatedTransport) =>
+        other.#receiveSnapshot(this, head, content.form, Buffer.concat(chunks));
+      const answer = this.#network.call(this, remote.url, serve, peerLimits.snapshotStallMs / 3);
+      return Promise.race([answer, stopped]);
+    };
+    const arrived = await upload().catch((error: unknown) => this.#snapshotFailed(error));
+    content.close();
+    this.#posted(remote, arrived);
+    this.host.reportSnapshot(message, arrived);
+  }
+
+  /** The counterpart of `serveSnapshot`. */
+  async #receiveSnapshot(
+    sender: SimulatedTransport,
+    message: Message,
+    form: SnapshotForm,
+    bytes: Buffer,
+  ): Promise<boolean> {
+    if (!this.host.isRemoved(message.from)) this.#remote(message.from, sender.url);
+    const body = new SnapshotBody(this.#pieces(sender, bytes) as unknown as IncomingMessage);
+    try {
+      if (form === "database") await this.host.receiveSnapshot(message, body.db());
+      else await this.host.receiveStore(message, { form, source: body });
+    } catch (error) {
+      return this.#snapshotFailed(error);
+    }
+    if (!this.#isOpen) return false;
+    this.#world.reach(`snapshot received as ${form}`);
+    if (this.#step(message)) return true;
+    this.host.dropSnapshot(message);
+    return false;
+  }
+
+  async *#pieces(sender: SimulatedTransport, bytes: Buffer): AsyncGenerator<Buffer> {
+    const network = this.#network;
+    for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+      await pause(this.#world.clock, network.delayMs());
+      const isLost = network.isCut(sender.url, this.url) || this.#world.chance(network.lossRate);
+      if (isLost || !sender.#isOpen || !this.#isOpen) throw new PeerError("UNREACHABLE", "aborted");
+      yield bytes.subarray(at, at + PIECE_BYTES);
+    }
+  }
+
+  #snapshotFailed(error: unknown): false {
+    if (!this.#isOpen) return false;
+    rethrowInvariant(error);
+    this.#world.reach("snapshot interrupted");
+    this.#world.note(this.url, () => String(error));
+    return false;
+  }
+}
+
+function breakStream(stream: Stream): void {
+  stream.isBroken = true;
+}
+
+function describe({ type, from, term, logTerm, index, commit, reject, entries }: Message): string {
+  const sender = from.toString(16);
+  const data = entries.map((entry) => Buffer.from(entry.data).toString("base64"));
+  const fields = `term ${term} at ${logTerm}/${index} commit ${commit}${reject ? " rejected" : ""}`;
+  return `${messageName(type)} from ${sender} ${fields} [${data}]`;
+}
