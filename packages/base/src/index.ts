@@ -38,6 +38,7 @@ export type {
 export { GatheredBytes } from "./gathered-bytes.js";
 export { goDuration } from "./go-duration.js";
 export { goQuote, runeSize } from "./go-quote.js";
+export { humanBytes } from "./human-bytes.js";
 export { isPeerUrl } from "./is-peer-url.js";
 export { isError, messageOf } from "./message-of.js";
 export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
@@ -50,6 +51,7 @@ export {
   removeInSteps,
 } from "./remove-in-steps.js";
 export { REPLACE_MEMBER } from "./replace-member.js";
+export { shellWord } from "./shell-word.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export {

@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
 import { CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
-import { ProgressBar } from "../output/progress-bar.js";
 import {
   modelOf,
   openClients,

@@ -1,11 +1,10 @@
-import { goDuration } from "@kvorum/base";
+import { goDuration, humanBytes } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import type { Io } from "../cli/io.js";
 import { logLine } from "../cli/log-line.js";
-import { humanBytes } from "../output/go-text.js";
-import { ProgressBar } from "../output/progress-bar.js";
 import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
 import { type CtlContext, ctlVerb } from "./context.js";
 

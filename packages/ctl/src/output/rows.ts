@@ -1,6 +1,5 @@
-import { hexId } from "@kvorum/base";
+import { hexId, humanBytes } from "@kvorum/base";
 import type { MemberListResponse } from "@kvorum/client";
-import { humanBytes } from "./go-text.js";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "./results.js";
 
 /** A result as rows, which the simple format joins with commas and the table draws. */

@@ -1,6 +1,7 @@
 import type { BackendStat } from "@kvorum/backends";
-import { goDuration } from "@kvorum/base";
+import { goDuration, humanBytes } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
 import {
   defragmentDataDir,
   type OpenedToDefragment,
@@ -9,8 +10,6 @@ import {
 import { failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
-import { humanBytes } from "../output/go-text.js";
-import { ProgressBar } from "../output/progress-bar.js";
 import { type ConsoleField, consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
 import { backendFlag, stoppedMember } from "./stopped-member.js";

@@ -2,11 +2,11 @@ import { join } from "node:path";
 import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "@kvorum/backends";
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
 import { type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
-import { ProgressBar } from "../output/progress-bar.js";
 import { consoleLine } from "./console-line.js";
 import { utlVerb } from "./context.js";
 

@@ -1,11 +1,11 @@
 import { realpath } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
+import { ProgressBar } from "@kvorum/base/progress";
 import { type ExportReport, exportStore } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
-import { ProgressBar } from "../output/progress-bar.js";
 import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
 import { consoleWarning } from "./console-line.js";
 import { utlVerb } from "./context.js";

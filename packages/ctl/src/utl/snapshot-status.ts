@@ -1,9 +1,9 @@
 import { snapshotStatus as readStatus, type SnapshotStatus } from "@kvorum/backends/boltfile";
+import { humanBytes } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { refuseAsSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { goJson } from "../output/go-json.js";
-import { humanBytes } from "../output/go-text.js";
 import type { Rows } from "../output/rows.js";
 import { systemText } from "../output/system-text.js";
 import { drawTable } from "../output/table.js";

@@ -1,0 +1,93 @@
+import { Writable } from "node:stream";
+// A CommonJS module, of whose exports Node finds only some by name.
+import cliProgress, { Presets, SingleBar } from "cli-progress";
+import { goDuration } from "../go-duration.js";
+import { humanBytes } from "../human-bytes.js";
+
+/** An output that may be a terminal. */
+export interface Terminal {
+  write(bytes: string | Uint8Array): void;
+  readonly isTerminal: boolean;
+  readonly columns: number;
+}
+
+/** A bar of work done on a terminal; into anything else it draws nothing. */
+export class ProgressBar {
+  readonly #bar: SingleBar | undefined;
+  readonly #what: string;
+  readonly #amount: (count: number) => string;
+  #isStarted = false;
+
+  /** @param amount how a count is written; bytes by default */
+  constructor(output: Terminal, what: string, amount: (count: number) => string = humanBytes) {
+    this.#what = what;
+    this.#amount = amount;
+    if (!output.isTerminal) return;
+    this.#bar = new SingleBar(
+      {
+        stream: streamOf(output),
+        format: (options, params, texts: Texts) =>
+          cliProgress.Format.Formatter({ ...options, format: formatOf(texts) }, params, {}),
+        barsize: BAR_COLUMNS,
+        clearOnComplete: true,
+      },
+      Presets.shades_classic,
+    );
+  }
+
+  /** @param step for work in several steps: the current one, and the time left for all of them */
+  update(done: number, all: number, step?: Step): void {
+    const texts: Texts = {
+      what: step === undefined ? this.#what : `${this.#what}: ${step.name}`,
+      amounts: `${this.#amount(done)} of ${this.#amount(all)}`,
+      left: step && timeLeftText(step.leftMs),
+    };
+    if (this.#isStarted) {
+      this.#bar?.setTotal(all);
+      this.#bar?.update(done, texts);
+      return;
+    }
+    this.#isStarted = true;
+    this.#bar?.start(all, done, texts);
+  }
+
+  /** Takes the bar off the terminal. */
+  stop(): void {
+    if (this.#isStarted) this.#bar?.stop();
+  }
+}
+
+/** With the texts, a bar fits into 80 columns. */
+const BAR_COLUMNS = 20;
+
+interface Step {
+  readonly name: string;
+  /** Undefined while unknown. */
+  readonly leftMs: number | undefined;
+}
+
+interface Texts {
+  readonly what: string;
+  readonly amounts: string;
+  /** Undefined: the library estimates it. */
+  readonly left: string | undefined;
+}
+
+function formatOf({ what, amounts, left = "{eta_formatted}" }: Texts): string {
+  return `${what} {bar} {percentage}% | ${amounts} | ${left} left`;
+}
+
+/** "1m30s", rounded up to a second; "?" while unknown. */
+export function timeLeftText(leftMs: number | undefined): string {
+  return leftMs === undefined ? "?" : goDuration(Math.ceil(leftMs / 1000) * 1000);
+}
+
+function streamOf(output: Terminal): NodeJS.WritableStream {
+  const stream = new Writable({
+    write: (chunk: Uint8Array, _encoding, done) => {
+      output.write(chunk);
+      done();
+    },
+  });
+  return Object.assign(stream, { isTTY: true, columns: output.columns, rows: 24 });
+}
