@@ -24,6 +24,8 @@ export interface FastEngine extends Engine {
   openToFill?(options: OpenOptions): Promise<FillingStore>;
   /** A store that is filled compresses its values, and takes a `CompressedOp` to save that work. */
   readonly takesCompressed?: boolean;
+  /** The text after "?" that `loadEngine` configured it with. Set for built-in engines only. */
+  readonly settings?: string;
 }
 
 /** A put whose value another store may have compressed already. */

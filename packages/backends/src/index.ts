@@ -1,5 +1,6 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
 export { claimFile } from "./claim-file.js";
+export { packedOf } from "./common/packed-batch.js";
 export { loadZstd } from "./compression/load-zstd.js";
 export { COMPRESSED_FORMAT_VERSION } from "./compression/value-form.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
@@ -14,7 +15,13 @@ export type {
   FastView,
   FillingStore,
 } from "./fast-paths.js";
-export { ENGINE_NAMES, isEngineName, loadEngine, OPTIONAL_ENGINE_NAMES } from "./load-engine.js";
+export {
+  checkedEngine,
+  ENGINE_NAMES,
+  isEngineName,
+  loadEngine,
+  OPTIONAL_ENGINE_NAMES,
+} from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
 export type { ExpectedRecords, PackedRecords } from "./packed-forms.js";

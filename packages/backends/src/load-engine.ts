@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import { messageOf } from "@kvorum/base";
 import { loadNative } from "./common/native-library.js";
 import { exportedEngine, faultOf } from "./engine-module.js";
+import type { FastEngine } from "./fast-paths.js";
 import { BackendError, type Engine } from "./port.js";
 import { portOnly } from "./port-only.js";
 
@@ -43,13 +44,28 @@ export async function loadEngine(backend: string): Promise<Engine> {
   const engine = await load(nameOrModule);
   if (settings === undefined) return engine;
   try {
-    if (engine.configure !== undefined) return engine.configure(settingsOf(settings));
+    if (engine.configure !== undefined) {
+      const configured: FastEngine = engine.configure(settingsOf(settings));
+      // A data directory records these. A module's settings may hold secrets, so they are left out.
+      return isEngineName(nameOrModule) ? Object.assign({}, configured, { settings }) : configured;
+    }
   } catch (error) {
     const text = `--backend ${JSON.stringify(backend)}: ${messageOf(error)}`;
     throw new BackendError("ENGINE", text, { cause: error });
   }
   const text = `--backend ${JSON.stringify(backend)}: the engine "${engine.name}" has no settings`;
   throw new BackendError("ENGINE", `${text}; give "${nameOrModule}" alone`);
+}
+
+/**
+ * An engine that a program passes as an object, checked and wrapped like a module's.
+ * @throws BackendError "ENGINE"
+ */
+export function checkedEngine(value: object): Engine {
+  const fault = faultOf(value);
+  if (fault === undefined) return portOnly(value as Engine);
+  const remedy = "Pass the result of defineEngine, or the name of an engine";
+  throw new BackendError("ENGINE", `the object is no storage engine: ${fault}. ${remedy}`);
 }
 
 /** A question mark begins the settings, unless it belongs to the name of a file. */

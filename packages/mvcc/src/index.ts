@@ -26,6 +26,7 @@ export type { LatestRecord } from "./read-latest.js";
 export type { RecordTotal } from "./record-sizes.js";
 export type { RecordStore } from "./record-store.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
+export { checkpointedSizes } from "./restore.js";
 export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
 export { Slab } from "./slab.js";
 export { Store, type StoreStat } from "./store.js";

@@ -1,4 +1,4 @@
-import type { View } from "@kvorum/backends";
+import type { Backend, View } from "@kvorum/backends";
 import { latin1ToBytes, rethrowInvariant, utf8 } from "@kvorum/base";
 import { type CheckpointPlace, removeCheckpoint } from "./checkpoint/checkpoint-place.js";
 import type { CurrentCheckpoint } from "./checkpoint/checkpointer.js";
@@ -8,9 +8,10 @@ import { isLoss } from "./error.js";
 import { KeysByLease } from "./lease/keys-by-lease.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import { limits } from "./limits.js";
+import { RecordSizes } from "./record-sizes.js";
 import type { RecordStore } from "./record-store.js";
 import { Restorer } from "./restorer.js";
-import { decodeMetaRevision } from "./revision-key.js";
+import { decodeMetaRevision, encodeRevisionKey } from "./revision-key.js";
 import type { TreeIndex } from "./tree-index.js";
 import type { RevisionGap, StrayRecord } from "./types.js";
 
@@ -91,6 +92,34 @@ export async function restoreStore(options: RestoreOptions): Promise<RestoredSto
   };
 }
 
+/**
+ * The records that a stopped store must hold according to its checkpoint, for `checkedView`.
+ * @returns undefined if it has no usable checkpoint
+ * @throws MvccError "LOST"
+ */
+export async function checkpointedSizes(
+  backend: Backend,
+  options: Pick<RestoreOptions, "checkpoints" | "signal">,
+): Promise<RecordSizes | undefined> {
+  const finished = decodeMetaRevision(backend.get("meta", FINISHED_COMPACT_KEY));
+  const scheduled = decodeMetaRevision(backend.get("meta", SCHEDULED_COMPACT_KEY));
+  const records: ResumeOptions["records"] = {
+    sizes: new RecordSizes(),
+    engineRecord: (main, sub) => backend.get("key", encodeRevisionKey(main, sub)),
+  };
+  const view = await backend.view();
+  try {
+    const resumed = await resume({ ...options, records }, view, { scheduled, finished });
+    return resumed && records.sizes;
+  } finally {
+    await view.close();
+  }
+}
+
+interface ResumeOptions extends Pick<RestoreOptions, "checkpoints" | "log" | "signal"> {
+  readonly records: Pick<RecordStore, "sizes" | "engineRecord">;
+}
+
 interface ReadIndex {
   readonly index: TreeIndex;
   readonly restorer: Restorer;
@@ -107,7 +136,7 @@ async function scanAll({ records, signal }: RestoreOptions, view: View): Promise
  * unusable one.
  */
 async function resume(
-  { records, checkpoints, log, signal }: RestoreOptions,
+  { records, checkpoints, log, signal }: ResumeOptions,
   view: View,
   compactions: Compactions,
 ): Promise<ReadIndex | undefined> {
@@ -141,7 +170,7 @@ async function resume(
 
 /** @returns undefined when the engine doesn't hold what the checkpoint says */
 async function scanRest(
-  { records, signal }: Pick<RestoreOptions, "records" | "signal">,
+  { records, signal }: ResumeOptions,
   view: View,
   loaded: LoadedCheckpoint,
   { scheduled, finished }: Compactions,

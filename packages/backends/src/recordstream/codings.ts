@@ -1,8 +1,11 @@
 import { promisify } from "node:util";
 import * as zlib from "node:zlib";
 
-/** How the blocks of a stream are compressed; with "+sealed", stored frames may go as they are. */
-export type Coding = `${"brotli" | "zstd"}${"" | "+sealed"}`;
+/**
+ * How the blocks of a stream are compressed; "none" is for a stream that stays in the process. With
+ * "+sealed", stored frames may go as they are.
+ */
+export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;
 
 export function allowsSealed(coding: Coding): boolean {
   return coding.endsWith("+sealed");
@@ -66,7 +69,8 @@ const ZSTD = zstdOf(zlib as unknown as Partial<ZlibWithZstd>);
 export const BEST_CODING: Coding = ZSTD === undefined ? "brotli" : "zstd";
 
 /** Brotli in the place of one that this Node lacks. */
-export function codecOf(coding: Coding): Codec {
+export function codecOf(coding: Coding): Codec | undefined {
+  if (coding.startsWith("none")) return undefined;
   return (coding.startsWith("zstd") ? ZSTD : undefined) ?? BROTLI;
 }
 

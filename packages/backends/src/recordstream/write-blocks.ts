@@ -59,14 +59,14 @@ const SHRINK_FACTOR_MAX = 32;
 
 class BlockWriter {
   readonly #output: ChunkOutput;
-  readonly #codec: Codec;
+  readonly #codec: Codec | undefined;
   readonly #memory = Buffer.allocUnsafeSlow(CONTENT_BYTES);
   #checksum = 0;
   #records = 0;
   #bytes = 0;
   #tinyBlocks = 0;
 
-  constructor(output: ChunkOutput, codec: Codec) {
+  constructor(output: ChunkOutput, codec: Codec | undefined) {
     this.#output = output;
     this.#codec = codec;
   }
@@ -98,14 +98,15 @@ class BlockWriter {
 
   #addCompressed(bucketId: number, records: PackedRecords): void {
     const content = this.#contentOf(records);
+    const header = { contentBytes: content.length, records: records.count, bucketId };
+    if (this.#codec === undefined) {
+      this.#write(content, { ...header, coding: CODING_NONE });
+      return;
+    }
     const compressed = this.#codec.compress(content);
     const pays = this.#pays(compressed.length / content.length);
-    this.#write(pays ? compressed : content, {
-      contentBytes: content.length,
-      records: records.count,
-      bucketId,
-      coding: pays ? this.#codec.id : CODING_NONE,
-    });
+    const coding = pays ? this.#codec.id : CODING_NONE;
+    this.#write(pays ? compressed : content, { ...header, coding });
     freeMemory(compressed);
   }
 

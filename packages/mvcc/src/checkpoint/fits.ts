@@ -12,7 +12,7 @@ import type { TreeIndex } from "../tree-index.js";
  *   would hide the loss.
  */
 export function fits(
-  records: RecordStore,
+  records: Pick<RecordStore, "engineRecord">,
   index: TreeIndex,
   keys: readonly string[],
   revisions: readonly number[],
