@@ -9,7 +9,7 @@ const ANSWER_TIMEOUT_MS = 1_000;
  * A member that is to found a cluster asks the others first: if they know it with client URLs, it
  * has run before and lost its data, and must not vote a second time. The others are asked at once;
  * those that don't answer, or don't run yet, say nothing. Source: etcd's isMemberBootstrapped.
- * @throws Error with etcd's text when it has been bootstrapped
+ * @throws Error that begins with etcd's text when it has been bootstrapped
  */
 export async function checkNotBootstrapped(
   { name, initialClusterToken, peerClient }: MemberOptions,
@@ -25,5 +25,9 @@ export async function checkNotBootstrapped(
       answer.status === "fulfilled" &&
       answer.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
   );
-  if (isKnown) throw new Error(`member ${hexId(id)} has already been bootstrapped`);
+  if (!isKnown) return;
+  throw new Error(
+    `member ${hexId(id)} has already been bootstrapped, but its data directory is empty. Check ` +
+      "--data-dir; if the data are lost, remove the member and add it again",
+  );
 }

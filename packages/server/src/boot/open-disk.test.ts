@@ -205,3 +205,18 @@ test("a directory among the temporary files does not keep a member from starting
   fill("snap/tmp");
   expect(await start()).toBe(POSITION.index);
 });
+
+describe("a new log", () => {
+  const fresh = (walDir: string) => start({ dataDir: join(dataDir, "fresh"), walDir });
+
+  test.each(["", "/"])("is made where a link points, also on a fresh volume (%j)", async (end) => {
+    const [link, volume] = [join(dataDir, "link"), join(dataDir, "volume")];
+    files.symlinkSync(volume, link);
+    await expect(fresh(link + end)).rejects.toThrow("is a link whose target does not exist");
+    files.mkdirSync(join(volume, "lost+found"), { recursive: true });
+    await fresh(link + end);
+    expect(files.readlinkSync(link)).toBe(volume);
+    expect(files.readdirSync(volume)).toContain(segmentName(0, 0).name);
+    expect(files.readdirSync(volume)).toContain("lost+found");
+  });
+});

@@ -3,13 +3,16 @@ import type { ClusterMember } from "../cluster/cluster-member.js";
 import {
   createJoiningRaftLog,
   createRaftLog,
+  type LogOptions,
   type OpenedRaftLog,
   openRaftLog,
 } from "../consensus/open-raft-log.js";
 import type { MemberOptions } from "../member-options.js";
 import { installPlace, removeDatabases, removeReceived } from "../state/install-snapshot.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
+import { storedEngineOf } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
 import { filesOfStore, refuseUnnamedStore } from "../storage/unnamed-stores.js";
 import { readValidSnapshots } from "../storage/wal/read-wal.js";
 import { secureLog } from "../storage/wal/secure-log.js";
@@ -50,13 +53,48 @@ export interface OpenedDisk {
   readonly leftovers?: LeftoverSpace;
 }
 
+/** What it takes to open the disk of a member that has run before. */
+export type DiskOptions = LogOptions &
+  Pick<
+    MemberOptions,
+    | "engine"
+    | "dataDir"
+    | "walDir"
+    | "lockDirectory"
+    | "defragmentAtStartBytes"
+    | "forceNewCluster"
+    | "signal"
+  >;
+
+type BegunLog = Pick<OpenedDisk, "log" | "remotes">;
+
+interface OpeningOptions extends DiskOptions {
+  /** Creates the log, if the directory has none. */
+  readonly beginLog: (walDir: string) => Promise<BegunLog>;
+}
+
 /**
  * Locks the data directory and opens engine and log, making both when the directory is new. What
  * was opened is closed again when a later step fails. Other stores are removed once engine and log are
  * known to belong together, or when the start needs their room.
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
-export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
+export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
+  return open({ ...options, beginLog: (walDir) => beginLog(options, walDir) });
+}
+
+/**
+ * Recovers a stopped member's disk as a start would, but never creates a log.
+ * @throws as `openDisk`; StorageError "NOT_FOUND" if there is no log
+ */
+export function reopenDisk(options: DiskOptions): Promise<OpenedDisk> {
+  const refuse = async (path: string): Promise<never> => {
+    throw new StorageError("NOT_FOUND", `there is no log in ${path}`, { path });
+  };
+  return open({ ...options, beginLog: refuse });
+}
+
+async function open(options: OpeningOptions): Promise<OpenedDisk> {
   let empty: string | undefined;
   const isEmpty = async (path: string) => (await filesOfStore(options.fs, path)).length === 0;
   const leftovers = new LeftoverSpace(options);
@@ -88,8 +126,8 @@ export async function openDisk(options: MemberOptions): Promise<OpenedDisk> {
 
 /** The directory stays locked, unless `open` fails. */
 async function withDataDir(
-  options: MemberOptions,
-  open: (dataDir: DataDir) => Promise<OpenedDisk>,
+  options: DiskOptions,
+  openParts: (dataDir: DataDir) => Promise<OpenedDisk>,
 ): Promise<OpenedDisk> {
   const { fs, engine } = options;
   const dataDir = await openDataDir({
@@ -98,10 +136,11 @@ async function withDataDir(
     walDir: options.walDir,
     formatVersion: engine.formatVersion,
     engine: engine.name,
+    settings: storedEngineOf(engine).settings,
     ...(options.lockDirectory === undefined ? {} : { lock: options.lockDirectory }),
   });
   try {
-    return await open(dataDir);
+    return await openParts(dataDir);
   } catch (error) {
     await dataDir.release();
     throw error;
@@ -116,7 +155,7 @@ const STORE_ELSEWHERE =
  * Refuses an empty directory before the engine creates a new store in it. Otherwise, putting the
  * real files back would mix two stores, and the engine might mistake the real files for leftovers.
  */
-async function refuseLostStore(options: MemberOptions, dataDir: DataDir): Promise<void> {
+async function refuseLostStore(options: DiskOptions, dataDir: DataDir): Promise<void> {
   const { fs, engine } = options;
   // Others may keep their data in another place.
   if (!isEngineName(engine.name) || engine.name === "memory") return;
@@ -131,7 +170,7 @@ async function refuseLostStore(options: MemberOptions, dataDir: DataDir): Promis
   }
 }
 
-async function openParts(options: MemberOptions, dataDir: DataDir): Promise<OpenedDisk> {
+async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<OpenedDisk> {
   const { fs, engine, logger } = options;
   await removeTemporary(fs, dataDir.snapDirectory);
   const path = dataDir.engineDirectory;
@@ -148,9 +187,9 @@ async function openParts(options: MemberOptions, dataDir: DataDir): Promise<Open
     await defragmentAtStart(backend, options);
     if (!dataDir.hasWal) {
       refuseLostLog(dataDir, positionOf(backend));
-      const begun = await beginLog(options, dataDir.walDirectory);
-      found = begun.log;
       await dataDir.lockLog();
+      const begun = await options.beginLog(dataDir.walDirectory);
+      found = begun.log;
       return { dataDir, backend, isNew: true, position: positionOf(backend), ...begun };
     }
     await dataDir.lockLog();
@@ -216,10 +255,7 @@ export async function closeDisk({ log, dataDir, leftovers }: OpenedDisk): Promis
 }
 
 /** A new member founds a cluster with the others it is told of, or joins one that runs. */
-async function beginLog(
-  options: MemberOptions,
-  walDir: string,
-): Promise<Pick<OpenedDisk, "log" | "remotes">> {
+async function beginLog(options: MemberOptions, walDir: string): Promise<BegunLog> {
   if (options.initialClusterState === "new") {
     const members = await options.initialCluster();
     await checkNotBootstrapped(options, members);

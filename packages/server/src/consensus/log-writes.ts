@@ -1,16 +1,22 @@
 import { goDuration } from "@kvorum/base";
-import type { MemberOptions } from "../member-options.js";
+import type { Logger } from "../observe/logger.js";
+import type { Metrics } from "../observe/metrics.js";
 
 /** Source: etcd warnSyncDuration. */
 const SLOW_WRITE_MS = 1_000;
 
+export interface LogWritesOptions {
+  readonly metrics: Pick<Metrics, "histograms">;
+  readonly logger: Logger;
+}
+
 /** Counts and times the log's writes, for the metrics and for whoever shares its disk. */
 export class LogWrites {
-  readonly #options: Pick<MemberOptions, "metrics" | "logger">;
+  readonly #options: LogWritesOptions;
   #bytes = 0;
   #listener: ((tookMs: number) => void) | undefined;
 
-  constructor(options: Pick<MemberOptions, "metrics" | "logger">) {
+  constructor(options: LogWritesOptions) {
     this.#options = options;
   }
 

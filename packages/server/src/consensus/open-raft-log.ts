@@ -21,7 +21,7 @@ import type { MemberOptions } from "../member-options.js";
 import { SEGMENT_BYTES } from "../storage/limits.js";
 import type { WalSnapshot } from "../storage/wal/records.js";
 import { Wal } from "../storage/wal/wal.js";
-import { LogWrites } from "./log-writes.js";
+import { LogWrites, type LogWritesOptions } from "./log-writes.js";
 
 /** The Raft log as it was found or begun. */
 export interface OpenedRaftLog {
@@ -40,13 +40,17 @@ export interface OpenedRaftLog {
   readonly writes: LogWrites;
 }
 
+/** What it takes to open a log that exists. */
+export type LogOptions = Pick<MemberOptions, "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"> &
+  LogWritesOptions;
+
 /**
  * Opens the log at `start`, the newest snapshot that the engine's content covers (undefined: at the
  * log's beginning). Later entries that the engine already has are skipped when they are applied.
  * @throws StorageError when the log is damaged in the middle or lacks what the engine needs
  */
 export async function openRaftLog(
-  options: MemberOptions,
+  options: LogOptions,
   {
     walDir,
     start,
@@ -154,7 +158,7 @@ export async function createRaftLog(
   };
 }
 
-function walOptions(options: MemberOptions, writes: LogWrites) {
+function walOptions(options: LogOptions, writes: LogWrites) {
   const { fs, clock, unsafeNoSync, walSegmentBytes: segmentBytes = SEGMENT_BYTES } = options;
   return { fs, clock, segmentBytes, isDurable: !unsafeNoSync, onWritten: writes.note.bind(writes) };
 }

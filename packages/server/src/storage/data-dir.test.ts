@@ -1,6 +1,7 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { openDataDir } from "./data-dir.js";
+import { readStoredEngine } from "./stored-engine.js";
 import { createWal } from "./wal/test-support.js";
 
 const DATA_DIR = "/data";
@@ -74,11 +75,27 @@ describe("openDataDir", () => {
     await open("lmdb");
     const refused = open("sqlite");
     await expect(refused).rejects.toMatchObject({ code: "WRONG_ENGINE" });
-    await expect(refused).rejects.toThrow(
-      /"lmdb".*"sqlite".*kvorumctl snapshot save.*kvorumutl snapshot restore FILE --backend sqlite/,
-    );
+    await expect(refused).rejects.toThrow(/"lmdb".*"sqlite".*kvorumutl convert/);
     expect(locks.at(-1)).toBe("release");
     expect(await ownerIn(fs)).toBe("lmdb");
+  });
+
+  test("records the engine's settings, which a tool that gives none leaves alone", async () => {
+    const place = {
+      fs,
+      dataDir: DATA_DIR,
+      engine: "leveldb",
+      lock: async () => ({ release: async () => {} }),
+    };
+    const settings = async () => (await readStoredEngine(fs, DATA_DIR))?.settings;
+    await openDataDir({ ...place, settings: "block=8KiB" });
+    await (await openDataDir(place)).useEngineDirectory("db-5");
+    expect(await settings()).toBe("block=8KiB");
+    // As an older release has written it after values=zstd.
+    await fs.writeFile(ENGINE_FILE, Buffer.from('{"engine":"leveldb","version":3}'));
+    expect(await settings()).toBe("values=zstd");
+    await openDataDir({ ...place, settings: "" });
+    expect(await settings()).toBe("");
   });
 
   test("refuses the directory of a real etcd before anything is made or locked", async () => {
@@ -176,13 +193,6 @@ describe("openDataDir", () => {
       expect(await fs.list(`/data/member/${name}`)).toEqual(["data"]);
     },
   );
-
-  test("somebody's directory under the name of the new log's lock stays", async () => {
-    await fs.makeDirectory("/fast/wal.lock");
-    await fs.writeFile("/fast/wal.lock/notes", Buffer.from("mine"));
-    await (await open("lmdb", "/fast/wal")).release();
-    expect(await fs.list("/fast/wal.lock")).toEqual(["notes"]);
-  });
 
   test("a start cut short by power loss is simply made again", async () => {
     let opened = 0;

@@ -1,18 +1,18 @@
-import { basename, dirname, join } from "node:path";
-import {
-  BackendError,
-  type DirectoryLock,
-  type Engine,
-  isEngineName,
-  lockDirectory,
-} from "@kvorum/backends";
-import { decodeText, type FileSystem, syncNames } from "@kvorum/base";
+import { dirname, join, normalize } from "node:path";
+import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
+import { type FileSystem, syncNames } from "@kvorum/base";
 import {
   type DataDirPaths,
   dataDirPaths,
   FIRST_ENGINE_DIRECTORY,
   pathWithin,
 } from "./data-dir-paths.js";
+import {
+  type EngineFile,
+  readEngineFile,
+  type StoredEngine,
+  writeEngineFile,
+} from "./engine-file.js";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
 import { fromSystemError, StorageError } from "./storage-error.js";
 import { refuseUnfinishedRestore } from "./unfinished-restore.js";
@@ -28,12 +28,13 @@ export interface DataDir extends DataDirPaths {
   /**
    * Switches the engine's directory to `name`, a sibling of the current one, from the next start
    * on. The switch is atomic and durable; the current directory may be removed afterwards.
+   * @param converted the engine of that directory, if it is not the current one
    * @throws StorageError "NO_SPACE" | "IO"
    */
-  useEngineDirectory(name: string): Promise<void>;
+  useEngineDirectory(name: string, converted?: StoredEngine): Promise<void>;
   /**
-   * Locks the log too, once it exists: a member with another data directory may point --wal-dir at
-   * it, and its start would replace the last segment. @throws what `lock` throws
+   * Locks the log too, before it is read or created: a member with another data directory may point
+   * --wal-dir at it. Creates the log's directory if needed. @throws what `lock` throws
    */
   lockLog(): Promise<void>;
   /** Gives the directory free for another process; idempotent. */
@@ -49,17 +50,14 @@ export interface OpenDataDirOptions {
   readonly engine: string;
   /** The engine's format version. A directory with a lower one is raised before any migration. */
   readonly formatVersion?: Engine["formatVersion"];
+  /** The engine's settings, to be recorded for a start without --backend. Absent: unchanged. */
+  readonly settings?: string;
   /** Keeps other processes out; `lockDirectory` when absent. A simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
 
-/** The versions of the format that this release opens; ARCHITECTURE.md says what each one is. */
-const FORMAT_VERSIONS: readonly number[] = [1, 2, 3];
-
 /** What an advice names where no engine was chosen. */
 const DEFAULT_ENGINE = "lmdb";
-
-const ENGINE_DIRECTORY = /^db(-[0-9a-f]+)?$/;
 
 /**
  * Takes the data directory for this process: makes the directories that are missing (0700), makes
@@ -79,25 +77,19 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
   const held = [await lock(paths.memberDirectory)];
-  let making: DirectoryLock | undefined;
   const release = async (): Promise<void> => {
-    try {
-      await making?.release();
-    } finally {
-      for (const each of held.toReversed()) await each.release();
-    }
+    for (const each of held.toReversed()) await each.release();
   };
   try {
-    const { isRestart, directory, version } = await prepare(paths, options);
-    if (walDir && !isRestart) making = await lockMaking(fs, walDir, lock).catch(ofLog(walDir));
+    const { isRestart, directory, ...stored } = await prepare(paths, options);
     return {
       ...paths,
       engineDirectory: join(paths.memberDirectory, directory),
       hasWal: isRestart,
-      formatVersion: version,
-      async useEngineDirectory(name) {
+      formatVersion: stored.version,
+      async useEngineDirectory(name, converted = stored) {
         try {
-          await writeEngineFile(fs, paths, { engine, version, directory: name });
+          await writeEngineFile(fs, paths, { ...converted, directory: name });
           await fs.syncDirectory(paths.memberDirectory);
         } catch (cause) {
           throw fromSystemError(cause, "write", paths.engineFile);
@@ -105,7 +97,6 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       },
       async lockLog() {
         held.push(await lock(paths.walDirectory).catch(ofLog(paths.walDirectory)));
-        await making?.release();
       },
       release,
     };
@@ -122,33 +113,6 @@ function ofLog(walDir: string): (cause: unknown) => never {
     if (!(cause instanceof BackendError) || cause.code !== "LOCKED") throw cause;
     const text = `${walDir}: another process uses this log; stop it, or give another --wal-dir`;
     throw new BackendError("LOCKED", text, { cause });
-  };
-}
-
-/**
- * A new log is built beside its final path and then renamed, which two members must not do at once.
- * The lock is another directory beside it, and is removed on release.
- */
-async function lockMaking(
-  fs: FileSystem,
-  walDir: string,
-  lock: (directory: string) => Promise<DirectoryLock>,
-): Promise<DirectoryLock> {
-  const path = join(dirname(walDir), `${basename(walDir)}.lock`);
-  const held = await lock(path);
-  let isHeld = true;
-  return {
-    async release() {
-      if (!isHeld) return;
-      isHeld = false;
-      try {
-        if ((await fs.stat(path)) === undefined) return;
-        const isOwn = (await fs.list(path)).every((name) => name === "lock");
-        if (isOwn) await fs.remove(path, { recursive: true });
-      } finally {
-        await held.release();
-      }
-    },
   };
 }
 
@@ -170,7 +134,7 @@ export async function engineOf(fs: FileSystem, dataDir: string): Promise<string 
 /** @returns whether a member ran here before, and what engine.json says now */
 async function prepare(
   paths: DataDirPaths,
-  { fs, engine, formatVersion = 1 }: OpenDataDirOptions,
+  { fs, engine, formatVersion = 1, settings: given }: OpenDataDirOptions,
 ): Promise<EngineFile & { readonly isRestart: boolean }> {
   const content = await readEngineFile(fs, paths);
   const owner = content?.engine;
@@ -179,6 +143,7 @@ async function prepare(
   if (owner !== undefined && owner !== engine) throw wrongEngine(paths, owner, engine);
   if (owner === undefined && isRestart) throw unknownEngine(paths);
   const engineDirectory = join(paths.memberDirectory, directory);
+  await refuseDanglingLink(fs, paths.walDirectory);
   if (!isRestart) refuseRemovedLog({ directory: engineDirectory, path: paths.walDirectory });
   // With a log, a start can tell more: the member may be a new one that was getting its first snapshot.
   const isLost = isRestart
@@ -192,10 +157,20 @@ async function prepare(
   await fs.makeDirectory(engineDirectory);
   await fs.makeDirectory(dirname(paths.walDirectory));
   const version = Math.max(formatVersion, content?.version ?? 1);
-  if (version !== content?.version)
-    await writeEngineFile(fs, paths, { engine, version, directory });
+  const settings = given ?? content?.settings ?? "";
+  const file = { engine, version, settings, directory };
+  if (version !== content?.version || settings !== content.settings)
+    await writeEngineFile(fs, paths, file);
   await syncNames(fs, paths.memberDirectory);
-  return { isRestart, engine, version, directory };
+  return { ...file, isRestart };
+}
+
+/** The target's disk may not be mounted, and the member's log may be on it. */
+async function refuseDanglingLink(fs: FileSystem, walDirectory: string): Promise<void> {
+  const path = normalize(walDirectory).replace(/(?<=.)\/$/, "");
+  if ((await fs.stat(path)) !== undefined || !(await fs.isElsewhere?.(path))) return;
+  const message = `${path} is a link whose target does not exist: mount its disk, or create the target`;
+  throw new StorageError("NOT_FOUND", message, { path });
 }
 
 /** A leader's snapshot removes the engine's directory. */
@@ -206,70 +181,11 @@ function refuseRemovedLog(place: Readonly<Record<"directory" | "path", string>>)
   throw new StorageError("INVALID", message, { path });
 }
 
-/** What engine.json says: whose files, and where they stand. */
-interface EngineFile {
-  readonly engine: string;
-  readonly version: number;
-  /** A name in the member's directory. */
-  readonly directory: string;
-}
-
-async function readEngineFile(
-  fs: FileSystem,
-  { engineFile }: DataDirPaths,
-): Promise<EngineFile | undefined> {
-  if ((await fs.stat(engineFile)) === undefined) return undefined;
-  // People write it again when it was lost.
-  const decoded = decodeText(await fs.readFile(engineFile));
-  if (decoded.kind === "error") throw damagedEngineFile(engineFile, decoded.message);
-  const { text } = decoded;
-  let content: { engine?: unknown; version?: unknown; directory?: unknown };
-  try {
-    content = JSON.parse(text) as typeof content;
-  } catch (cause) {
-    throw damagedEngineFile(engineFile, `holds no JSON: ${JSON.stringify(text)}`, cause);
-  }
-  const { version } = content;
-  if (typeof version !== "number" || !FORMAT_VERSIONS.includes(version)) {
-    const what = `has version ${JSON.stringify(version)}, 1 to ${FORMAT_VERSIONS.at(-1)} was expected`;
-    throw damagedEngineFile(engineFile, `${what}: was it written by a newer Kvorum?`);
-  }
-  if (typeof content.engine !== "string" || content.engine === "") {
-    throw damagedEngineFile(engineFile, "names no engine");
-  }
-  const { engine, directory = FIRST_ENGINE_DIRECTORY } = content;
-  if (typeof directory !== "string" || !ENGINE_DIRECTORY.test(directory)) {
-    throw damagedEngineFile(engineFile, `names no directory: ${JSON.stringify(directory)}`);
-  }
-  return { engine, version, directory };
-}
-
-/** In one step, so that no start ever finds half of it. */
-async function writeEngineFile(
-  fs: FileSystem,
-  { engineFile }: DataDirPaths,
-  { engine, version, directory }: EngineFile,
-): Promise<void> {
-  const temporary = `${engineFile}.tmp`;
-  const place = directory === FIRST_ENGINE_DIRECTORY ? {} : { directory };
-  const text = `${JSON.stringify({ engine, version, ...place })}\n`;
-  await fs.writeFile(temporary, Buffer.from(text));
-  await fs.rename(temporary, engineFile);
-}
-
 function wrongEngine(paths: DataDirPaths, owner: string, engine: string): StorageError {
   const message =
-    `${paths.path} holds data of the storage engine "${owner}", but --backend is ` +
-    `"${engine}". Start with ${flagFor(owner)}; or, to change the engine, save a snapshot ` +
-    "(kvorumctl snapshot save FILE) and restore it into a new directory " +
-    `(kvorumutl snapshot restore FILE --backend ${engine} --data-dir DIR). One member of several ` +
-    "is removed and added again instead. Nothing was changed.";
+    `${paths.path} holds data of the storage engine "${owner}", but --backend is "${engine}". ` +
+    "Name the engine of the data, or change it with kvorumutl convert. Nothing was changed.";
   return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
-}
-
-/** Of somebody's own engine the directory knows the name, but not the module. */
-function flagFor(engine: string): string {
-  return isEngineName(engine) ? `--backend ${engine}` : "--backend and the path or package of it";
 }
 
 function unknownEngine(paths: DataDirPaths): StorageError {
@@ -278,9 +194,4 @@ function unknownEngine(paths: DataDirPaths): StorageError {
     "data is unknown. If the log belongs to another data directory, name another --wal-dir; if " +
     "the file was lost, write it again. Nothing was changed.";
   return new StorageError("WRONG_ENGINE", message, { path: paths.engineFile });
-}
-
-function damagedEngineFile(path: string, what: string, cause?: unknown): StorageError {
-  const message = `${path} ${what}; it should be {"engine":"NAME","version":1}, or version 3 after values=zstd`;
-  return new StorageError("CORRUPT", message, { path, cause });
 }

@@ -1,3 +1,4 @@
+export { engineOf } from "./data-dir.js";
 export {
   type DefragmentDataDirOptions,
   defragmentDataDir,
@@ -9,5 +10,6 @@ export type { NewCluster, RestoreOptions } from "./snapshot/restore-options.js";
 export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
 export type { StoppedStorePlace } from "./stopped-store.js";
 export { StorageError, type StorageErrorCode, type StorageErrorDetails } from "./storage-error.js";
+export { loadStoredEngine, readStoredEngine } from "./stored-engine.js";
 export type { CreateWalOptions, OpenWalOptions, WalOptions } from "./wal/open-log.js";
 export { type OpenedWal, Wal } from "./wal/wal.js";

@@ -14,7 +14,7 @@ const STORE = /^db(-00[0-9a-f]{14,})?$/;
 const CHECKPOINT = /^checkpoint-(db(?:-00[0-9a-f]{14,})?)\./;
 
 /** What a new file system holds. */
-const LOST_AND_FOUND = "lost+found";
+export const LOST_AND_FOUND = "lost+found";
 
 /** The names of an engine's files; none where its directory is missing. */
 export async function filesOfStore(fs: FileSystem, directory: string): Promise<string[]> {

@@ -10,6 +10,8 @@ import { findUrlMismatch } from "../../discovery/url-mismatch.js";
 import { dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
 import { StorageError } from "../storage-error.js";
 import { unfinishedRestore } from "../unfinished-restore.js";
+import { LOST_AND_FOUND } from "../unnamed-stores.js";
+import { isNoLogData } from "../wal/open-log.js";
 import type { SnapshotProgress } from "./save-snapshot.js";
 
 /** The flags of `etcdutl snapshot restore`, and the engine to restore into. */
@@ -21,7 +23,7 @@ export interface RestoreOptions {
   readonly name: string;
   /** Must be absent or empty. */
   readonly dataDir: string;
-  /** Must be absent; undefined means inside the data dir. */
+  /** Must be absent or empty; undefined means inside the data dir. */
   readonly walDir?: string | undefined;
   /** "name=url,name=url" */
   readonly initialCluster: string;
@@ -104,22 +106,33 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
   return { members, self: self.id, id: clusterId(members.map((member) => member.id)) };
 }
 
-/** The data directory must be absent or empty, that of the log absent. @throws StorageError "EXISTS" */
+/**
+ * Both directories must be absent or empty; a fresh volume's lost+found does not count.
+ * @throws StorageError "EXISTS"
+ */
 export async function requireFreePlaces({ fs, dataDir, walDir }: RestoreOptions): Promise<void> {
-  const found = await fs.stat(dataDir);
-  const isFree =
-    found === undefined || (found.isDirectory && (await fs.list(dataDir)).length === 0);
-  if (!isFree) {
-    const reason = found.isDirectory ? await unfinishedRestore(fs, dataDir) : undefined;
+  if (!(await holdsOnly(fs, dataDir, (name) => name === LOST_AND_FOUND))) {
+    const { isDirectory } = (await fs.stat(dataDir)) ?? {};
+    const reason = isDirectory ? await unfinishedRestore(fs, dataDir) : undefined;
     const refusal = `data-dir ${goQuote(dataDir)} not empty or could not be read`;
     const message = reason === undefined ? refusal : `${refusal}: ${reason}`;
     throw new StorageError("EXISTS", message, { path: dataDir });
   }
   if (walDir === undefined) return;
   // "new/../wal" leads nowhere until the restore has made "new".
-  if (((await fs.stat(walDir)) ?? (await fs.stat(normalize(walDir)))) !== undefined) {
+  for (const path of [walDir, normalize(walDir)]) {
+    if (await holdsOnly(fs, path, isNoLogData)) continue;
     throw new StorageError("EXISTS", `wal-dir ${goQuote(walDir)} exists`, { path: walDir });
   }
+}
+
+async function holdsOnly(
+  fs: FileSystem,
+  path: string,
+  isAllowed: (name: string) => boolean,
+): Promise<boolean> {
+  const found = await fs.stat(path);
+  return found === undefined || (found.isDirectory && (await fs.list(path)).every(isAllowed));
 }
 
 function invalid(message: string): StorageError {

@@ -239,7 +239,7 @@ describe("refusals, with etcdutl's texts, that change nothing", () => {
   });
 
   test("places that are taken", async () => {
-    await fs.makeDirectory("/log");
+    await fs.makeDirectory("/log/other");
     await expect(restoreSnapshot({ ...options, walDir: "/log" })).rejects.toMatchObject({
       code: "EXISTS",
       message: 'wal-dir "/log" exists',
@@ -279,6 +279,7 @@ describe("refusals, with etcdutl's texts, that change nothing", () => {
 describe("a restore that fails half-way", () => {
   test.each([
     ["engine.json", "write"],
+    ["0.tmp", "write"],
     [".wal", "write"],
     [".snap", "write"],
     ["member", "rename"],
@@ -294,6 +295,16 @@ describe("a restore that fails half-way", () => {
       await restoreSnapshot({ ...options, walDir: "/log" });
     },
   );
+
+  test("leaves fresh volumes as they were, and they count as empty", async () => {
+    for (const volume of ["/data", "/log"]) await fs.makeDirectory(`${volume}/lost+found`);
+    fs.inject({ operation: "write", code: "ENOSPC", pathPart: ".snap" });
+    await expect(restoreSnapshot({ ...options, walDir: "/log" })).rejects.toThrow("no space");
+    expect(await fs.list("/log")).toEqual(["lost+found"]);
+    await restoreSnapshot({ ...options, walDir: "/log" });
+    expect(await fs.list("/log")).toEqual([SEGMENT, "lost+found"]);
+    expect(await fs.list("/data")).toEqual(["lost+found", "member"]);
+  });
 
   test("leaves what another restore holds", async () => {
     const lock = () => Promise.reject(new BackendError("LOCKED", "in use"));

@@ -2,16 +2,28 @@ import { join } from "node:path";
 import type { Op } from "@kvorum/backends";
 import { BackendError, lockDirectory } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
-import { bigintToBytes, type File, hexId, type LogIndex, syncNames, utf8 } from "@kvorum/base";
+import {
+  bigintToBytes,
+  type File,
+  type FileSystem,
+  goQuote,
+  hexId,
+  type LogIndex,
+  syncNames,
+  utf8,
+} from "@kvorum/base";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../cluster/cluster-member.js";
-import { openDataDir } from "../data-dir.js";
+import { type DataDir, openDataDir } from "../data-dir.js";
 import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
+import { storedEngineOf } from "../engine-file.js";
 import { refuseAsSnapshot } from "../foreign-data.js";
 import { writePosition } from "../position.js";
 import { SnapStore } from "../snap-files/snap-store.js";
-import { fromSystemError } from "../storage-error.js";
+import { fromSystemError, StorageError } from "../storage-error.js";
+import { hasWal } from "../wal/read-wal.js";
 import { FOUNDING_TERM } from "../wal/records.js";
+import { segmentName } from "../wal/segment-name.js";
 import { Wal } from "../wal/wal.js";
 import { asStorageError } from "./as-storage-error.js";
 import { fillStore, withCheckpoint } from "./fill-store.js";
@@ -85,12 +97,13 @@ async function restoreVerified(
       walDir,
       engine: engine.name,
       formatVersion: engine.formatVersion,
+      settings: storedEngineOf(engine).settings,
     };
     const held = await openDataDir({ ...place, lock: lockAndNote });
     let report: ImportReport;
     try {
       report = await restoreContent(options, { source, cluster, directory: held.engineDirectory });
-      if ((await fs.stat(held.walDirectory)) === undefined) made.push(held.walDirectory);
+      made.push(await claimLog(fs, held));
       await writeLog(options, held, cluster);
     } finally {
       await held.release();
@@ -107,6 +120,22 @@ async function restoreVerified(
     for (const path of made) await fs.remove(path, { recursive: true }).catch(() => undefined);
     throw asStorageError(cause, "restore into", dataDir);
   }
+}
+
+/**
+ * Locks the log's directory.
+ * @returns what a failure must remove. A directory that was there before stays: it may be a link or a
+ *   mount
+ * @throws StorageError "EXISTS" if a member has begun a log there since the first check
+ */
+async function claimLog(fs: FileSystem, dataDir: DataDir): Promise<string> {
+  const { walDirectory: path } = dataDir;
+  const wasThere = (await fs.stat(path)) !== undefined;
+  await dataDir.lockLog();
+  if (await hasWal(fs, path)) {
+    throw new StorageError("EXISTS", `wal-dir ${goQuote(path)} exists`, { path });
+  }
+  return wasThere ? join(path, segmentName(0, 0).name) : path;
 }
 
 /** A --wal-dir within `member` is built with it, and moves with it. */

@@ -1,4 +1,4 @@
-import { basename, dirname, join } from "node:path";
+import { join } from "node:path";
 import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
@@ -67,8 +67,8 @@ export interface LogEnd {
 }
 
 /**
- * Makes the first segment in "<directory>.tmp" and renames that into place, so that a log is there
- * whole or not at all.
+ * Writes the first segment under a temporary name and renames it, so that a log is there whole or not
+ * at all. The directory itself is never replaced: it may be a link or a mount.
  */
 export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
   const { fs, directory } = options;
@@ -80,29 +80,30 @@ export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
   }
 }
 
+/** Whether a file may be in a directory that gets a new log. A fresh volume has lost+found. */
+export function isNoLogData(name: string): boolean {
+  return /^(lock|lost\+found)$|\.(tmp|broken)$/.test(name);
+}
+
 async function requireNoLog(fs: FileSystem, directory: string): Promise<void> {
   if (await hasWal(fs, directory)) {
     throw new StorageError("EXISTS", `${directory} already holds a log`, { path: directory });
   }
   if ((await fs.stat(directory)) === undefined) return;
-  const strangers = (await fs.list(directory)).filter(
-    (name) => !/^lock$|\.(tmp|broken)$/.test(name),
-  );
-  if (strangers.length === 0) return;
+  const stranger = (await fs.list(directory)).find((name) => !isNoLogData(name));
+  if (stranger === undefined) return;
   const message =
-    `${directory} should become the directory of the log, but holds ${strangers[0]}: ` +
+    `${directory} should become the directory of the log, but holds ${stranger}: ` +
     "name another directory or move its files away";
   throw new StorageError("EXISTS", message, { path: directory });
 }
 
 async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   const { fs, directory, segmentBytes = SEGMENT_BYTES, isDurable = true } = options;
-  // Beside it, also where its name ends with a slash.
-  const temporary = join(dirname(directory), `${basename(directory)}.tmp`);
-  if ((await fs.stat(temporary)) !== undefined) await fs.remove(temporary, { recursive: true });
-  await fs.makeDirectory(temporary);
+  await fs.makeDirectory(directory);
+  await removeLeftovers(fs, directory);
   const first = segmentName(0, 0);
-  const path = join(temporary, first.name);
+  const path = join(directory, "0.tmp");
   const zeroedEnd = zeroedEndFrom(0, options);
   const allocate = (file: File) => fillWithZeros(file, 0, zeroedEnd);
   const metadataBytes = encodeMetadata(options.metadata);
@@ -115,12 +116,10 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   for (const entry of entries) encoder.entry(entry);
   if (!isEmptyHardState(hardState)) encoder.state(hardState);
   const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
-  // CIFS renames no directory with an open file. Source: etcd's renameWALUnlock.
+  // Closed first: CIFS may refuse to rename an open file.
   await file.write(Buffer.concat(encoder.parts()), 0).finally(() => file.close());
-  await fs.syncDirectory(temporary);
-  if ((await fs.stat(directory)) !== undefined) await fs.remove(directory, { recursive: true });
-  await fs.rename(temporary, directory);
-  await syncNames(fs, dirname(directory));
+  await fs.rename(path, join(directory, first.name));
+  await syncNames(fs, directory);
   return {
     metadataBytes,
     segments: [first],
