@@ -9,12 +9,14 @@ import { parseArgs } from "node:util";
 import { isLogSet } from "./is-log-set.mjs";
 import { isUnderNohup } from "./nohup.mjs";
 import { enginesIn, root, setup } from "./setup.mjs";
+import { storedEngine } from "./stored-engine.mjs";
 
 const SIZES = [1, 3, 5];
 const READY_WITHIN_MS = 60_000;
 const PORT_MAX = 65_535;
 const USAGE = `Usage: npm run cluster -- [options] [flags of kvorum for every member]
-  --backends A,B,…  storage engines: one for all, or one for each member (default lmdb)
+  --backends A,B,…  storage engines: one for all, or one for each member. Existing data are
+                    converted (default: each member's own engine, and lmdb for a new one)
   --backend A       one engine for all; it overrides --backends
   --size N          members: ${SIZES.join(", ")} (default 3)
   --data-dir DIR    one directory a member is made in it (default kvorum-cluster.etcd)
@@ -62,7 +64,7 @@ function readSettings() {
   if (backend && backends !== undefined && backends !== backend) {
     process.stderr.write("warning: --backends is ignored because --backend is also given\n");
   }
-  const named = backend ? [backend] : (backends ?? "lmdb").split(",").filter(Boolean);
+  const named = backend ? [backend] : (backends?.split(",").filter(Boolean) ?? [undefined]);
   if (named.length !== 1 && named.length !== size) {
     fail(`--backends names ${named.length} engines for ${size} members`);
   }
@@ -106,18 +108,26 @@ const colours = process.stdout.isTTY && process.env.NO_COLOR === undefined;
 const paint = (code, text) => (colours ? `\u001b[${code}m${text}\u001b[0m` : text);
 
 /** Writes a member's lines behind its name, whole lines only. */
-function follow(stream, output, prefix) {
+function follow(stream, output, prefix, onLine = () => {}) {
   let rest = "";
   stream.setEncoding("utf8");
   stream.on("data", (text) => {
     const lines = (rest + text).split("\n");
     rest = lines.pop();
-    for (const line of lines) output.write(`${prefix} ${line}\n`);
+    for (const line of lines) {
+      output.write(`${prefix} ${line}\n`);
+      onLine(line);
+    }
   });
   stream.on("end", () => {
     if (rest !== "") output.write(`${prefix} ${rest}\n`);
   });
 }
+
+const dataDirOf = (settings, i) => join(settings.dataDir, `infra${i}`);
+
+/** The time by which all members must be healthy. */
+let readyDeadline;
 
 function startMember(settings, ports, i) {
   const name = `infra${i}`;
@@ -126,12 +136,15 @@ function startMember(settings, ports, i) {
   const peer = `http://127.0.0.1:${peerPort}`;
   const members = ports.map(([, port], j) => `infra${j}=http://127.0.0.1:${port}`).join(",");
   const quiet = ["--log-format", "console", "--log-level", "warn"];
+  const engine = settings.engines[i];
+  const dataDir = dataDirOf(settings, i);
   const child = spawn(
     process.execPath,
     [
       join(root, "packages", "server", "bin", "kvorum.js"),
-      ...["--name", name, "--backend", settings.engines[i]],
-      ...["--data-dir", join(settings.dataDir, name)],
+      ...["--name", name, "--data-dir", dataDir],
+      // Only if the user gave it: it would convert the member's data.
+      ...(engine === undefined ? [] : ["--backend", engine]),
       ...["--listen-client-urls", client, "--advertise-client-urls", client],
       ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
       ...["--initial-cluster", members, "--initial-cluster-token", "kvorum-cluster"],
@@ -139,22 +152,29 @@ function startMember(settings, ports, i) {
       ...settings.rest,
     ],
     // A group of its own: a terminal's Ctrl-C reaches this script, which asks each member once.
-    { stdio: ["ignore", "pipe", "pipe"], detached: true },
+    {
+      stdio: ["ignore", "pipe", "pipe"],
+      detached: true,
+      env: { ...process.env, KVORUM_CONSOLE: "1" },
+    },
   );
   const prefix = paint(COLOURS[i % COLOURS.length], `${name} |`);
   follow(child.stdout, process.stdout, prefix);
-  follow(child.stderr, process.stderr, prefix);
+  follow(child.stderr, process.stderr, prefix, (line) => {
+    // A member that converts its store says so every few seconds, for as long as that takes.
+    if (/^Convert(ing|ed)\b/.test(line)) readyDeadline = Date.now() + READY_WITHIN_MS;
+  });
   const exited = new Promise((done) => {
     child.once("exit", (code, signal) => done({ code, signal }));
     child.once("error", (error) => done({ code: 1, signal: null, error }));
   });
-  return { name, child, client, engine: settings.engines[i], exited, prefix, hasEnded: false };
+  return { name, child, client, dataDir, engine, exited, prefix, hasEnded: false };
 }
 
-function isHealthy(url) {
+function answersOk(url) {
   return new Promise((done) => {
     // Node's common agent may go through a proxy.
-    const request = get(`${url}/health`, { timeout: 1_000, agent: false }, (response) => {
+    const request = get(url, { timeout: 1_000, agent: false }, (response) => {
       response.resume();
       done(response.statusCode === 200);
     });
@@ -164,23 +184,28 @@ function isHealthy(url) {
 }
 
 async function untilHealthy(members, isOver) {
-  const deadline = Date.now() + READY_WITHIN_MS;
+  readyDeadline = Date.now() + READY_WITHIN_MS;
   for (;;) {
     if (isOver()) return false;
-    const answers = await Promise.all(members.map(({ client }) => isHealthy(client)));
+    const answers = await Promise.all(members.map(({ client }) => answersOk(`${client}/health`)));
     if (answers.every(Boolean)) return true;
-    if (Date.now() > deadline) return false;
+    if (Date.now() > readyDeadline) return false;
     await new Promise((wake) => setTimeout(wake, 100));
   }
 }
 
-function banner(members, dataDir) {
+/** Whether the member serves the web console; flags for all members may turn it off. */
+const hasConsole = ({ client }) => answersOk(`${client}/ui/`);
+
+async function banner(members, dataDir) {
+  const engineOf = (member) => member.engine ?? storedEngine(member.dataDir);
   const endpoints = members.map(({ client }) => client.slice("http://".length)).join(",");
   return [
     "",
     `  A Kvorum cluster of ${members.length} serves etcd's v3 API`,
-    ...members.map(({ name, client, engine }) => `  ${name}     ${client}  on ${engine}`),
+    ...members.map((member) => `  ${member.name}     ${member.client}  on ${engineOf(member)}`),
     `  data       ${dataDir}`,
+    ...((await hasConsole(members[0])) ? [`  console    ${members[0].client}/ui/`] : []),
     `  try        npx kvorumctl --endpoints ${endpoints} put hello world`,
     `             npx kvorumctl --endpoints ${endpoints} endpoint status -w table`,
     "  stop       Ctrl-C",
@@ -190,7 +215,11 @@ function banner(members, dataDir) {
 }
 
 const settings = readSettings();
-await setup({ engines: enginesIn(settings.engines) });
+const engines = settings.engines.flatMap((given, i) => [
+  given ?? "",
+  storedEngine(dataDirOf(settings, i)),
+]);
+await setup({ engines: enginesIn(engines) });
 const ports = await choosePorts(settings);
 const members = ports.map((_, i) => startMember(settings, ports, i));
 const running = () => members.filter(({ hasEnded }) => !hasEnded);
@@ -237,7 +266,7 @@ for (const member of members) {
 }
 
 isServing = await untilHealthy(members, () => isStopping);
-if (isServing) process.stdout.write(banner(members, settings.dataDir));
+if (isServing) process.stdout.write(await banner(members, settings.dataDir));
 else if (!isStopping) {
   process.stderr.write(`the cluster did not get healthy within ${READY_WITHIN_MS / 1000} s\n`);
   void stop(1);

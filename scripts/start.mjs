@@ -4,13 +4,20 @@ import { isLogSet } from "./is-log-set.mjs";
 import { isUnderNohup } from "./nohup.mjs";
 import { runInFront } from "./run-in-front.mjs";
 import { enginesIn, root, setup } from "./setup.mjs";
+import { dataDirOf, storedEngine } from "./stored-engine.mjs";
 
-await setup({ engines: enginesIn(process.argv.slice(2)) });
+const args = process.argv.slice(2);
+await setup({ engines: enginesIn([...args, storedEngine(dataDirOf(args, process.env))]) });
 const quiet = isLogSet(process.argv, process.env)
   ? []
   : ["--log-format=console", "--log-level=error"];
 runInFront("the node", {
   command: join(root, "node_modules", ".bin", "kvorum"),
-  args: [...quiet, ...process.argv.slice(2)],
-  env: { ...process.env, KVORUM_BANNER: "1", ...(isUnderNohup() ? { KVORUM_NOHUP: "1" } : {}) },
+  args: [...quiet, ...args],
+  env: {
+    ...process.env,
+    KVORUM_BANNER: "1",
+    KVORUM_CONSOLE: "1",
+    ...(isUnderNohup() ? { KVORUM_NOHUP: "1" } : {}),
+  },
 });

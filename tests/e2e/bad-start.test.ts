@@ -98,7 +98,8 @@ describe("texts in another encoding", () => {
 describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
   "a data directory of %s",
   (engine) => {
-    const another = engine === "lmdb" ? "sqlite" : "lmdb";
+    // Between two persistent engines the store would be converted.
+    const another = engine === "memory" ? "lmdb" : "memory";
 
     test("belongs to one process, one engine and one address at a time", async () => {
       let node = await startKvorum(engine);

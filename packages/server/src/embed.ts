@@ -1,11 +1,13 @@
 import { resolve } from "node:path";
-import { loadEngine } from "@kvorum/backends";
+import { checkedEngine, type Engine, loadEngine } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf } from "@kvorum/base";
 import { checkOptions, nodeClock, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "./config/config.js";
+import type { FlagName } from "./config/flags.js";
 import type { ListenUrl } from "./config/listen-url.js";
 import { type ProgramOptions, readProgramOptions } from "./config/program-options.js";
 import { createLogger } from "./observe/logger.js";
+import type { EngineObjects } from "./serve/choose-engine.js";
 import { REMOVED } from "./serve/start-member.js";
 import { type NodeOptions, type RunningNode, startNode } from "./serve/start-node.js";
 
@@ -27,9 +29,16 @@ export interface EmbedOptions extends ProgramOptions {
   readonly signal?: AbortSignal;
 }
 
-const OPTION_KINDS: OptionKinds<EmbedOptions> = {
+/** `EmbedOptions` with engines as objects, such as the result of `defineEngine`. */
+export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "previousBackend"> {
+  readonly backend?: string | Engine;
+  readonly previousBackend?: string | Engine;
+}
+
+const OPTION_KINDS: OptionKinds<EmbedEngineOptions> = {
   dataDir: "other",
   backend: "other",
+  previousBackend: "other",
   listenClientUrl: "other",
   flags: "other",
   onLogLine: "other",
@@ -47,17 +56,21 @@ export interface EmbeddedServer {
 
 /**
  * Starts a member in this process and resolves once it is serving. It touches no global state, so
- * several members can run side by side, each with its own data directory.
+ * several members can run side by side, each with its own data directory. With `await using`, the
+ * member stops at the end of the block.
  * @throws StartError that says what failed, or that the member was removed from its cluster, or
  *   that the start was aborted; Error if an option is invalid, or if the engine needs a `dataDir`
  *   and none is given
  */
-export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServer> {
+export async function startEmbedded(
+  options: EmbedEngineOptions,
+): Promise<EmbeddedServer & AsyncDisposable> {
   checkOptions("startEmbedded", options, OPTION_KINDS);
   const { onLogLine, signal } = options;
-  const { config, hasDataDir, commandLine } = readProgramOptions(options);
+  const { named, engines } = splitEngines(options);
+  const { config, hasDataDir, commandLine } = readProgramOptions(named);
   warnOfUnusedTls(config);
-  const disk = hasDataDir ? undefined : await memoryDisk(config);
+  const disk = hasDataDir ? undefined : await memoryDisk(config, engines.engine);
   const logger = createLogger({
     config: config.logging,
     clock: nodeClock,
@@ -89,12 +102,44 @@ export async function startEmbedded(options: EmbedOptions): Promise<EmbeddedServ
     logger,
     onFault,
     signal,
+    engines,
     commandLine: ["kvorum (embedded)", ...commandLine],
     onRemoved: () => onFault(new Error(REMOVED)),
     ...(disk === undefined ? {} : { disk }),
   });
   const node = await started;
-  return { endpoints: node.addresses, stop: () => node.stop() };
+  const stopNode = () => node.stop();
+  return { endpoints: node.addresses, stop: stopNode, [Symbol.asyncDispose]: stopNode };
+}
+
+/**
+ * Replaces engine objects by their names, as the configuration holds only text.
+ * @throws BackendError "ENGINE" for an object that is no engine
+ */
+function splitEngines({ backend, previousBackend, ...rest }: EmbedEngineOptions): {
+  readonly named: ProgramOptions;
+  readonly engines: EngineObjects;
+} {
+  const [engine, previous] = [backend, previousBackend].map((value) =>
+    isEngineObject(value) ? checkedEngine(value) : undefined,
+  );
+  const named = {
+    ...rest,
+    backend: engine?.name ?? (backend as string | undefined),
+    previousBackend: previous?.name ?? (previousBackend as string | undefined),
+  };
+  // As for any option, its entry in `flags` overrides it.
+  const isOverridden = (flag: FlagName) => (rest.flags?.[flag] ?? undefined) !== undefined;
+  const engines = {
+    engine: isOverridden("backend") ? undefined : engine,
+    previous: isOverridden("previous-backend") ? undefined : previous,
+  };
+  return { named, engines };
+}
+
+/** Other objects, such as a URL, are read as text. */
+function isEngineObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && ("open" in value || "name" in value);
 }
 
 /** The log says the same, but by default nobody reads it. */
@@ -149,9 +194,9 @@ function fixedTls(tls: TlsConfig): TlsConfig {
 }
 
 /** For a member without a directory. @throws Error when something of it needs one */
-async function memoryDisk(config: Config): Promise<NodeOptions["disk"]> {
+async function memoryDisk(config: Config, given: Engine | undefined): Promise<NodeOptions["disk"]> {
   const { engine } = config.backend;
-  const { capabilities } = await loadEngine(engine);
+  const { capabilities } = given ?? (await loadEngine(engine));
   const hasAutoTls = config.clientTls.autoTls || config.peerTls.autoTls;
   if (capabilities.persistent || hasAutoTls) {
     const why = hasAutoTls ? "generated certificates are" : `the engine ${engine} is`;

@@ -1,4 +1,4 @@
-export { type EmbeddedServer, startEmbedded } from "./embed.js";
+export { type EmbeddedServer, type EmbedEngineOptions, startEmbedded } from "./embed.js";
 export { Member } from "./member/member.js";
 export type { MemberOptions } from "./member-options.js";
 export type { EmbedOptions } from "./released-options.js";

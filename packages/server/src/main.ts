@@ -10,13 +10,23 @@ import type { Notice } from "./config/notice.js";
 import { type ParseResult, parseConfig } from "./config/parse-config.js";
 import { createLogger, type NodeLogger } from "./observe/logger.js";
 import { boundGarbage, collectSmallHeap } from "./process/bound-garbage.js";
+import { conversionDisplay } from "./process/conversion-display.js";
 import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
+import { OperatorConsole } from "./process/operator-console.js";
 import { prepareExit } from "./process/prepare-exit.js";
 import { releaseAtRest } from "./process/release-at-rest.js";
 import { openServiceManager } from "./process/service-manager.js";
+import {
+  explainFailedStart,
+  explainFault,
+  explainRefusedConfig,
+  explainRemoval,
+  explainUnopenedLog,
+} from "./process/start-failure.js";
 import { Stopper } from "./process/stopper.js";
 import { trimHeap } from "./process/trim-heap.js";
-import { type RunningNode, startNode } from "./serve/start-node.js";
+import type { ConversionDisplay } from "./serve/convert-at-start.js";
+import { type NodeOptions, type StartedNode, startNode } from "./serve/start-node.js";
 import { StartError } from "./start-error.js";
 
 /** V8 frees the buffers that a collection has found in another thread, well within this time. */
@@ -67,6 +77,7 @@ function answer(parsed: Exclude<ParseResult, { kind: "run" }>): void {
       const logger = openLog(parsed.logging);
       writeNotices(logger, parsed.notices);
       process.stderr.write(parsed.lines.map((line) => `${line}\n`).join(""));
+      new OperatorConsole(process.env).say(explainRefusedConfig(parsed));
       process.exitCode = parsed.exitCode;
       break;
     }
@@ -76,11 +87,13 @@ function answer(parsed: Exclude<ParseResult, { kind: "run" }>): void {
 async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): Promise<void> {
   const exit = prepareExit();
   const logger = openLog(config.logging);
+  const operator = new OperatorConsole(process.env);
   writeNotices(logger, notices);
   // What nobody may catch: the state can't be trusted, so the process ends with what is durable.
   const end = (error: unknown) => {
     const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
     logger.fatal("the node can't go on", { error: detail });
+    operator.say(explainFault(messageOf(error)));
     exit(1);
   };
   process.on("uncaughtException", end);
@@ -89,19 +102,62 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   const stopper = new Stopper({ logger, exit, notify, onFault: end });
   // From here on: a member may wait for the others a long time before it serves.
   stopper.listen();
-  const node = await startNode({
+  let isServing = false;
+  const node = await startStoppably(stopper, {
     config,
     logger,
     commandLine: [process.argv0, ...hideSecrets(process.argv.slice(1))],
     onFault: end,
-    onRemoved: () => void stopper.removed(),
+    onRemoved() {
+      if (!isServing) operator.say(explainRemoval());
+      void stopper.removed();
+    },
+    conversionDisplay: conversionDisplay(operator, notify),
   }).catch((error: unknown) => {
     const line = error instanceof StartError ? error.line : "discovery failed";
     logger.fatal(line, { error: messageOf(error) });
+    operator.say(explainFailedStart(messageOf(error), config));
     return exit(1);
   });
+  isServing = true;
   stopper.serving(node);
   boundGarbage(nodeClock, memoryLimitBytes());
+  releaseMemoryWhenIdle(node, logger);
+  await notify("READY=1");
+  if (process.stdout.isTTY || process.env.KVORUM_BANNER === "1") {
+    process.stdout.write(banner(config, node, notices));
+  }
+}
+
+/** As `startNode`, but a signal during a conversion first lets it remove its half-built store. */
+function startStoppably(
+  stopper: Stopper,
+  options: NodeOptions & { readonly conversionDisplay: ConversionDisplay },
+): Promise<StartedNode> {
+  const start = new AbortController();
+  const { terminal, show } = options.conversionDisplay;
+  const abort = async (): Promise<void> => {
+    start.abort();
+    await Promise.allSettled([started]);
+  };
+  const started: Promise<StartedNode> = startNode({
+    ...options,
+    signal: start.signal,
+    conversionDisplay: {
+      terminal,
+      show(stage, text) {
+        stopper.abortsStart(stage === "finished" ? undefined : abort);
+        show(stage, text);
+      },
+    },
+  });
+  // An aborted start is no failure: the stopper ends the process.
+  return started.catch((error: unknown) =>
+    start.signal.aborted ? new Promise<never>(() => {}) : Promise.reject(error),
+  );
+}
+
+function releaseMemoryWhenIdle(node: StartedNode, logger: NodeLogger): void {
   releaseAtRest({
     clock: nodeClock,
     workedMs: () => {
@@ -125,10 +181,6 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
       });
     },
   });
-  await notify("READY=1");
-  if (process.stdout.isTTY || process.env.KVORUM_BANNER === "1") {
-    process.stdout.write(banner(config, node, notices));
-  }
 }
 
 /** The configured log; when that can't be opened, the default one says so and the process ends. */
@@ -137,7 +189,9 @@ function openLog(config: LoggingConfig): NodeLogger {
     return createLogger({ config, clock: nodeClock });
   } catch (error) {
     const logger = createLogger({ config: defaultLogging, clock: nodeClock });
-    logger.fatal("failed to open the log", { error: `--log-outputs: ${messageOf(error)}` });
+    const reason = `--log-outputs: ${messageOf(error)}`;
+    logger.fatal("failed to open the log", { error: reason });
+    new OperatorConsole(process.env).say(explainUnopenedLog(reason));
     process.exit(1);
   }
 }
@@ -146,13 +200,14 @@ function writeNotices(logger: NodeLogger, notices: readonly Notice[]): void {
   for (const notice of notices) logger[notice.level](notice.message, notice.fields);
 }
 
-function banner(config: Config, node: RunningNode, notices: readonly Notice[]): string {
+function banner(config: Config, node: StartedNode, notices: readonly Notice[]): string {
   const address = node.addresses[0] ?? "";
   return [
     "",
     `  Kvorum serves etcd's v3 API on ${node.addresses.join(", ")}`,
-    `  engine     ${config.backend.engine}`,
+    `  engine     ${node.engine}`,
     `  data       ${config.member.dataDir}`,
+    ...(node.uiUrl === undefined ? [] : [`  console    ${node.uiUrl}`]),
     `  try        npx kvorumctl --endpoints ${address} put hello world`,
     ...notices
       .filter(({ isAboutInput }) => isAboutInput)

@@ -2,6 +2,7 @@ import { completionVerb } from "../cli/completion-verb.js";
 import type { FlagValues } from "../cli/flags.js";
 import type { Tool } from "../cli/program.js";
 import { globals, type UtlContext } from "./context.js";
+import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
 import { snapshotRestore } from "./snapshot-restore.js";
 import { snapshotSave } from "./snapshot-save.js";
@@ -15,6 +16,7 @@ export const kvorumutl: Tool<UtlContext> = {
   globals,
   environmentPrefixes: [],
   entries: [
+    convert,
     defrag,
     {
       name: "snapshot",

@@ -48,9 +48,14 @@ async function engineNamed(name: string): Promise<Engine> {
 }
 
 /** Takes the lock, for which it waits as long as `timeoutMs`; 0: for ever. */
-async function lockWithin(directory: string, timeoutMs: number): Promise<DirectoryLock> {
+export async function lockWithin(
+  directory: string,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<DirectoryLock> {
   const startMs = nodeClock.nowMs();
   for (;;) {
+    signal?.throwIfAborted();
     try {
       return await lockDirectory(directory);
     } catch (error) {

@@ -5,6 +5,7 @@ import type { FlagValues } from "./flag-value.js";
 import type { FlagName } from "./flags.js";
 import { configLimits } from "./limits.js";
 import type { ListenUrl } from "./listen-url.js";
+import type { SettingSource } from "./setting-source.js";
 
 /** What is decided outside of the plain flags. */
 export interface Settled {
@@ -13,6 +14,7 @@ export interface Settled {
   readonly advertisePeerUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly ListenUrl[];
   readonly logging: LoggingConfig;
+  readonly engineSource: SettingSource;
 }
 
 export type BuildResult = { readonly kind: "ok"; readonly config: Config } | ConfigProblem;
@@ -28,7 +30,7 @@ export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
   if (auto.kind === "error") return auto;
   const config: Config = {
     ...clusterParts(values, settled),
-    ...storeParts(values),
+    ...storeParts(values, settled),
     ...serviceParts(values),
     compaction: {
       autoCompaction: auto.value,
@@ -114,13 +116,16 @@ function discoveryPart(values: FlagValues): DiscoveryConfig {
   };
 }
 
-function storeParts(values: FlagValues) {
+function storeParts(values: FlagValues, { engineSource }: Settled) {
   const quotaBytes = values.number("quota-backend-bytes") || configLimits.quotaBytesDefault;
   const progressMs = values.durationMs("watch-progress-notify-interval");
   const batchMs = values.durationMs("backend-batch-interval");
   return {
     backend: {
       engine: values.text("backend"),
+      isEngineGiven: values.isGiven("backend"),
+      engineSource,
+      previousEngine: values.text("previous-backend") || undefined,
       commitIntervalMs: batchMs || configLimits.batchIntervalMsDefault,
       commitDelayMsMax: batchMs || configLimits.batchDelayMsDefault,
       commitOpsMax: values.number("backend-batch-limit") || configLimits.batchOpsDefault,

@@ -1,5 +1,6 @@
 import type { FeatureGates } from "./feature-gates.js";
 import type { ListenUrl } from "./listen-url.js";
+import type { SettingSource } from "./setting-source.js";
 
 /**
  * The configuration of a node: checked, defaults filled in, deeply frozen. What a member takes has
@@ -121,6 +122,12 @@ export type TlsVersion = "TLS1.2" | "TLS1.3";
 export interface BackendConfig {
   /** "lmdb", "leveldb", "sqlite", "memory", "rocksdb", or a module name or path. */
   readonly engine: string;
+  /** False: `engine` is the default, which only a new data directory gets. */
+  readonly isEngineGiven: boolean;
+  /** Where the engine is set, or would have to be. */
+  readonly engineSource: SettingSource;
+  /** --previous-backend */
+  readonly previousEngine: string | undefined;
   readonly commitIntervalMs: number;
   readonly commitDelayMsMax: number;
   readonly commitOpsMax: number;

@@ -24,8 +24,8 @@ export const usageText = `Usage:
     ${environmentName("data-dir")}; a flag and its variable exclude each other.
 
   kvorum --config-file FILE
-    Run a server from a YAML file. All other flags and the environment are ignored. Durations in
-    the file are whole nanoseconds, except the milliseconds of heartbeat-interval and
+    Run a server from a YAML file. All other flags and the environment are ignored. Durations
+    without a unit are whole nanoseconds, except the milliseconds of heartbeat-interval and
     election-timeout.
 
   kvorum --version

@@ -90,7 +90,7 @@ export function pastedQuotes(values: FlagValues): Notice[] {
   });
 }
 
-/** In a file a duration has no unit, and whoever writes 60 rarely means nanoseconds. */
+/** In a file a duration may lack its unit, and whoever writes 60 rarely means nanoseconds. */
 export function tinyDurations(values: FlagValues): Notice[] {
   const message = "a duration in the configuration file is in nanoseconds: 1000000000 is a second";
   return flags

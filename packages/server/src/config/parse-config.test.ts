@@ -71,6 +71,8 @@ describe("values", () => {
     });
     expect(config.backend).toEqual({
       engine: "lmdb",
+      isEngineGiven: false,
+      engineSource: { kind: "flag" },
       commitIntervalMs: 100,
       commitDelayMsMax: 1_000,
       commitOpsMax: 10_000,

@@ -10,6 +10,7 @@ import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
 import { meantFlag, scanArguments } from "./scan-arguments.js";
+import type { SettingSource } from "./setting-source.js";
 import { settleConfig } from "./settle-config.js";
 import { ADVERTISE_MISSING } from "./validate.js";
 import { type Runtime, versionText } from "./version.js";
@@ -84,6 +85,7 @@ export function parseConfig(input: ParseInput): ParseResult {
 }
 
 function fromCommandLine(input: ParseInput, values: FlagValues, notices: Notice[]): ParseResult {
+  const engineSource = engineSourceOf(values, input.env);
   const found = applyEnvironment(values, input.env);
   notices.push(...found.notices);
   if (found.error?.kind === "shadowed") {
@@ -100,7 +102,14 @@ function fromCommandLine(input: ParseInput, values: FlagValues, notices: Notice[
   }
   const advertiseMissing =
     values.isGiven("listen-client-urls") && !values.isGiven("advertise-client-urls");
-  return finish(input, { values, notices, advertiseMissing, source: [] });
+  return finish(input, { values, notices, advertiseMissing, engineSource, source: [] });
+}
+
+/** @param values those of the command line alone */
+function engineSourceOf(values: FlagValues, env: Environment): SettingSource {
+  const prefix = (["KVORUM_", "ETCD_"] as const).find((each) => env[`${each}BACKEND`]);
+  const isFlag = prefix === undefined || values.isGiven("backend");
+  return isFlag ? { kind: "flag" } : { kind: "variable", prefix };
 }
 
 function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResult {
@@ -127,7 +136,14 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
     notices.push(ignoredInput(message, { path, key }));
   }
   notices.push(...tinyDurations(values));
-  return finish(input, { values, notices, advertiseMissing: false, source: [loaded] });
+  const engineSource = { kind: "file", path } as const;
+  return finish(input, {
+    values,
+    notices,
+    advertiseMissing: false,
+    engineSource,
+    source: [loaded],
+  });
 }
 
 function openMessage(path: string, error: NodeJS.ErrnoException): string {
@@ -145,14 +161,15 @@ interface Found {
   readonly notices: Notice[];
   /** --listen-client-urls was given on the command line without --advertise-client-urls. */
   readonly advertiseMissing: boolean;
+  readonly engineSource: SettingSource;
   /** Notices about the origin of the values, due once they are known to be right. */
   readonly source: readonly Notice[];
 }
 
 function finish(input: ParseInput, { notices, source, ...found }: Found): ParseResult {
   const { defaultHost } = input;
-  const { values, advertiseMissing } = found;
-  const origin = { advertiseMissing, defaultHost, source, running: running(input) };
+  const { values, advertiseMissing, engineSource } = found;
+  const origin = { advertiseMissing, engineSource, defaultHost, source, running: running(input) };
   const settled = settleConfig(values, origin, notices);
   switch (settled.kind) {
     case "ok":

@@ -16,8 +16,13 @@ export interface ProgramOptions {
    * stays in memory, and nothing is left behind, however the process ends.
    */
   readonly dataDir?: string;
-  /** "lmdb" (the default), "leveldb", "sqlite", "memory", or a module name or path. */
+  /**
+   * "lmdb", "leveldb", "sqlite", "rocksdb", "memory", or a module name or path. A store of another
+   * engine is converted. Default: the data directory's own engine, and "lmdb" for a new one.
+   */
   readonly backend?: string;
+  /** The module that wrote the data directory, for converting away from it. */
+  readonly previousBackend?: string;
   /** Where clients connect. Default: a free port of the loopback interface. */
   readonly listenClientUrl?: string;
   /** Any other flag of the `kvorum` executable, without its dashes: `{ "max-txn-ops": 200 }`. */
@@ -38,6 +43,7 @@ export interface ProgramConfig {
 const OWN_NAMES = [
   ["dataDir", "data-dir"],
   ["backend", "backend"],
+  ["previousBackend", "previous-backend"],
   ["listenClientUrl", "listen-client-urls"],
 ] as const;
 
@@ -68,7 +74,7 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
     const name = values.text("name");
     values.set("initial-cluster", urls.map(({ href }) => `${name}=${href}`).join(","));
   }
-  const settled = settleConfig(values, {}, []);
+  const settled = settleConfig(values, { engineSource: { kind: "program" } }, []);
   if (settled.kind !== "ok") {
     throw new Error(
       settled.message.replace(/--([a-z0-9-]+)/g, (flag, name: string) =>

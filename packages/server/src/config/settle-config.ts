@@ -7,12 +7,15 @@ import { ineffectiveValues, pastedQuotes } from "./ignored-input.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging, readLogConfig } from "./log-config.js";
 import type { Notice } from "./notice.js";
+import type { SettingSource } from "./setting-source.js";
 import { settleUrls } from "./settle-urls.js";
 import { unknownCipherSuite } from "./tls-names.js";
 import { validate } from "./validate.js";
 
 /** Where the values of the flags come from, as far as it matters for their meaning. */
 export interface ValuesOrigin {
+  /** Where --backend is set, or would have to be. */
+  readonly engineSource: SettingSource;
   /** --listen-client-urls was given on the command line without --advertise-client-urls. */
   readonly advertiseMissing?: boolean;
   /** Replaces the default advertise URLs of a 0.0.0.0 listener. */
@@ -72,7 +75,12 @@ export function settleConfig(
     const message = "'data-dir' was empty; using default";
     notices.push({ level: "warn", message, fields: { "data-dir": dataDir } });
   }
-  const built = buildConfig(values, { ...urls, dataDir, logging });
+  const built = buildConfig(values, {
+    ...urls,
+    dataDir,
+    logging,
+    engineSource: origin.engineSource,
+  });
   if (built.kind === "error") return { kind: "not-started", message: built.message, logging };
   warnAboutSizes(built.config, notices);
   notices.push(...ineffectiveValues(values));

@@ -53,7 +53,7 @@ function openNonBlocking(path: string): number {
  * The executable gives its streams a `tryWrite` where their descriptor may block
  * (scripts/package/start.cjs). In an embedding program, Node has made a pipe non-blocking.
  */
-function streamSink(stream: { readonly fd: number; readonly tryWrite?: TryWrite }): LogSink {
+export function streamSink(stream: { readonly fd: number; readonly tryWrite?: TryWrite }): LogSink {
   return stream.tryWrite === undefined ? descriptorSink(stream.fd) : lineSink(stream.tryWrite);
 }
 

@@ -3,8 +3,11 @@ import { promisify } from "node:util";
 import { messageOf } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 
-/** Takes a state of this process: "READY=1" or "STOPPING=1", as in sd_notify(3). */
-export type Notify = (state: string) => Promise<void>;
+/**
+ * Takes a state of this process, such as "READY=1", as in sd_notify(3).
+ * @param log the level of the lines that say so; "info" by default
+ */
+export type Notify = (state: string, log?: { readonly level: "debug" | "info" }) => Promise<void>;
 
 /**
  * Reports the process's state to systemd, or another service manager that names a socket in
@@ -23,11 +26,11 @@ export async function openServiceManager(
 ): Promise<Notify> {
   if (!address) return async () => {};
   const send = await openSocket(address, logger);
-  return async (state) => {
-    logger.info("notifying init daemon", { state });
+  return async (state, { level } = { level: "info" }) => {
+    logger[level]("notifying init daemon", { state });
     try {
       await send(state);
-      logger.info("successfully notified init daemon", { state });
+      logger[level]("successfully notified init daemon", { state });
     } catch (error) {
       const fields = { state, address, error: messageOf(error) };
       logger.error("failed to notify systemd for readiness", fields);

@@ -27,6 +27,7 @@ export interface StopperOptions {
 export class Stopper {
   readonly #options: StopperOptions;
   #node: RunningNode | undefined;
+  #abortStart: (() => Promise<void>) | undefined;
 
   constructor(options: StopperOptions) {
     this.#options = options;
@@ -35,6 +36,14 @@ export class Stopper {
   /** A node that does not serve yet has promised nothing to anybody: it is ended as it stands. */
   serving(node: RunningNode): void {
     this.#node = node;
+  }
+
+  /**
+   * Until the next call, a signal aborts the start and waits for it, so that it can clean up.
+   * @param abort resolves when the start has ended; undefined ends it as it stands again
+   */
+  abortsStart(abort: (() => Promise<void>) | undefined): void {
+    this.#abortStart = abort;
   }
 
   listen(): void {
@@ -85,7 +94,7 @@ export class Stopper {
         logger.error("the node does not stop in time; ending it", { "limit-ms": STOP_WITHIN_MS });
         resolve();
       });
-      const stopped = this.#node?.stop() ?? Promise.resolve();
+      const stopped = this.#node?.stop() ?? this.#abortStart?.() ?? Promise.resolve();
       stopped.then(resolve, reject).finally(() => timer.clear());
     });
   }

@@ -53,6 +53,23 @@ export function healthOf(
   };
 }
 
+/**
+ * What the pages answer while the store is being converted: alive, so that a liveness probe does not
+ * kill the process, but not ready.
+ */
+export function healthWhileConverting(metricsText: () => Promise<string>): NodeHealth {
+  return {
+    alarms: () => [],
+    hasLeader: () => false,
+    isLearner: () => false,
+    serializableRead: async () => {},
+    linearizableRead: () => Promise.reject(new Error("the store is being converted")),
+    versions: () => ({ server: etcdVersion, cluster: undefined, storage: undefined }),
+    metricsText,
+    debugVars: () => ({}),
+  };
+}
+
 /** The status of the core in the form of etcd's raft library. */
 function raftStatus(member: Member): Readonly<Record<string, unknown>> {
   const status = member.consensus.node.status();

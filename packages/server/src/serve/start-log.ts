@@ -29,8 +29,8 @@ export class StartLog {
     this.#logger.info(message, fields);
   }
 
-  /** Once the ports are bound. */
-  async starting(fs: FileSystem, runtime: Runtime): Promise<void> {
+  /** Once the ports are bound. @param engine the one in use, with its settings */
+  async starting(fs: FileSystem, runtime: Runtime, engine: string): Promise<void> {
     const { dataDir, walDir } = this.#config.member;
     const isInitialized = await hasWal(fs, dataDirPaths(dataDir, walDir).walDirectory);
     this.#logger.info("starting an etcd server", {
@@ -40,7 +40,7 @@ export class StartLog {
       "node-os": runtime.platform,
       "node-arch": runtime.architecture,
       "member-initialized": isInitialized,
-      ...memberFields(this.#config),
+      ...memberFields(this.#config, engine),
       ...this.#urls(),
       ...clusterFields(this.#config, isInitialized),
       ...limitFields(this.#config),
@@ -65,10 +65,10 @@ export class StartLog {
   }
 }
 
-function memberFields({ member, backend, raft }: Config) {
+function memberFields({ member, raft }: Config, engine: string) {
   return {
     name: member.name,
-    backend: backend.engine,
+    backend: engine,
     "data-dir": member.dataDir,
     "wal-dir": member.walDir ?? "",
     "member-dir": join(member.dataDir, "member"),

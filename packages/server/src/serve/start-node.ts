@@ -1,13 +1,15 @@
 import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import { etcdserverpb, healthpb, v3electionpb, v3lockpb } from "@kvorum/api";
-import { type Engine, loadEngine, lockDirectory, reserveSpace } from "@kvorum/backends";
+import { lockDirectory, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Config, TlsConfig } from "../config/config.js";
 import type { ListenUrl } from "../config/listen-url.js";
 import { createClientHttp, createMetricsHttp } from "../http/client-http.js";
 import type { HealthOptions } from "../http/health.js";
+import type { NodeHealth } from "../http/node-health.js";
+import type { Pages } from "../http/page.js";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
 import { connectionLimitOfProcess } from "../listen/connection-limit.js";
 import type { PeerListener } from "../listen/peer-listener.js";
@@ -19,8 +21,10 @@ import { StartingHandler } from "../peer/starting-handler.js";
 import { StartError } from "../start-error.js";
 import { settleAutoTls } from "../tls/auto-tls.js";
 import type { V2Api } from "../v2/v2-api.js";
+import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
+import type { ConversionDisplay } from "./convert-at-start.js";
 import { factsOf, figuresOf } from "./member-figures.js";
-import { healthOf } from "./member-health.js";
+import { healthOf, healthWhileConverting } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
 import { StartLog } from "./start-log.js";
 import { startMember } from "./start-member.js";
@@ -50,6 +54,16 @@ export interface NodeOptions {
   readonly signal?: AbortSignal | undefined;
   /** Where the data directory is; absent: on this machine's disk. */
   readonly disk?: Pick<MemberOptions, "fs" | "lockDirectory" | "isEphemeral">;
+  readonly engines?: EngineObjects;
+  readonly conversionDisplay?: ConversionDisplay;
+}
+
+/** A node that has just started, with what a banner says of it. */
+export interface StartedNode extends RunningNode {
+  /** The engine in use and its settings. */
+  readonly engine: string;
+  /** The URL of the web console; undefined if no TCP port serves it. */
+  readonly uiUrl: string | undefined;
 }
 
 /** Time that a stopping node gives its clients to end their calls; then they are cut off. */
@@ -68,9 +82,10 @@ const PAGES_MAX_MS = 1_000;
  * Binds the listeners, starts the member, and serves.
  * @throws StartError saying what failed, with which address or file, and what to do
  */
-export async function startNode(given: NodeOptions): Promise<RunningNode> {
+export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
-  const engine = await engineOf(given.config);
+  const chosen = await chooseEngine({ ...given, fs: disk.fs });
+  const { engine } = chosen;
   const startLog = new StartLog(given.config, logger);
   await startLog.found(disk.fs);
   const config = await withGeneratedCertificates(given);
@@ -97,19 +112,19 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   const { onFault, onRemoved, signal } = options;
   try {
     const { version: nodeVersion, platform, arch: architecture } = process;
-    await startLog.starting(disk.fs, { nodeVersion, platform, architecture });
+    await startLog.starting(disk.fs, { nodeVersion, platform, architecture }, chosen.label);
     const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
     const hasSpareDescriptors = () => binding.connectionLimit.hasPlenty;
     const handOver = servePeers(peerPorts, options);
+    const serveMetrics = metricsServer(listening);
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
       handOver(peerHandler);
-      serveMetrics(healthOptionsOf(options, { member, metrics }), listening);
+      serveMetrics(healthOptionsOf(options, { member, metrics }));
     };
-    member = await startMember(
-      memberOptionsOf(config, { ...parts, hasSpareDescriptors }),
-      onOpened,
-    );
+    const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors });
+    await convertIfNeeded(options, { chosen, memberOptions, serveMetrics });
+    member = await startMember(memberOptions, onOpened);
   } catch (error) {
     close();
     throw new StartError("discovery failed", explained(error), { cause: error });
@@ -121,7 +136,38 @@ export async function startNode(given: NodeOptions): Promise<RunningNode> {
   const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
   serveClients(options, { member, metrics, v2, ui }, listening);
   startLog.serving(hexId(member.id));
-  return running({ member, v2, ui }, listening, close);
+  const uiUrl = ui && uiUrlOf(listening);
+  return { ...running({ member, v2, ui }, listening, close), engine: chosen.label, uiUrl };
+}
+
+/** Runs once the ports are bound and the flags are checked, so a start that must fail converts nothing. */
+async function convertIfNeeded(
+  options: NodeOptions,
+  start: {
+    readonly chosen: ChosenEngine;
+    readonly memberOptions: MemberOptions;
+    readonly serveMetrics: (health: HealthOptions) => void;
+  },
+): Promise<void> {
+  const { config, engines, conversionDisplay: display } = options;
+  const { chosen, memberOptions } = start;
+  if (chosen.convertFrom === undefined) return;
+  const { metrics } = memberOptions;
+  const node = healthWhileConverting(() => metrics.text());
+  start.serveMetrics(healthOptionsFor(options, { node, metrics }));
+  const { convertAtStart } = await import("./convert-at-start.js");
+  await convertAtStart(memberOptions, { config, stored: chosen.convertFrom, engines, display });
+}
+
+/** Of the first TCP port that serves pages. */
+function uiUrlOf(listening: readonly Listening[]): string | undefined {
+  const port = listening.find(
+    ({ serves, listener }) =>
+      serves.endsWith("http") && /^(\[.*\]|[\d.]+):\d+$/.test(listener.address),
+  );
+  if (port === undefined) return undefined;
+  const address = port.listener.address.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
+  return `${port.security.includes("plain") ? "http" : "https"}://${address}/ui/`;
 }
 
 /** Plug'n'Play replaces Node's file handles by its own, which can't sync. */
@@ -153,15 +199,6 @@ interface Served {
   readonly metrics: Metrics;
   readonly v2: V2Api | undefined;
   readonly ui: MemberUi | undefined;
-}
-
-/** Called first, so that the message about a wrong engine name is the first thing in the log. */
-async function engineOf({ backend }: Config): Promise<Engine> {
-  try {
-    return await loadEngine(backend.engine);
-  } catch (cause) {
-    throw new StartError("the storage engine can't be used", messageOf(cause), { cause });
-  }
 }
 
 /** @param close ends every connection of the node at once */
@@ -236,11 +273,20 @@ const SERVING = {
 } as const;
 
 function healthOptionsOf(
-  { config, logger, commandLine }: NodeOptions,
+  options: NodeOptions,
   { member, metrics }: Pick<Served, "member" | "metrics">,
 ): HealthOptions {
+  const { commandLine } = options;
+  const node = healthOf(member, { commandLine, metricsText: () => metrics.text() });
+  return healthOptionsFor(options, { node, metrics });
+}
+
+function healthOptionsFor(
+  { config, logger }: NodeOptions,
+  { node, metrics }: { readonly node: NodeHealth; readonly metrics: Metrics },
+): HealthOptions {
   return {
-    node: healthOf(member, { commandLine, metricsText: () => metrics.text() }),
+    node,
     requestTimeoutMs: config.raft.requestTimeoutMs,
     counters: metrics.labelled,
     logger,
@@ -250,12 +296,18 @@ function healthOptionsOf(
 /**
  * Starts before the member serves, as in etcd. The member may wait minutes for a quorum or a large
  * snapshot, and an unanswered liveness probe would get it killed every time.
+ * @returns a function that starts serving; a later call replaces the answers
  */
-function serveMetrics(health: HealthOptions, listening: readonly Listening[]): void {
-  const http = createMetricsHttp(health);
-  for (const { listener, serves } of listening) {
-    if (serves === "metrics") listener.serve({ grpc: undefined, http });
-  }
+function metricsServer(listening: readonly Listening[]): (health: HealthOptions) => void {
+  let pages: Pages | undefined;
+  const http: Pages = (request, response) => pages?.(request, response);
+  return (health) => {
+    const isFirst = pages === undefined;
+    pages = createMetricsHttp(health);
+    for (const { listener, serves } of listening) {
+      if (isFirst && serves === "metrics") listener.serve({ grpc: undefined, http });
+    }
+  };
 }
 
 function serveClients(options: NodeOptions, served: Served, listening: readonly Listening[]): void {

@@ -1,6 +1,6 @@
 import { basename, join } from "node:path";
 import type { FastEngine } from "@kvorum/backends";
-import type { ByteSource } from "@kvorum/backends/recordstream";
+import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
 import { markReceived, receivedName, removeMark } from "../storage/received-marks.js";
 import { removeLargeFile } from "../storage/remove-large-file.js";
@@ -174,13 +174,21 @@ export class ReceivedStores {
 
 type OpenContent = StoreContent["open"];
 
-function openerOfRecords(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
+/** Fills a new store from a record stream, and writes its index checkpoint if it is large. */
+export function openerOfRecords(
+  source: ByteSource,
+  { fs, engine, warn }: InstallPlace,
+  onBlock?: (block: RecordBlock) => void,
+): OpenContent {
   const { takesCompressed }: FastEngine = engine;
   return (directory) => {
     const fill = withCheckpoint({ fs, directory }, (store, index) =>
       importRecords(source, store, {
         takesCompressed,
-        onBlock: (block) => index.add(block.bucket, block),
+        onBlock(block) {
+          index.add(block.bucket, block);
+          onBlock?.(block);
+        },
       }),
     );
     return fillStore(engine, { directory, warn, fill });

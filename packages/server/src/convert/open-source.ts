@@ -1,0 +1,89 @@
+import { join } from "node:path";
+import type { Backend } from "@kvorum/backends";
+import { refuseLostLog } from "../boot/lost-parts.js";
+import { closeDisk, type DiskOptions, reopenDisk } from "../boot/open-disk.js";
+import { createServerHistograms } from "../observe/server-histograms.js";
+import { type DataDir, openDataDir } from "../storage/data-dir.js";
+import { dataDirPaths } from "../storage/data-dir-paths.js";
+import { readEngineFile } from "../storage/engine-file.js";
+import { type Position, readPosition } from "../storage/position.js";
+import { StorageError } from "../storage/storage-error.js";
+import { hasWal } from "../storage/wal/read-wal.js";
+
+/** The store to convert, in a locked data directory. */
+export interface SourceStore {
+  readonly dataDir: DataDir;
+  readonly backend: Backend;
+  readonly position: Position;
+  /** Closes the WAL and unlocks the directory. Close `backend` first. */
+  release(): Promise<void>;
+}
+
+export interface OpenSourceOptions
+  extends Pick<
+    DiskOptions,
+    "fs" | "clock" | "logger" | "engine" | "dataDir" | "walDir" | "lockDirectory" | "signal"
+  > {
+  /** Skips the recovery, which may change the directory. */
+  readonly isDryRun?: boolean | undefined;
+}
+
+/**
+ * Opens the store with its own engine, and recovers it as a start would. That checks that store and
+ * WAL belong together, installs a snapshot that was received in the old engine's format, and removes
+ * what an interrupted conversion has left.
+ * @throws as `openDisk`; StorageError "INVALID" if the store's directory is a link or a mount
+ */
+export async function openSource(options: OpenSourceOptions): Promise<SourceStore> {
+  const { fs, dataDir, walDir } = options;
+  await refuseLinkedStore(options);
+  const hasLog = await hasWal(fs, dataDirPaths(dataDir, walDir).walDirectory);
+  if (options.isDryRun || !hasLog) return openWithoutLog(options);
+  const metrics = createServerHistograms();
+  const disk = await reopenDisk({ ...options, metrics, unsafeNoSync: false });
+  // Their space is needed now.
+  await disk.leftovers?.close();
+  return { ...disk, release: () => closeDisk(disk) };
+}
+
+/** For a dry run, and for a directory whose first start failed before it had a WAL. */
+async function openWithoutLog(options: OpenSourceOptions): Promise<SourceStore> {
+  const { fs, engine, logger, lockDirectory: lock } = options;
+  const dataDir = await openDataDir({
+    fs,
+    dataDir: options.dataDir,
+    walDir: options.walDir,
+    engine: engine.name,
+    formatVersion: engine.formatVersion,
+    ...(lock && { lock }),
+  });
+  let backend: Backend | undefined;
+  try {
+    const warn = (message: string) => logger.warn(message);
+    const opened = await engine.open({ directory: dataDir.engineDirectory, warn });
+    backend = opened;
+    const position = readPosition((bucket, key) => opened.get(bucket, key));
+    if (!dataDir.hasWal) refuseLostLog(dataDir, position);
+    return { dataDir, backend, position, release: () => dataDir.release() };
+  } catch (error) {
+    try {
+      await backend?.close();
+    } finally {
+      await dataDir.release();
+    }
+    throw error;
+  }
+}
+
+/** The new store would land on another disk than the operator chose, and the old one would stay. */
+async function refuseLinkedStore({ fs, dataDir }: OpenSourceOptions): Promise<void> {
+  const paths = dataDirPaths(dataDir);
+  const stored = await readEngineFile(fs, paths);
+  if (stored === undefined) return;
+  const path = join(paths.memberDirectory, stored.directory);
+  if (!(await fs.isElsewhere?.(path))) return;
+  const message =
+    `${path} is a link or a mount, but the new store is built beside it. Replace it by a plain ` +
+    "directory with the same files, or move the whole data directory to that disk";
+  throw new StorageError("INVALID", message, { path });
+}

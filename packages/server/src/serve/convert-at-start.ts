@@ -1,0 +1,85 @@
+// A start whose --backend differs from the data directory's engine converts the store first.
+import { loadEngine } from "@kvorum/backends";
+import { goDuration, humanBytes, messageOf } from "@kvorum/base";
+import { type Terminal, timeLeftText } from "@kvorum/base/progress";
+import type { Config } from "../config/config.js";
+import { spellSetting } from "../config/setting-source.js";
+import { type ConversionReport, convertDataDir } from "../convert/convert-data-dir.js";
+import { type ConversionStatus, describeStatus } from "../convert/progress.js";
+import type { MemberOptions } from "../member-options.js";
+import type { StoredEngine } from "../storage/engine-file.js";
+import { loadStoredEngine } from "../storage/stored-engine.js";
+import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.js";
+
+/** How the host of a node shows a conversion, beside the log. */
+export interface ConversionDisplay {
+  /** Gets a progress bar. The log then has no lines of progress. */
+  readonly terminal: Terminal | undefined;
+  /** Takes a sentence at the beginning, every few seconds, and after success. */
+  show(stage: "begun" | "running" | "finished", text: string): void;
+}
+
+export interface StartConversion {
+  readonly config: Config;
+  readonly stored: StoredEngine;
+  readonly engines: EngineObjects | undefined;
+  readonly display: ConversionDisplay | undefined;
+}
+
+/** @throws Error that says why the store was not converted, and how to start without converting */
+export async function convertAtStart(
+  member: MemberOptions,
+  conversion: StartConversion,
+): Promise<void> {
+  const { config, stored, display } = conversion;
+  const { clock, logger, dataDir } = member;
+  const { engine: value, engineSource } = config.backend;
+  const [from, to] = [stored.engine, member.engine.name];
+  const origin = spellSetting(engineSource, "backend", value);
+  const fields = { "data-dir": dataDir, from, to };
+  logger.warn("converting the store to another engine", { ...fields, "requested-by": origin });
+  display?.show("begun", `Converting ${dataDir} from ${from} to ${to}, because of ${origin}`);
+  const startMs = clock.nowMs();
+  const {
+    records,
+    beforeBytes,
+    afterBytes = 0,
+  } = await convert(member, conversion).catch((cause: unknown) => {
+    const refusal = `${holdsDataOf(config, stored)}, and was not converted to "${to}"`;
+    const reason = messageOf(cause).replace(/\.?( Nothing was changed\.)?$/, "");
+    const remedy = `To go on without converting, start with ${settingThatKeeps(config, stored)}`;
+    throw new Error(`${refusal}: ${reason}. ${remedy}`, { cause });
+  });
+  const took = goDuration(Math.round(clock.nowMs() - startMs));
+  const sizes = { "previous-size-bytes": beforeBytes, "size-bytes": afterBytes };
+  logger.info("converted the store", { ...fields, records, ...sizes, took });
+  const growth = `${humanBytes(beforeBytes)} before, ${humanBytes(afterBytes)} now`;
+  display?.show("finished", `Converted ${records} records in ${took}: ${growth}`);
+}
+
+async function convert(
+  member: MemberOptions,
+  { config, stored, engines, display }: StartConversion,
+): Promise<ConversionReport> {
+  const { fs, clock, logger, dataDir, walDir, lockDirectory, signal } = member;
+  const { previousEngine, engineSource, quotaBytes } = config.backend;
+  const named =
+    engines?.previous ??
+    (previousEngine === undefined ? undefined : await loadEngine(previousEngine));
+  const howToName = spellSetting(engineSource, "previous-backend", "PATH_OR_PACKAGE");
+  const from = await loadStoredEngine(stored, { named, howToName });
+  const terminal = display?.terminal;
+  const onStatus = (status: ConversionStatus): void => {
+    display?.show("running", `Converting: ${describeStatus(status)}`);
+    if (terminal !== undefined) return;
+    logger.info("conversion in progress", {
+      step: status.step,
+      "done-bytes": status.doneBytes,
+      "total-bytes": status.totalBytes,
+      "time-left": timeLeftText(status.leftMs),
+    });
+  };
+  const disk = { fs, dataDir, walDir, ...(lockDirectory && { lockDirectory }) };
+  const reporting = { clock, logger, terminal, onStatus };
+  return convertDataDir({ ...disk, ...reporting, from, to: member.engine, quotaBytes, signal });
+}
