@@ -13,6 +13,7 @@ export const engine = defineEngine({
     const db = new Database(join(directory, "data.sqlite"), { timeout: 10_000 });
     db.pragma("journal_mode = WAL");
     db.pragma(`synchronous = ${settings.synchronous}`);
+    db.pragma("fullfsync = ON"); // On macOS a plain sync leaves the data in the drive's cache.
     db.pragma(`cache_size = -${Math.ceil(settings.cache / 1024)}`);
 
     /** The statements of each table. @type {Record<string, any>} */
