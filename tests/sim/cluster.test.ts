@@ -66,7 +66,7 @@ function totals(): Record<string, number> {
 
 // Node's thread pool decompresses snapshots in real time, which no seed could replay.
 beforeAll(() => {
-  const spy = vi.spyOn(codecOf("brotli"), "decompress");
+  const spy = vi.spyOn(codecOf("brotli")!, "decompress");
   spy.mockImplementation(async (payload) => brotliDecompressSync(payload));
   return () => spy.mockRestore();
 });

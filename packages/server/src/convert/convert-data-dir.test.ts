@@ -17,11 +17,15 @@ const dataDir = "/data";
 const MEMBER = "/data/member";
 const POSITION = { index: 200, term: 2 };
 const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-const lockDirectory = async () => ({ release: async () => {} });
+const DISK = {
+  dataDir,
+  lockDirectory: async () => ({ release: async () => {} }),
+  walSegmentBytes: 4096,
+};
 
 function convert(fs: FileSystem, given: Partial<ConvertOptions> = {}) {
   return convertDataDir({
-    ...{ fs, dataDir, walDir: undefined, lockDirectory, quotaBytes: undefined },
+    ...{ fs, ...DISK, walDir: undefined, quotaBytes: undefined },
     ...{ clock: nodeClock, logger: recordingLogger() },
     ...{ from: fileEngine("old", fs), to: fileEngine("new", fs), ...given },
   });
@@ -32,7 +36,7 @@ async function withDisk<Result>(
   engine: Engine,
   use: (disk: OpenedDisk) => Promise<Result>,
 ): Promise<Result> {
-  const disk = await openDisk(bootOptions({ fs, dataDir, engine, lockDirectory }));
+  const disk = await openDisk(bootOptions({ fs, engine, ...DISK }));
   try {
     return await use(disk);
   } finally {
@@ -58,23 +62,9 @@ async function logSnapshot({ log }: OpenedDisk, position: Position): Promise<voi
   await log.wal.append({ term: 2, vote: 7n, commit: position.index }, [], { sync: true });
 }
 
-/** Keeps WAL segments from being padded to 64 MB, which would take most of the time of these tests. */
-function unpadded(fs: MemoryFileSystem): MemoryFileSystem {
-  const open = fs.open.bind(fs);
-  fs.open = async (path, mode) => {
-    const file = await open(path, mode);
-    if (!path.includes("wal")) return file;
-    const [truncate, write] = [file.truncate.bind(file), file.write.bind(file)];
-    file.truncate = (bytes) => truncate(Math.min(bytes, 4096));
-    file.write = async (bytes, at) => (bytes.length > 4096 ? undefined : write(bytes, at));
-    return file;
-  };
-  return fs;
-}
-
 /** A stopped member of the engine "old", whose WAL begins at a snapshot. */
 async function member(content = contentAt(POSITION, 20)): Promise<MemoryFileSystem> {
-  const fs = unpadded(new MemoryFileSystem({ hasJournal: false }));
+  const fs = new MemoryFileSystem({ hasJournal: false });
   await withDisk(fs, fileEngine("old", fs), async (disk) => {
     await disk.backend.commit(content);
     await logSnapshot(disk, POSITION);
@@ -154,7 +144,7 @@ describe.each(["old", "new"])("a start with the %s engine works", (name) => {
       await Promise.allSettled([
         convert(
           watched(fs, () => {
-            if (steps++ === step) next = unpadded(fs.crash(mode));
+            if (steps++ === step) next = fs.crash(mode);
           }),
         ),
       ]);

@@ -20,9 +20,9 @@ export interface SourceStore {
 }
 
 export interface OpenSourceOptions
-  extends Pick<
+  extends Omit<
     DiskOptions,
-    "fs" | "clock" | "logger" | "engine" | "dataDir" | "walDir" | "lockDirectory" | "signal"
+    "metrics" | "unsafeNoSync" | "defragmentAtStartBytes" | "forceNewCluster"
   > {
   /** Skips the recovery, which may change the directory. */
   readonly isDryRun?: boolean | undefined;
