@@ -144,8 +144,10 @@ describe.each(FORMS)("a certificate with %s", (_, form) => {
 
   test("is refused if it is forged", async () => {
     const forger = await issueCa();
-    const withRoot = { ...forger, isRoot: false };
-    for (const by of [forger, withRoot, undefined]) {
+    // With an unknown root in the chain, OpenSSL's last error is that of the purpose.
+    const stranger = await issueCa({ subject: "CN=stranger" });
+    const withRoots = [forger, stranger].map((root) => ({ ...root, isRoot: false }));
+    for (const by of [forger, ...withRoots, undefined]) {
       await expectAt(EVERYWHERE, await settingOf({ leaf: { by } }), BAD_CHAIN);
     }
   });
