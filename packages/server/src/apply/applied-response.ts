@@ -2,7 +2,7 @@ import type { etcdserverpb, RawResponse } from "@kvorum/api";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import type { AuthApplied } from "../auth/auth-applier.js";
 
-/** What applying an entry gave, for the proposer that waits for it on this member. */
+/** The result of applying an entry, for the proposer that waits for it on this member. */
 export type AppliedResponse =
   | RawResponse
   | { readonly kind: "compaction"; readonly revision: MainRevision; readonly done: Promise<void> }

@@ -28,7 +28,7 @@ export interface ApplierOptions {
   readonly logger: Logger;
   /** The quota was found exceeded while applying: this member should raise NOSPACE. */
   readonly onQuotaExceeded: () => void;
-  /** The cluster version or a downgrade was decided. */
+  /** Called when an entry sets the cluster version. */
   readonly onClusterVersion: (version: string, previous: string) => void;
 }
 
@@ -150,7 +150,7 @@ export class Applier {
     if (cost > 0 && this.#options.opened.alarms.has(AlarmType.NOSPACE)) throw apiError("noSpace");
   }
 
-  /** The write stands either way; its proposer is told that the space is used up. */
+  /** The write is kept either way. Over the quota, its proposer gets NOSPACE. */
   #withinQuota(cost: number, response: AppliedResponse): AppliedResponse {
     const { quota, onQuotaExceeded } = this.#options;
     if (quota.allows(cost)) return response;
@@ -177,7 +177,7 @@ function isCorruptCapped(proposal: DecodedProposal): boolean {
   );
 }
 
-/** Applying ends in a response or a refusal from the error table; all else is a broken state. */
+/** True for an error from the error table. Any other error from an apply means a broken state. */
 export function isRefusal(error: unknown): error is ApiError {
   return error instanceof ApiError;
 }

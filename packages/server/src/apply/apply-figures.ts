@@ -4,12 +4,12 @@ import type { Metrics } from "../observe/metrics.js";
 import type { OutcomeHistograms } from "../observe/server-histograms.js";
 import type { AppliedResponse } from "./applied-response.js";
 
-/** Is told of entries that took long. */
+/** Receives the durations of slow applies. */
 export interface SlowApplies {
   slowApply(tookMs: number): void;
 }
 
-/** What applied entries add to the metrics: how long each took, and the TTLs of granted leases. */
+/** Records the metrics of applied entries: their durations, and the TTLs of granted leases. */
 export class ApplyFigures {
   readonly #metrics: Metrics;
   readonly #slowMs: number;

@@ -1,4 +1,4 @@
-// Step 8 of the write path: FIFO apply, skipping what consistentIndex has passed.
+// Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
 
 import { type ApiError, type DecodedProposal, decodeProposal, type WriteTaker } from "@kvorum/api";
 import { assert, type Clock, Fifo, type LogIndex, type Term, violated } from "@kvorum/base";
@@ -10,7 +10,7 @@ import { type ProposalOwner, takerOf } from "./pending-proposals.js";
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
-  /** What the engine holds already. */
+  /** The last entry that the engine already holds. */
   readonly consistentIndex: LogIndex;
   readonly consistentTerm: Term;
   readonly apply: (
@@ -25,26 +25,29 @@ export interface ApplyLoopOptions {
   readonly applyConfChange: (change: ConfChange, index: LogIndex) => void;
   /** An entry without data: a leader's first, or the stand-in for a conf change that it dropped. */
   readonly onEmptyEntry: (entry: { readonly term: Term; readonly opensTerm: boolean }) => void;
-  /** Told of each entry just before its effects, so that both reach the engine together. */
+  /** Called just before each entry is applied, so that its position and effects commit together. */
   readonly onEntry: (entry: Entry) => void;
-  /** The store can't keep up: entries wait, and this is asked again each millisecond. */
+  /** Backpressure from the store: while true, entries wait. Polled every millisecond. */
   readonly underPressure: (queuedBytes: number) => boolean;
-  /** Entries wait for the next turn then, because all that one turn writes goes into one commit. */
+  /** If true, the time slice ends, because all writes of one slice go into one commit. */
   readonly isCommitFull: () => boolean;
   /**
-   * A turn ends after this much data from the member's own clients. Other entries don't count: their
-   * writers would not slow down, so the member would fall behind.
+   * A time slice ends after this much data from the member's own clients. Other entries don't
+   * count: their writers would not slow down, so the member would fall behind.
    */
   readonly turnBytesMax: () => number;
   /** Entries up to here are applied; called once a batch. */
   readonly onApplied: (index: LogIndex) => void;
-  /** How long it took, in milliseconds. @param response undefined: the request was refused */
+  /**
+   * Reports each entry's result and duration.
+   * @param response undefined if the request was refused
+   */
   readonly onOutcome: (
     proposal: DecodedProposal,
     response: AppliedResponse | undefined,
     tookMs: number,
   ) => void;
-  /** An entry was only partly applied: no other follows, and none of it may be committed. */
+  /** An entry was only partly applied. The loop stops, and its effects must not be committed. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -67,15 +70,15 @@ export class ApplyLoop {
   readonly #queue = new Fifo<readonly Entry[] | QueuedInstall>();
   #fault: { readonly error: unknown } | undefined;
   #head = 0;
-  /** Of the entries that wait. */
+  /** Total size of the queued entries. */
   #queuedBytes = 0;
   #lastQueued: LogIndex = 0;
   #waiting = false;
   #stopped = false;
-  /** When the entry before the present one was done. */
+  /** When the previous entry finished. */
   #nowMs = 0;
-  #turnEndMs = 0;
-  #turnBytesLeft = 0;
+  #sliceEndMs = 0;
+  #sliceBytesLeft = 0;
   #appliedIndex: LogIndex;
   #appliedTerm: Term;
 
@@ -101,7 +104,7 @@ export class ApplyLoop {
     if (!this.#waiting) this.#run();
   }
 
-  /** Takes a snapshot of the leader, behind the entries that came before it. */
+  /** Queues the install of a leader's snapshot behind the entries that came before it. */
   install(install: Install): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#fault.error);
     return new Promise((resolve, reject) => {
@@ -119,17 +122,17 @@ export class ApplyLoop {
     if (this.#stopped) return;
     const { onApplied, underPressure, clock } = this.#options;
     this.#nowMs = clock.nowMs();
-    this.#turnEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
-    // Short turns must not let the queue grow until clients are refused.
+    this.#sliceEndMs = this.#nowMs + serverLimits.applyTurnMsMax;
+    // Short time slices must not let the queue grow until clients are refused.
     const isLong = this.#lastQueued - this.#appliedIndex > serverLimits.applyGapEntriesMax / 2;
-    this.#turnBytesLeft = isLong ? Number.POSITIVE_INFINITY : this.#options.turnBytesMax();
+    this.#sliceBytesLeft = isLong ? Number.POSITIVE_INFINITY : this.#options.turnBytesMax();
     let budget: number = serverLimits.applyEntriesPerTurnMax;
     for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
       if ("install" in next) {
         this.#install(next);
         return;
       }
-      const isSpent = budget <= 0 || this.#isTurnOver;
+      const isSpent = budget <= 0 || this.#isSliceOver;
       if (isSpent || underPressure(this.#queuedBytes)) {
         this.#continueLater(isSpent);
         break;
@@ -144,9 +147,9 @@ export class ApplyLoop {
     onApplied(this.#appliedIndex);
   };
 
-  get #isTurnOver(): boolean {
+  get #isSliceOver(): boolean {
     return (
-      this.#nowMs > this.#turnEndMs || this.#turnBytesLeft <= 0 || this.#options.isCommitFull()
+      this.#nowMs > this.#sliceEndMs || this.#sliceBytesLeft <= 0 || this.#options.isCommitFull()
     );
   }
 
@@ -158,11 +161,11 @@ export class ApplyLoop {
     this.#options.onFault(error);
   }
 
-  /** Applies up to `most` entries of the first batch while the turn lasts; returns how many. */
+  /** Applies up to `most` entries of the first batch within the time slice; returns how many. */
   #applySome(batch: readonly Entry[], most: number): number {
     const end = Math.min(batch.length, this.#head + most);
     const first = this.#head;
-    for (; this.#head < end && !this.#isTurnOver; this.#head++) {
+    for (; this.#head < end && !this.#isSliceOver; this.#head++) {
       const entry = batch[this.#head];
       assert(entry !== undefined, "an entry stands at each place of a batch");
       this.#queuedBytes -= entry.data.length;
@@ -229,7 +232,7 @@ export class ApplyLoop {
     const { takeOwner, apply, refuse } = this.#options;
     const proposal = decodeProposal(data);
     const owner = takeOwner(proposal.idHigh, proposal.idLow);
-    if (owner !== undefined) this.#turnBytesLeft -= data.length;
+    if (owner !== undefined) this.#sliceBytesLeft -= data.length;
     let response: AppliedResponse;
     try {
       response = apply(proposal, this.#appliedIndex, takerOf(owner));

@@ -3,7 +3,7 @@ import type { OpenedStore } from "../state/open-store.js";
 import type { ApplyLoopOptions } from "./apply-loop.js";
 import { outrunsCompactions } from "./outruns-compactions.js";
 
-/** When committed entries have to wait for the store. */
+/** The store's backpressure on the apply loop: when committed entries have to wait. */
 export function applyPauses(
   opened: OpenedStore,
   quotaBytes: number,

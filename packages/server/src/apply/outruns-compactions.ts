@@ -1,15 +1,17 @@
 import type { OpenedStore } from "../state/open-store.js";
 
-/** What bytes of entries may take in an engine, with the pages that its commits copy. */
+/** Estimated engine bytes per entry byte, including the pages that commits copy. */
 const ENGINE_FACTOR = 3;
 
 /**
- * Whether a follower's entries should wait for the compaction under way. One that catches up applies
- * writes faster than it does the compactions between them; so it would hold more history than the
- * others ever did, and raise NOSPACE for all. Its reads wait with the entries: so only when these would
- * bring it to the quota. A hash that holds the compaction up, for minutes maybe, is ended then.
+ * Whether a follower should pause applying until the running compaction ends.
+ *
+ * A follower that catches up applies writes faster than it compacts. It would then hold more
+ * history than the others ever did, and raise NOSPACE for the whole cluster. A pause also delays
+ * its reads, so it pauses only if the queued entries would reach the quota. A hash that blocks the
+ * compaction, possibly for minutes, is then aborted.
  * @param quotaBytes below 0 for none
- * @param queuedBytes of the entries that wait
+ * @param queuedBytes total size of the queued entries
  */
 export function outrunsCompactions(
   { store, buffered }: Pick<OpenedStore, "store" | "buffered">,
@@ -17,9 +19,9 @@ export function outrunsCompactions(
   queuedBytes: number,
 ): boolean {
   if (!store.isCompacting) return false;
-  const roomBytes = quotaBytes - buffered.stat().sizeInUseBytes;
+  const freeBytes = quotaBytes - buffered.stat().sizeInUseBytes;
   const waits =
-    roomBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= roomBytes;
+    freeBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= freeBytes;
   if (!waits) return false;
   store.hurryCompaction();
   buffered.share.lift();

@@ -6,19 +6,22 @@ import type { AppliedResponse } from "./applied-response.js";
 export interface ProposalOwner {
   /** When it began to wait, on the host's clock, if it has noted that already. */
   readonly startMs?: number;
-  /** Who asks. Requests that wait are served in turns of clients. */
+  /** Identifies the client. Queued requests are served round-robin by client. */
   readonly client?: object;
   /** Decides how many records are read for the answer at once. */
   readonly taker?: ReplyTaker;
-  /** Nobody waits for the answer any more: what is not proposed yet need not be. */
+  /** Nobody waits for the response any more, so the request may be dropped if not yet proposed. */
   readonly isOver?: boolean;
-  /** It must not be proposed any more. If it was, it is answered in full, unlike one that `isOver`. */
+  /**
+   * The request must no longer be proposed. If it already was, it gets a full response, unlike one
+   * that `isOver`.
+   */
   readonly isWithdrawn?: boolean;
-  /** It is not repeated after a broken connection to the leader. */
+  /** If true, the proposal is not resent after a broken connection to the leader. */
   readonly isHarmfulLate?: boolean;
   /**
-   * True for what the member proposes of its own accord and would propose again: it fails as soon as
-   * another term has a leader, since it may have been lost with the one before.
+   * True for the member's own proposals, which it retries itself. Such a proposal fails as soon as
+   * a new term has a leader, since it may have been lost with the previous one.
    */
   readonly endsWithTerm?: boolean;
   applied(response: AppliedResponse): void;
@@ -30,27 +33,26 @@ export function isUnwanted(owner: ProposalOwner | undefined): boolean {
   return owner?.isOver === true || owner?.isWithdrawn === true;
 }
 
-/** For whom a proposal's answer is read. */
+/** The consumer of a proposal's response; false if nobody waits for it. */
 export function takerOf(owner: ProposalOwner | undefined): WriteTaker {
   return owner === undefined || owner.isOver ? false : (owner.taker ?? {});
 }
 
-/** Slots before the oldest proposal are given back in pieces of this many. */
+/** Empty slots before the oldest proposal are reclaimed once there are this many. */
 const TRIM_SLOTS = 4_096;
 
 /**
- * The proposals of this member that are on their way, by the low 48 bits of their id. Ids count up,
- * so a proposal's place is its id's distance from the first slot: no hashing on the hot path.
+ * This member's in-flight proposals, by the low 48 bits of their id. Ids count up, so a proposal's
+ * slot is its id's distance from the first slot: no hashing on the hot path.
  *
  * ```
  *  slots:  [ taken, taken, pending, taken, pending, pending ]
- *                          ^ head: the oldest
- * ```
- * All have the same time-out, so expiry looks at the oldest only: no timer each.
+ *                          ^ head: the oldest ``` All have the same time-out, so expiry checks only
+ * the oldest, and none needs a timer.
  */
 export class PendingProposals {
   #slots: (ProposalOwner | undefined)[] = [];
-  /** When each slot's owner began to wait: a list of plain numbers, no object a proposal. */
+  /** When each slot's owner began to wait. Plain numbers avoid an object per proposal. */
   #startsMs: number[] = [];
   /** Id of `#slots[0]`. */
   #firstId = 0;
@@ -71,36 +73,36 @@ export class PendingProposals {
       this.#head = 0;
       this.#firstId = id;
     }
-    const place = id - this.#firstId;
-    if (place < this.#slots.length) violated(`proposal ids count up: ${id} comes late`);
+    const slot = id - this.#firstId;
+    if (slot < this.#slots.length) violated(`proposal ids count up: ${id} comes late`);
     // Ids between two proposals were given to leases and reads.
-    while (this.#slots.length < place) {
+    while (this.#slots.length < slot) {
       this.#slots.push(undefined);
       this.#startsMs.push(startMs);
     }
     this.#slots.push(owner);
-    // One that waited for its turn began before some that overtook it; expiry needs them in order.
-    const latestMs = place === 0 ? startMs : this.#startsMs[place - 1]!;
+    // A queued request may be older than those that overtook it, but expiry needs ascending times.
+    const latestMs = slot === 0 ? startMs : this.#startsMs[slot - 1]!;
     this.#startsMs.push(startMs < latestMs ? latestMs : startMs);
     this.#size++;
   }
 
-  /** The core takes proposals in their order: it has all up to `id` now. */
+  /** Records that the core has accepted all proposals up to `id`; it takes them in order. */
   acceptedTo(id: number): void {
     this.#acceptedTo = id;
   }
 
   /** Undefined once it is applied or timed out. */
   ownerOf(id: number): ProposalOwner | undefined {
-    const place = id - this.#firstId;
-    return place < this.#head ? undefined : this.#slots[place];
+    const slot = id - this.#firstId;
+    return slot < this.#head ? undefined : this.#slots[slot];
   }
 
   /** The owner of an applied proposal, or undefined when it is another member's or timed out. */
   take(id: number): ProposalOwner | undefined {
-    const place = id - this.#firstId;
-    const owner = this.#slots[place];
-    if (owner !== undefined) this.#remove(place);
+    const slot = id - this.#firstId;
+    const owner = this.#slots[slot];
+    if (owner !== undefined) this.#remove(slot);
     return owner;
   }
 
@@ -120,18 +122,18 @@ export class PendingProposals {
     }
   }
 
-  /** Removes those that a leader has taken and that end with its term, and hands them over. */
+  /** Removes the accepted proposals that have `endsWithTerm`, and passes each to `onEnded`. */
   endTerm(onEnded: (owner: ProposalOwner) => void): void {
     const ended: number[] = [];
     const { length } = this.#slots;
-    for (let place = this.#head; place < length; place++) {
-      if (this.#firstId + place > this.#acceptedTo) break;
-      if (this.#slots[place]?.endsWithTerm) ended.push(this.#firstId + place);
+    for (let slot = this.#head; slot < length; slot++) {
+      if (this.#firstId + slot > this.#acceptedTo) break;
+      if (this.#slots[slot]?.endsWithTerm) ended.push(this.#firstId + slot);
     }
     for (const id of ended) onEnded(this.take(id)!);
   }
 
-  /** Fails all: the node stops. */
+  /** Fails all proposals when the node stops. */
   failAll(makeError: () => ApiError): void {
     const all = this.#slots.slice(this.#head);
     this.#slots = [];
@@ -141,10 +143,10 @@ export class PendingProposals {
     for (const owner of all) owner?.failed(makeError());
   }
 
-  #remove(place: number): void {
-    this.#slots[place] = undefined;
+  #remove(slot: number): void {
+    this.#slots[slot] = undefined;
     this.#size--;
-    if (place !== this.#head) return;
+    if (slot !== this.#head) return;
     while (this.#head < this.#slots.length && this.#slots[this.#head] === undefined) this.#head++;
     if (this.#head < TRIM_SLOTS || this.#head * 2 < this.#slots.length) return;
     this.#slots = this.#slots.slice(this.#head);

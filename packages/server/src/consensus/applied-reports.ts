@@ -3,7 +3,7 @@ import { type Message, MessageType, type RawNode } from "@kvorum/raft";
 
 /** A follower's last answer to a heartbeat. */
 export interface AppliedReport {
-  /** Undefined where it does not tell: etcd, and older releases. */
+  /** Undefined if the follower does not report it, as with etcd and older releases. */
   readonly applied: LogIndex | undefined;
   /** When it came, on the clock's `nowMs`. */
   readonly atMs: number;
@@ -41,7 +41,7 @@ export class AppliedReports {
     return this.#reports.get(id);
   }
 
-  /** The leader has changed. */
+  /** Call when the leader changes. */
   reset(): void {
     this.#reports.clear();
   }

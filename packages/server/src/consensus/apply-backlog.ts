@@ -6,7 +6,7 @@ import { ReadBack, type ReadBackOptions } from "./read-back.js";
 export interface ApplyBacklogOptions extends ReadBackOptions {
   /** The core has entries to deliver. */
   readonly wake: () => void;
-  /** The log can't be read, so nothing more can be applied: the member must stop. */
+  /** The WAL can't be read, so nothing more can be applied: the member must stop. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -18,7 +18,7 @@ export interface ApplyBacklogOptions extends ReadBackOptions {
 export class ApplyBacklog {
   readonly #options: ApplyBacklogOptions;
   readonly #readBack: ReadBack;
-  #piece: readonly Entry[] | undefined;
+  #chunk: readonly Entry[] | undefined;
   #reading: Promise<void> | undefined;
   #isStopped = false;
 
@@ -29,14 +29,14 @@ export class ApplyBacklog {
 
   /** Hands over some entries from `low` on; undefined when they must be read first. */
   take(low: LogIndex): readonly Entry[] | undefined {
-    const piece = this.#piece;
-    this.#piece = undefined;
-    if (piece?.[0]?.index === low) return piece;
+    const chunk = this.#chunk;
+    this.#chunk = undefined;
+    if (chunk?.[0]?.index === low) return chunk;
     if (!this.#isStopped) this.#reading ??= this.#read(low);
     return undefined;
   }
 
-  /** Resolves when the log is read no more. */
+  /** Resolves when no WAL read is in flight. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#reading;
@@ -45,7 +45,7 @@ export class ApplyBacklog {
   async #read(first: LogIndex): Promise<void> {
     const { node, wake, onFault } = this.#options;
     try {
-      this.#piece = await this.#readBack.piece(first);
+      this.#chunk = await this.#readBack.piece(first);
     } catch (error) {
       rethrowInvariant(error);
       // The failure is harmless only if a leader's snapshot has replaced these entries.

@@ -2,7 +2,7 @@ import { Fifo } from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 import type { Proposals } from "./sent-proposals.js";
 
-/** Large requests wait in a lane of their own, so that small ones need not wait for them. */
+/** Large requests queue in their own lane, so that they don't block small ones. */
 export function isLarge({ length }: Uint8Array): boolean {
   return length > serverLimits.smallProposalBytesMax;
 }
@@ -16,12 +16,12 @@ interface Batch {
 }
 
 /**
- * Counts this member's proposals that the core has taken and that are not applied yet, and their bytes.
- * They count even after their clients have been told of a time-out: their entries stay in memory.
+ * Counts this member's in-flight proposals and their bytes: accepted by the core, not yet applied.
+ * They count even after they have timed out, because their entries stay in memory.
  */
 export class BytesUnderWay {
   readonly #batches = new Fifo<Batch>();
-  /** An entry is longer than its request, which alone decides on the lane. */
+  /** The entries of large requests. The request's size decides the lane; its entry is longer. */
   readonly #large = new WeakSet<Uint8Array>();
   #count = 0;
   #bytes = 0;
@@ -32,7 +32,7 @@ export class BytesUnderWay {
     return this.#count;
   }
 
-  /** When the newest of them was taken. */
+  /** When the core accepted the newest proposal. */
   get lastTakenMs(): number {
     return this.#lastTakenMs;
   }

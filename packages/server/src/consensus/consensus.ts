@@ -42,7 +42,7 @@ export interface ConsensusOptions {
   readonly members: () => readonly MemberId[];
 }
 
-/** The core with what drives it: ticks, proposals, reads and the Ready loop. */
+/** The Raft core and what drives it: ticks, proposals, reads and the Ready loop. */
 export class Consensus {
   readonly node: RawNode;
   readonly proposer: Proposer;
@@ -121,7 +121,7 @@ export class Consensus {
     return this.#heartbeats.late;
   }
 
-  /** Begins to tick and to work off what the log held. */
+  /** Starts the timers and processes the entries found in the WAL. */
   start(): void {
     const { clock, heartbeatIntervalMs, initialElectionTickAdvance } = this.#options;
     const first = initialElectionTickAdvance ? new FirstElection(this.#options) : undefined;
@@ -142,7 +142,7 @@ export class Consensus {
     this.#loop.wake();
   }
 
-  /** A message of another member. */
+  /** Handles a message from another member. */
   step(message: Message): void {
     // A member that has forgotten entries must not vote while its host stops it.
     if (this.#hasLostEntries) return;
@@ -159,7 +159,7 @@ export class Consensus {
     this.#loop.wake();
   }
 
-  /** Something was changed in the core: work it off in the next turn. */
+  /** Call after changing the core: schedules the Ready loop for the next turn. */
   wake(): void {
     this.#loop.wake();
   }
@@ -168,7 +168,7 @@ export class Consensus {
   applied(index: LogIndex): void {
     this.node.applied(index);
     this.reads.applied(index);
-    // Applying may make room for proposals or for more entries, but usually there is nothing to do.
+    // Applying may unblock queued proposals or more entries, but usually there is nothing to do.
     if (this.proposer.waitsForRoom || this.node.hasReady()) this.#loop.wake();
   }
 
@@ -178,21 +178,21 @@ export class Consensus {
     if (node.leader !== 0n) return;
     const { confState, softState } = node.status();
     const { voters, votersOutgoing } = confState;
-    // Its own vote may still be on the way to the log, and a new election would wait for the log again.
-    const isUnderWay = this.#wasAlone && softState.role !== "follower";
+    // Its own vote may still be syncing to the WAL, and a new election would need another sync.
+    const isCampaigning = this.#wasAlone && softState.role !== "follower";
     this.#wasAlone = voters.length === 1 && votersOutgoing.length === 0 && voters[0] === node.id;
-    if (!this.#wasAlone || isUnderWay) return;
+    if (!this.#wasAlone || isCampaigning) return;
     node.campaign();
     this.#loop.wake();
   }
 
-  /** Proposals and reads fail with "server stopped", those that wait and all later ones. */
+  /** Fails all waiting and future proposals and reads with "server stopped". */
   refuse(): void {
     this.proposer.stop();
     this.reads.stop();
   }
 
-  /** Refuses; resolves when the log is written no more. */
+  /** Calls `refuse`, and resolves when no WAL write is in flight. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.clear();
     this.refuse();

@@ -26,7 +26,7 @@ export class FirstElection {
     this.#ticksToSkip = electionTicksOf(options) - TICKS_LEFT;
   }
 
-  /** Due after each tick of the core. */
+  /** Call after each tick of the core. */
   tick(): void {
     const { node } = this.#options;
     if (node.leader !== 0n) this.#ticksToSkip = 0;

@@ -9,8 +9,8 @@ export interface HeartbeatWatchOptions {
 }
 
 /**
- * Sees a leader that sends heartbeats late, for example because its disk is slow: followers may
- * elect another then. The counterpart of etcd's contention detector.
+ * Detects that this leader sends heartbeats late, for example because its disk is slow. Followers
+ * may then elect another leader. The counterpart of etcd's contention detector.
  */
 export class HeartbeatWatch {
   readonly #options: HeartbeatWatchOptions;

@@ -5,7 +5,7 @@ export interface HeldProposalsOptions {
   readonly node: Pick<RawNode, "step" | "term" | "isLeader" | "isTransferring" | "mayNeedSnapshot">;
   /** See `Peers.isSnapshotAhead`. */
   readonly isSnapshotAhead: (id: MemberId) => boolean;
-  /** Of the entries; what comes beyond is not held. */
+  /** Limit on the bytes of held entries. Further proposals are not held. */
   readonly bytesMax: number;
   /** How long proposals wait for a snapshot to be taken. */
   readonly ticksMax: number;
@@ -23,7 +23,8 @@ interface Held {
  *
  * - During a leader transfer, when the core would drop them. If the transfer fails, the term
  *   continues and nothing tells of the loss. If it succeeds, the new term does (`SentProposals`).
- * - Until the snapshot that the follower may need is taken. It answers a write when it applies the
+ * - Until the snapshot that the follower may need is taken. A follower answers a write when it
+ *   applies the
  *   entry, and never sees one that is part of the snapshot.
  */
 export class HeldProposals {
@@ -35,12 +36,12 @@ export class HeldProposals {
     this.#options = options;
   }
 
-  /** @returns whether it keeps the message, whose bytes must not change then */
+  /** @returns whether the message is held; if so, its bytes must not change */
   holds(message: Message): boolean {
     if (message.type !== MessageType.Prop) return false;
     const { node, bytesMax } = this.#options;
     const { from } = message;
-    // It must not pass those that are due.
+    // This message must not overtake held ones that are now due.
     this.release();
     if (this.#bytes >= bytesMax) return false;
     if (!node.isTransferring && !this.#awaitsSnapshot(from)) return false;
@@ -58,8 +59,8 @@ export class HeldProposals {
   }
 
   /**
-   * Steps what need not wait any more. That of an ended term is dropped, since the follower may
-   * have proposed it again.
+   * Passes on the proposals that no longer need to wait. Those of an ended term are dropped, since
+   * the follower may have proposed them again.
    */
   release(): void {
     const { node, ticksMax } = this.#options;

@@ -10,18 +10,18 @@ export interface LaggingFollowersOptions {
   >;
   readonly status: () => Pick<RaftStatus, "progress" | "firstIndex" | "lastIndex">;
   readonly isConnected: (id: MemberId) => boolean;
-  /** The disk space used by the log after `index`, rounded up to whole segments. */
+  /** The disk space used by the WAL after `index`, rounded up to whole segments. */
   readonly logBytesAfter: (index: LogIndex) => number;
-  /** What is in use of the engine's files. */
+  /** Bytes in use in the engine's files. */
   readonly storeBytes: () => number;
 }
 
 /** A follower that was seen catching up. */
 interface Lag {
-  /** Entries by which it may be behind. */
+  /** How many entries it may fall behind. */
   readonly entriesMax: number;
   readonly position: LogIndex;
-  /** Since when it is known to stand there. */
+  /** When it was first seen at `position`. */
   readonly sinceMs: number;
 }
 
@@ -44,7 +44,7 @@ export class LaggingFollowers {
     this.#options = options;
   }
 
-  /** How far the log may be compacted, `wanted` at most. The caller does so. */
+  /** Returns how far the Raft log may be compacted, at most `wanted`. The caller must do so. */
   spare(wanted: LogIndex): LogIndex {
     const { logger } = this.#options.member;
     const { progress, firstIndex, lastIndex } = this.#options.status();

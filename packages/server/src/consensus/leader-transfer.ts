@@ -5,7 +5,7 @@ import type { LogFields, Logger } from "../observe/logger.js";
 import type { Consensus } from "./consensus.js";
 import type { Peers } from "./peers.js";
 
-/** How often the outcome is looked at. */
+/** How often the transfer's outcome is polled. */
 const CHECK_MS = 10;
 
 /** Spaces out `giveWay` attempts. Otherwise a cluster of unfit members would keep electing. */
@@ -24,7 +24,7 @@ export interface LeaderTransferOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The core gives a transfer up after this. */
+  /** The core aborts a transfer after this time. */
   readonly electionTimeoutMs: number;
 }
 
@@ -137,7 +137,7 @@ export class LeaderTransfer {
     const isOver = () => (node.isLeader ? this.#hasLeft(target) : node.leader !== 0n);
     await this.#transfer(target, deadlineMs, isOver).catch((error: unknown) => {
       rethrowInvariant(error);
-      // An election takes two syncs in a row, which on a slow disk outlast the deadline.
+      // An election takes two syncs in a row, which can outlast the deadline on a slow disk.
       if (node.isLeader) logger.warn("leadership transfer failed", { error: String(error) });
       else logger.warn("gave up leadership, but no successor is elected yet");
     });

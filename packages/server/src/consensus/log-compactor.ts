@@ -11,15 +11,15 @@ export interface LogCompactorOptions {
   readonly node: RawNode;
   readonly wal: Wal;
   readonly snaps: SnapStore;
-  /** False if the engine loses its data on exit: the next start then needs the whole log. */
+  /** False if the engine loses its data on exit: the next start then needs the whole WAL. */
   readonly isPersistent: boolean;
-  /** A member that has just been sent a snapshot goes on from the entries behind it. */
+  /** True while a member that is getting, or just got, a snapshot needs the entries after it. */
   readonly isLogNeeded: () => boolean;
   /** How far to compact, at most to `wanted`, without stranding a follower that is catching up. */
   readonly spareFollowers: (wanted: LogIndex) => LogIndex;
-  /** How many segments of the log would hold as many bytes as the store's records. */
+  /** The size of the store's records, in WAL segments. */
   readonly storeSegments: () => number;
-  /** Of the proposals that the member holds until they are applied. */
+  /** Bytes of the proposals that the member keeps until they are applied. */
   readonly proposedBytes: () => number;
   /** Makes all that is applied durable in the engine. */
   readonly flush: () => Promise<void>;
@@ -29,16 +29,16 @@ export interface LogCompactorOptions {
 }
 
 /**
- * Keeps the log short. Every `snapshotCountEntries` applied entries, the engine's content becomes
- * the snapshot (a WAL record and a small .snap file), and older entries and segments may be
- * dropped.
+ * Compacts the Raft log and the WAL. Every `snapshotCountEntries` applied entries, the engine's
+ * content becomes the snapshot (a WAL record and a small .snap file), and older entries and
+ * segments may be dropped.
  *
- * A start reads the log from the last snapshot on, so large or very many entries trigger extra
+ * A start reads the WAL from the last snapshot on, so large or very many entries trigger extra
  * snapshots in between. Until a restart these keep the entries that followers could use, as far as
  * sending them is cheaper than sending the store. If the WAL itself is in memory, they drop the
  * entries that no member is known to lack.
  *
- * Crash rule: the record is written, and the log released, only up to an index that the engine has
+ * Crash rule: the record is written, and the WAL released, only up to an index that the engine has
  * durably committed.
  *
  * Between snapshots, entries are dropped from memory early; their segments are kept for followers.
@@ -53,7 +53,7 @@ export class LogCompactor {
   #countedIndex: LogIndex;
   /** What `#trim` has compacted up to. */
   #trimmedTo: LogIndex;
-  /** Segments that the snapshots since the last purge have passed. */
+  /** Segments that snapshots have made obsolete since the last purge. */
   #unpurgedSegments = 0;
   #running: Promise<void> | undefined;
 
@@ -70,7 +70,7 @@ export class LogCompactor {
     const { member, node, wal, isPersistent } = this.#options;
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
-    // A leader's entries share the memory of its proposals: read back, they would take it twice.
+    // A leader's entries share memory with its proposals. Reading them back would double it.
     const sharedBytes = node.isLeader ? this.#options.proposedBytes() : 0;
     node.unload(serverLimits.logMemoryBytesMax + sharedBytes);
     node.unload(0, index - serverLimits.logMemoryEntriesMax);
@@ -112,7 +112,7 @@ export class LogCompactor {
     await wal.saveSnapshot({ index, term, confState });
   }
 
-  /** The engine holds what stands in the log up to `index`. */
+  /** Releases the WAL up to `index`, which the engine must already hold. */
   release(index: LogIndex): void {
     this.#options.wal.releaseTo(index);
   }
@@ -160,7 +160,7 @@ export class LogCompactor {
     if (member.isEphemeral || !isCountReached || isPiledUp) this.#purge();
   }
 
-  /** How much room the entries for followers may take. */
+  /** How many WAL segments are kept for followers to catch up from. */
   #catchUpSegments(): number {
     const { member, storeSegments } = this.#options;
     const { catchUpSegmentsMin, catchUpEntriesOfSegment } = serverLimits;

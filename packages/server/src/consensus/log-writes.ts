@@ -10,7 +10,7 @@ export interface LogWritesOptions {
   readonly logger: Logger;
 }
 
-/** Counts and times the log's writes, for the metrics and for whoever shares its disk. */
+/** Counts and times WAL writes, for the metrics and for other work that shares the disk. */
 export class LogWrites {
   readonly #options: LogWritesOptions;
   #bytes = 0;

@@ -23,7 +23,7 @@ import type { WalSnapshot } from "../storage/wal/records.js";
 import { Wal } from "../storage/wal/wal.js";
 import { LogWrites, type LogWritesOptions } from "./log-writes.js";
 
-/** The Raft log as it was found or begun. */
+/** The Raft log, opened or newly created. */
 export interface OpenedRaftLog {
   readonly wal: Wal;
   readonly memberId: MemberId;
@@ -33,21 +33,25 @@ export interface OpenedRaftLog {
   readonly compacted: { readonly index: LogIndex; readonly term: Term };
   /** Configuration at `compacted`, when a snapshot record gives it. */
   readonly confState: ConfState | undefined;
-  /** Only for the core, which empties this array: it may hold 100 MB, little of it needed long. */
+  /**
+   * For the core only, which empties this array: it may hold 100 MB, mostly needed only briefly.
+   */
   readonly entries: Entry[];
-  /** Normal entries up to here have no data: they are committed, and there are many. */
+  /**
+   * Normal entries up to this index were loaded without data, to save memory. All are committed.
+   */
   readonly unloadedTo?: LogIndex;
   readonly writes: LogWrites;
 }
 
-/** What it takes to open a log that exists. */
+/** The options for opening an existing WAL. */
 export type LogOptions = Pick<MemberOptions, "fs" | "clock" | "unsafeNoSync" | "walSegmentBytes"> &
   LogWritesOptions;
 
 /**
- * Opens the log at `start`, the newest snapshot that the engine's content covers (undefined: at the
- * log's beginning). Later entries that the engine already has are skipped when they are applied.
- * @throws StorageError when the log is damaged in the middle or lacks what the engine needs
+ * Opens the WAL at `start`, the newest snapshot that the engine's content covers (undefined: at its
+ * beginning). Later entries that the engine already has are skipped when they are applied.
+ * @throws StorageError when the WAL is corrupt in the middle or lacks what the engine needs
  */
 export async function openRaftLog(
   options: LogOptions,
@@ -89,7 +93,7 @@ export async function openRaftLog(
   };
 }
 
-/** Begins the log of a member that joins a running cluster: empty, filled by the leader. */
+/** Creates an empty WAL for a member that joins a running cluster. The leader fills it. */
 export async function createJoiningRaftLog(
   options: MemberOptions,
   walDir: string,
@@ -111,7 +115,7 @@ export async function createJoiningRaftLog(
 }
 
 /**
- * Begins the log of a new cluster: one conf change for each initial member, in ascending id,
+ * Creates the WAL of a new cluster: one conf change for each initial member, in ascending id,
  * committed from the start. Every member builds the identical log.
  */
 export async function createRaftLog(
@@ -143,7 +147,7 @@ export async function createRaftLog(
     ...walOptions(options, writes),
     directory: walDir,
     metadata: { memberId: self.id, clusterId: cluster },
-    // Together with the creation, so that no start ever finds a log without members.
+    // Written as part of the creation, so that a start never finds a WAL without members.
     initial: { hardState, entries },
   });
   return {

@@ -12,7 +12,7 @@ import type { MemberOptions } from "../member-options.js";
 import { electionTicksOf } from "../timing.js";
 import type { OpenedRaftLog } from "./open-raft-log.js";
 
-/** The core over the log that was found, with etcd's parameters. */
+/** Creates the Raft core from the opened log, with etcd's parameters. */
 export function openRaftNode(options: {
   readonly member: MemberOptions;
   readonly log: OpenedRaftLog;

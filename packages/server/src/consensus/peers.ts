@@ -12,9 +12,9 @@ export interface Peers {
   isSnapshotAhead(id: MemberId): boolean;
   /** Since when a member has been connected, on the clock's `nowMs`; undefined: it isn't. */
   connectedSinceMs(id: MemberId): number | undefined;
-  /** Takes up the members as they are now: new ones are dialed, removed ones let go. */
+  /** Updates the set of peers: dials new members and disconnects removed ones. */
   membersChanged(members: readonly ClusterMember[]): void;
-  /** Dials those of them that are not known yet. */
+  /** Dials those of `members` that are not known yet. */
   connect(members: readonly Pick<ClusterMember, "id" | "peerUrls">[]): void;
   /** The version another member announces; undefined when it doesn't answer. */
   serverVersionOf(member: ClusterMember): Promise<string | undefined>;

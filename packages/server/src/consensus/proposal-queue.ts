@@ -16,7 +16,7 @@ export interface WaitingRequest {
 /**
  * Requests that wait until some earlier ones are applied. Nothing has been done for a queued
  * request yet, so it is skipped if its client has given up. Large and small requests wait in
- * separate lanes, and within each, clients take turns.
+ * separate lanes, and within each, clients are served round-robin.
  */
 export class ProposalQueue {
   readonly #small = new FairQueue<WaitingRequest>();
@@ -26,7 +26,7 @@ export class ProposalQueue {
   /** How many requests failed without being proposed, including those whose clients gave up. */
   failedCount = 0;
 
-  /** @param bytesMax of requests that wait */
+  /** @param bytesMax limit on the bytes of queued requests */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -67,7 +67,7 @@ export class ProposalQueue {
     this.#fail("deadlineExceeded", ({ startMs }) => startMs < startedBeforeMs);
   }
 
-  /** The node stops. */
+  /** Fails all requests when the node stops. */
   failAll(): void {
     this.#fail("stopped", () => true);
   }

@@ -5,7 +5,7 @@ import type { ProposalIds } from "./proposal-ids.js";
 import type { Proposer } from "./proposer.js";
 
 /**
- * Proposes what this member wants of its own accord; resolves when it is applied here.
+ * Proposes a request of the member's own. Resolves when it is applied on this member.
  * @throws ApiError why it was refused, not accepted or not applied in time; leaderChanged when it
  *   may have been lost with its leader
  */

@@ -21,7 +21,7 @@ export interface ProposerOptions {
   readonly node: RawNode;
   readonly ids: ProposalIds;
   readonly clock: Clock;
-  /** --max-request-bytes: bound of one encoded entry */
+  /** --max-request-bytes: the limit on one encoded entry. */
   readonly requestBytesMax: number;
   /** With this many bytes of requests waiting, more are refused; the default is in the limits. */
   readonly queuedBytesMax?: number | undefined;
@@ -29,11 +29,11 @@ export interface ProposerOptions {
   readonly requestTimeoutMs: number;
   /** The likely reason why a proposal made at `startMs` timed out; absent: unknown. */
   readonly timeoutCause?: (startMs: number) => ApiErrorName;
-  /** Asks the Ready loop for a turn. */
+  /** Schedules the Ready loop. */
   readonly wake: () => void;
 }
 
-/** What the metrics page shows. */
+/** The proposer's metrics. */
 export interface ProposerStat {
   pending: number;
   failed: number;
@@ -53,14 +53,14 @@ export interface ProposerStat {
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #pending = new PendingProposals();
-  readonly #underWay = new BytesUnderWay();
-  readonly #underWayBytesMax: number;
+  readonly #inFlight = new BytesUnderWay();
+  readonly #inFlightBytesMax: number;
   readonly #queuedBytesMax: number;
   readonly #waiting: ProposalQueue;
   readonly #sent: SentProposals;
   /** Proposals accepted in an earlier term; those still pending have to be proposed again. */
   #lost: Proposals[] = [];
-  /** Entries leave the log in their order, so they share memory. */
+  /** Entries are dropped from the Raft log in order, so they can share slabs. */
   readonly #memory = new Slab(serverLimits.proposalSlabBytes);
   #queuedIds: number[] = [];
   #queuedData: Uint8Array[] = [];
@@ -70,12 +70,12 @@ export class Proposer {
   /** Term of the leader that accepted the newest proposals. */
   #term: Term = 0;
   /** An earlier leader has accepted proposals that may yet be applied, or have to be repeated. */
-  #hasUnsettled = false;
+  #hasUnresolved = false;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
     this.#queuedBytesMax = options.queuedBytesMax ?? serverLimits.proposalsQueuedBytesMax;
-    this.#underWayBytesMax = this.#queuedBytesMax * serverLimits.proposalsUnderWayShare;
+    this.#inFlightBytesMax = this.#queuedBytesMax * serverLimits.proposalsUnderWayShare;
     this.#waiting = new ProposalQueue(this.#queuedBytesMax);
     const isPending = (id: number) => this.#pending.ownerOf(id) !== undefined;
     const bytesMax = this.#queuedBytesMax * serverLimits.proposalsKeptShare;
@@ -101,7 +101,7 @@ export class Proposer {
     user?: ProposalUser,
   ): void {
     const large = isLarge(request);
-    if (this.#hasRoom(large) && this.#waiting.isEmpty(large)) {
+    if (this.#hasBudget(large) && this.#waiting.isEmpty(large)) {
       this.#propose(field, request, owner, user);
       return;
     }
@@ -132,7 +132,7 @@ export class Proposer {
     wake();
   }
 
-  /** Hands what is queued to the core; keeps it when there is no leader yet. */
+  /** Passes the queued proposals to the core. They stay queued while there is no leader. */
   flush(): void {
     const { node } = this.#options;
     if (node.term !== this.#term && node.leader !== 0n) this.#beginTerm(node.term);
@@ -152,14 +152,14 @@ export class Proposer {
 
   /** The first entry of a term was applied. */
   termBegan(term: Term): void {
-    this.#hasUnsettled = false;
+    this.#hasUnresolved = false;
     this.#lost = this.#lost.concat(this.#sent.takeBefore(term));
     if (this.#lost.length > 0) this.#options.wake();
   }
 
-  /** A leader's snapshot has come: nobody knows any more which proposals were lost. */
+  /** Call when a leader's snapshot arrives. It hides which proposals were applied or lost. */
   snapshotCame(): void {
-    this.#hasUnsettled = false;
+    this.#hasUnresolved = false;
     this.#sent.forget();
   }
 
@@ -168,7 +168,7 @@ export class Proposer {
     return this.#sent.find(entries) !== undefined;
   }
 
-  /** Of such entries, those to repeat after a broken connection. */
+  /** Of the entries forwarded in one message, those to resend after a broken connection. */
   awaitedOf(entries: readonly Entry[]): readonly Entry[] {
     const sent = this.#sent.find(entries);
     return entries.filter(({ data }, i) => {
@@ -177,7 +177,7 @@ export class Proposer {
     });
   }
 
-  /** Requests wait until proposals under way have been applied. */
+  /** True while requests are queued behind the in-flight proposals. */
   get waitsForRoom(): boolean {
     return this.#waiting.size > 0;
   }
@@ -195,7 +195,7 @@ export class Proposer {
   /** The owner that waits for an applied entry with this id on this member. */
   take(high: number, low: number): ProposalOwner | undefined {
     if (high !== this.#options.ids.high) return undefined;
-    this.#underWay.applied(low);
+    this.#inFlight.applied(low);
     const owner = this.#pending.take(low);
     // The client has seen a failure, so etcd counts it as one.
     if (owner?.isOver === true) this.#failed++;
@@ -211,7 +211,7 @@ export class Proposer {
       timeoutCause = () => "timeout" as const,
     } = this.#options;
     // A leader's proposals are in its log, but a forwarded one can be lost without a sign.
-    if (!node.isLeader) this.#underWay.forgetBefore(clock.nowMs() - requestTimeoutMs);
+    if (!node.isLeader) this.#inFlight.forgetBefore(clock.nowMs() - requestTimeoutMs);
     this.#waiting.expire(clock.nowMs() - requestTimeoutMs);
     let neverAccepted = 0;
     this.#pending.expire(clock.nowMs() - requestTimeoutMs, (owner, accepted, startMs) => {
@@ -241,30 +241,30 @@ export class Proposer {
     const { ids } = this.#options;
     const low = ids.nextLow();
     const data = encodeProposal(this.#memory, { high: ids.high, low }, field, request, user);
-    this.#underWay.encoded(request, data);
+    this.#inFlight.encoded(request, data);
     this.proposeEncoded(low, data, owner);
   }
 
-  #hasRoom(large: boolean): boolean {
-    if (this.#countUnderWay() >= serverLimits.proposalsUnderWayMax) return false;
-    const bytesMax = this.#underWayBytesMax;
-    if (large) return this.#queuedBytes + this.#underWay.largeBytes < bytesMax;
-    // Small ones have as much again, beyond what large ones can take.
-    return this.#queuedBytes + this.#underWay.bytes < 2 * bytesMax + this.#options.requestBytesMax;
+  #hasBudget(large: boolean): boolean {
+    if (this.#countInFlight() >= serverLimits.proposalsUnderWayMax) return false;
+    const bytesMax = this.#inFlightBytesMax;
+    if (large) return this.#queuedBytes + this.#inFlight.largeBytes < bytesMax;
+    // Small requests have a budget of the same size again, on top of what large ones can use.
+    return this.#queuedBytes + this.#inFlight.bytes < 2 * bytesMax + this.#options.requestBytesMax;
   }
 
-  /** Proposals that were lost on their way to the present leader stay pending, but take no room. */
-  #countUnderWay(): number {
+  /** Proposals that were lost on their way to the current leader stay pending, but don't count. */
+  #countInFlight(): number {
     const { size } = this.#pending;
-    if (this.#hasUnsettled || this.#lost.length > 0) return size;
-    return Math.min(size, this.#queuedIds.length + this.#underWay.count);
+    if (this.#hasUnresolved || this.#lost.length > 0) return size;
+    return Math.min(size, this.#queuedIds.length + this.#inFlight.count);
   }
 
-  /** Fills the room that applied proposals have left, from both lanes in turn. */
+  /** Proposes queued requests while the budget allows, alternating between the two lanes. */
   #proposeWaiting(): void {
     for (let goesOn = true; goesOn; ) {
-      const tookLarge = this.#hasRoom(true) && this.#proposeNext(true);
-      goesOn = (this.#hasRoom(false) && this.#proposeNext(false)) || tookLarge;
+      const tookLarge = this.#hasBudget(true) && this.#proposeNext(true);
+      goesOn = (this.#hasBudget(false) && this.#proposeNext(false)) || tookLarge;
     }
     if (this.#mayBeLost() && !this.#proposeNext(false)) this.#proposeNext(true);
   }
@@ -273,7 +273,7 @@ export class Proposer {
   #mayBeLost(): boolean {
     const { node, clock } = this.#options;
     if (node.isLeader || this.#queuedIds.length > 0) return false;
-    return clock.nowMs() - this.#underWay.lastTakenMs >= serverLimits.proposalProbeMs;
+    return clock.nowMs() - this.#inFlight.lastTakenMs >= serverLimits.proposalProbeMs;
   }
 
   /** @returns false if the lane is empty */
@@ -289,18 +289,18 @@ export class Proposer {
     return true;
   }
 
-  /** False if the core refuses. That passes by itself, or with the stop of a removed member. */
+  /** False if the core refuses. A refusal is temporary, or ends when a removed member stops. */
   #offer(proposals: Proposals): boolean {
     const { node, clock } = this.#options;
     if (!node.propose(proposals.data).ok) return false;
     this.#sent.add(proposals, node.term);
-    this.#underWay.add(proposals, clock.nowMs());
+    this.#inFlight.add(proposals, clock.nowMs());
     return true;
   }
 
   readonly #isAbandoned = (id: number): boolean => isUnwanted(this.#pending.ownerOf(id));
 
-  /** A write that its client has given up must not overwrite what that client did next. */
+  /** A write that its client has abandoned must not overwrite that client's later writes. */
   #dropAbandoned(): void {
     const queued = { ids: this.#queuedIds, data: this.#queuedData, bytes: this.#queuedBytes };
     const { ids, data, bytes } = this.#stillWanted([queued]);
@@ -309,7 +309,7 @@ export class Proposer {
     this.#queuedBytes = bytes;
   }
 
-  /** Those that somebody waits for; the others are dropped. */
+  /** Returns the proposals that somebody still waits for, and drops the others. */
   #stillWanted(lists: readonly Proposals[]) {
     const wanted = { ids: [] as number[], data: [] as Uint8Array[], bytes: 0 };
     for (const { ids, data } of lists) {
@@ -331,8 +331,8 @@ export class Proposer {
 
   #beginTerm(term: Term): void {
     this.#term = term;
-    this.#hasUnsettled ||= this.#underWay.count > 0;
-    this.#underWay.forgetBefore(Number.POSITIVE_INFINITY);
+    this.#hasUnresolved ||= this.#inFlight.count > 0;
+    this.#inFlight.forgetBefore(Number.POSITIVE_INFINITY);
     this.#pending.endTerm((owner) => owner.failed(apiError("leaderChanged")));
   }
 

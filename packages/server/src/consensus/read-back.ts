@@ -9,8 +9,8 @@ export interface ReadBackOptions {
 }
 
 /**
- * Reads entries back from the log faster than it grows. A read takes several turns of the event
- * loop whatever its size, and a busy member appends megabytes in each turn. So each piece is sized
+ * Reads entries back from the WAL faster than it grows. A read takes several turns of the event
+ * loop whatever its size, and a busy member appends megabytes in each turn. So each chunk is sized
  * by what was appended while the one before it was read.
  */
 export class ReadBack {
@@ -18,7 +18,7 @@ export class ReadBack {
   readonly #bytesMin: number;
   #bytes: number;
 
-  /** @param bytesMin of a piece, while the log grows slowly */
+  /** @param bytesMin the chunk size while the WAL grows slowly */
   constructor(options: ReadBackOptions, bytesMin: number) {
     this.#options = options;
     this.#bytesMin = bytesMin;
@@ -35,7 +35,7 @@ export class ReadBack {
     const entries = await log.read({ first, last, termAt, bytesMax: this.#bytes });
     const appended = node.lastIndex - lengthBefore;
     const isEnough = entries.length >= Math.min(appended * logPieceLead, last - first + 1);
-    // Appends come in bursts, and a read may fall between two: so it shrinks slowly.
+    // Appends come in bursts and a read may fall between two, so the chunk size shrinks slowly.
     const bytes = Math.floor(this.#bytes * (isEnough ? 7 / 8 : 2));
     this.#bytes = Math.min(Math.max(bytes, this.#bytesMin), logPieceBytesMax);
     return entries;

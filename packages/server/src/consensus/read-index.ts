@@ -22,13 +22,13 @@ interface Round {
   index: LogIndex | undefined;
 }
 
-/** An unanswered round is asked again after this time. Source: etcd readIndexRetryTime. */
+/** An unanswered round is retried after this time. Source: etcd readIndexRetryTime. */
 const RETRY_MS = 500;
 
 /**
- * Rounds that overlap begin `perTrip` times in a quick round trip, but `gapMsMin` apart. After
- * slower answers the gap widens by `growth` each. Source: members on loopback make as many rounds
- * without overlapping.
+ * Overlapping rounds start `perTrip` times per round trip, but at least `gapMsMin` apart. Each
+ * slower answer widens the gap by at most the factor `growth`. Source: members on loopback make as
+ * many rounds without overlapping.
  */
 const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as const;
 
@@ -36,13 +36,13 @@ const OVERLAP = { perTrip: 8, gapMsMin: 0.5, growth: 1.1, roundsMax: 12 } as con
  * Linearizable reads: one confirmation round serves every read that queued before it began. A read
  * is served once `appliedIndex` reaches the confirmed index.
  *
- * While answers are slow, rounds overlap, since a read that waits for the round under way takes up
+ * While answers are slow, rounds overlap, since a read that waits for the round in flight takes up
  * to two round trips. An answer confirms its own round and all earlier ones, whose reads had begun
- * when it was asked for; never a later one. So only the newest round is asked again.
+ * when it was sent; never a later one. So only the newest round is retried.
  *
- * The only voter needs no round while it leads and has applied all that is committed. No other
- * member can be elected without its vote, so it alone accepts writes; and it answers a write only
- * once that is applied.
+ * A sole voter needs no round while it leads and has applied all that is committed. No other member
+ * can be elected without its vote, so it alone accepts writes; and it answers a write only once
+ * that is applied.
  */
 export class ReadIndexQueue {
   readonly #node: RawNode;
@@ -51,7 +51,7 @@ export class ReadIndexQueue {
   readonly #timeoutMs: number;
   readonly #wake: () => void;
   #waiting: ReadOwner[] = [];
-  /** Under way, oldest first. */
+  /** In flight, oldest first. */
   readonly #rounds: Round[] = [];
   #gapMs: number = OVERLAP.gapMsMin;
   #gapTimer: Timer | undefined;
@@ -59,7 +59,7 @@ export class ReadIndexQueue {
   #stopped = false;
   /** Rounds that timed out, for the metrics. */
   failedRounds = 0;
-  /** Rounds that had to be asked again, for the metrics. */
+  /** Rounds that had to be retried, for the metrics. */
   slowRounds = 0;
 
   constructor(options: {
@@ -108,7 +108,7 @@ export class ReadIndexQueue {
     this.#ask(round);
   }
 
-  /** Read states of a Ready. Answers of rounds that were given up or confirmed are ignored. */
+  /** Takes the read states of a Ready. Ignores those of expired or already confirmed rounds. */
   confirm(readStates: readonly ReadState[]): void {
     for (const state of readStates) {
       const context = Buffer.from(state.context).latin1Slice(0, state.context.length);
@@ -134,7 +134,7 @@ export class ReadIndexQueue {
     }
   }
 
-  /** Asks an unanswered round again and fails one that took too long. */
+  /** Retries an unanswered round, and fails the rounds that have timed out. */
   expire(): void {
     const nowMs = this.#clock.nowMs();
     while (this.#rounds.length > 0 && nowMs - this.#rounds[0]!.startMs >= this.#timeoutMs) {
@@ -151,7 +151,7 @@ export class ReadIndexQueue {
     }
   }
 
-  /** Retries the rounds under way, which were sent to a former leader or to nobody. */
+  /** Retries the rounds in flight, which were sent to a former leader or to nobody. */
   leaderChanged(): void {
     if (this.#rounds.length > 0) this.#askAgain();
   }

@@ -1,4 +1,4 @@
-// Step 6 of the write path: append to the WAL, send to followers; steps 7 and 8 hang on it.
+// Step 6 of the write path: append to the WAL, send to followers; steps 7 and 8 follow from it.
 import type { Clock } from "@kvorum/base";
 import {
   type Entry,
@@ -25,7 +25,7 @@ export interface LogWriter {
   ): Promise<void>;
 }
 
-/** Takes over snapshots of the leader, in two steps. */
+/** Saves and installs a leader's snapshots, in two steps. */
 export interface SnapshotSink {
   /** Records the snapshot on disk, before the hard state that commits it and any later entries. */
   save(snapshot: Snapshot): Promise<void>;
@@ -45,36 +45,35 @@ export interface ReadyLoopOptions {
   readonly reads: ReadIndexQueue;
   /** Step 8: takes committed entries in order. */
   readonly apply: (entries: readonly Entry[]) => void;
-  /** Called with entries on their way into the log, to prepare for applying them if they commit. */
+  /** Called with entries as they go to the WAL, to prepare for applying them if they commit. */
   readonly onLogging?: ((entries: readonly Entry[]) => void) | undefined;
-  /** Sends to other members; never blocks, drops and reports when it can't. */
+  /** Sends to other members. Never blocks: a message that can't be sent is dropped and reported. */
   readonly send: (messages: readonly Message[]) => void;
   readonly snapshots: SnapshotSink;
   readonly onSoftState: (state: SoftState) => void;
-  /** The log could not be written, or a snapshot not installed: the node must stop. */
+  /** The WAL could not be written, or a snapshot not installed: the node must stop. */
   readonly onFault: (error: unknown) => void;
 }
 
 /**
  * The only driver of the core. Once a turn of the event loop it hands queued proposals and reads to
- * the core and works off what `ready` gives:
+ * the core and processes what `ready` returns:
  *
  * ```
  *  turn --> propose, readIndex --> ready --+--> send messages, apply what is committed
  *   ^                                      +--> WAL append (one write, one sync) --> saved --+
- *   +------------------------------------------------------------------------------------<--+
- * ```
+ *   +------------------------------------------------------------------------------------<--+ ```
  * While one batch is being synced the next one gathers (group commit). Two writes are never in
  * flight at once: the second would only wait behind the first in the file system, and a torn tail
  * could then hide an acknowledged batch behind a hole. A Ready that arrives during a write (with a
- * read state, say) is handled at once; only its part for the log waits. A follower also forwards
- * proposals during a write.
+ * read state, say) is handled at once; only its WAL write waits. A follower also forwards proposals
+ * during a write.
  *
- * A membership change is applied only once its commit index is in the log. Otherwise a restarted
+ * A membership change is applied only once its commit index is in the WAL. Otherwise a restarted
  * member would need a quorum of the old members to learn that index again, and a removed member is
  * no longer there.
  *
- * A leader's snapshot is acknowledged once it is saved, and the log keeps taking entries during the
+ * A leader's snapshot is acknowledged once it is saved, and the WAL keeps taking entries during the
  * install. Installing a large store takes minutes: a member that took no entries meanwhile would be
  * missing from the quorum, and would be behind the leader's log again afterwards.
  */
@@ -84,7 +83,7 @@ export class ReadyLoop {
   #saving = false;
   #savingSinceMs = 0;
   #installing = false;
-  /** Accepted and not yet durable, in order; those of the write under way are not among them. */
+  /** Readys that wait for the next WAL write, in order. Excludes those of the write in flight. */
   #toSave: Ready[] = [];
   /** Committed entries that are held back: a membership change and everything after it. */
   readonly #held: { readonly entries: readonly Entry[]; readonly waitsFor: Ready | undefined }[] =
@@ -98,14 +97,14 @@ export class ReadyLoop {
     this.#options = options;
   }
 
-  /** Asks for a turn; cheap, any number of times. */
+  /** Schedules a turn. Cheap, and may be called any number of times. */
   wake = (): void => {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
     this.#options.clock.soon(this.#turn);
   };
 
-  /** No further turn begins; resolves once the write and the install under way have settled. */
+  /** Schedules no more turns. Resolves once any write or install in flight has ended. */
   stop(): Promise<void> {
     this.#stopped = true;
     this.#stop.abort();
@@ -125,7 +124,7 @@ export class ReadyLoop {
   };
 
   /**
-   * A follower's proposals need not wait for its write, unless the disk hangs: it could not answer
+   * A follower forwards proposals during its WAL write, unless the disk hangs. It could not answer
    * them then, and their Readys would pile up.
    */
   #passesOn(): boolean {
@@ -166,9 +165,10 @@ export class ReadyLoop {
     }
   }
 
-  /** Writes all that was accepted since the last write, as one batch where no snapshot divides it. */
+  /** Writes all Readys accepted since the last write, as one batch unless a snapshot splits it. */
   #save(): void {
-    // One snapshot at a time; of those that come meanwhile only the newest is needed.
+    // One install runs at a time. Of the snapshots that arrive meanwhile, only the newest is
+    // needed.
     if (this.#installing && this.#toSave[0]?.snapshot !== undefined) return;
     const batch = this.#takeBatch();
     const { readies } = batch;
@@ -191,7 +191,7 @@ export class ReadyLoop {
     );
   }
 
-  /** A commit index promises nothing, so nothing waits for it: the log keeps it for its next write. */
+  /** A commit index need not be durable, so nothing waits: the WAL adds it to its next write. */
   #noteCommit(readies: readonly Ready[]): void {
     const hardState = newestHardState(readies);
     if (hardState === undefined) return;
@@ -206,8 +206,8 @@ export class ReadyLoop {
   };
 
   /**
-   * A Ready with a snapshot begins a batch of its own: what follows it starts from there. What came
-   * before the newest of several snapshots need not be written at all.
+   * A Ready with a snapshot starts a new batch, because later entries build on the snapshot. With
+   * several snapshots queued, what precedes the newest need not be written at all.
    */
   #takeBatch(): Batch {
     const newest = this.#toSave.findLastIndex(({ snapshot }) => snapshot !== undefined);
@@ -228,7 +228,7 @@ export class ReadyLoop {
     if (snapshot !== undefined) {
       await snapshots.save(snapshot);
       // A snapshot counts only once it is committed, so that commit is written first. Otherwise a
-      // torn write could leave the new entries in the log without it, after a gap or after entries
+      // torn write could leave the new entries in the WAL without it, after a gap or after entries
       // that the snapshot has replaced.
       if (hardState !== undefined && entries.length > 0) {
         await log.append({ ...hardState, commit: snapshot.metadata.index }, [], { sync: true });
@@ -261,7 +261,7 @@ export class ReadyLoop {
     this.#goOn();
   }
 
-  /** After a write or an install. */
+  /** Continues after a write or an install. */
   #goOn(): void {
     if (this.#stopped) {
       if (!this.#saving && !this.#installing) this.#idle?.();
@@ -278,7 +278,7 @@ export class ReadyLoop {
     this.#options.node.saved(ready);
   }
 
-  /** Sends the Readys' votes and acknowledgements; of several acknowledged indexes, the last. */
+  /** Sends the Readys' votes and acknowledgements. Of several acknowledgements, only the last. */
   #acknowledge(readies: readonly Ready[]): void {
     const { send, node } = this.#options;
     const promises =

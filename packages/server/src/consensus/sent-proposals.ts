@@ -2,16 +2,16 @@ import type { Term } from "@kvorum/base";
 import { Fifo } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
 
-/** Proposals that go to the core together: `data[i]` is that of `ids[i]`. */
+/** Proposals that go to the core together. `data[i]` belongs to `ids[i]`. */
 export interface Proposals {
   readonly ids: readonly number[];
   readonly data: readonly Uint8Array[];
-  /** Of all the data. */
+  /** Total size of `data`. */
   readonly bytes: number;
 }
 
 export interface SentProposalsOptions {
-  /** It is neither applied nor timed out. */
+  /** True if the proposal is neither applied nor timed out. */
   readonly isPending: (id: number) => boolean;
   /** Above this size the oldest proposals are forgotten; if they are lost, they time out. */
   readonly bytesMax: number;
@@ -30,8 +30,8 @@ export class SentProposals {
   /** Oldest first, so their terms never fall either. */
   readonly #sent = new Fifo<{ readonly term: Term; readonly proposals: Proposals }>();
   /**
-   * By their first data, how many were added before. Not a `Map` of the proposals: the tables that
-   * it discards would keep their data until a full garbage collection.
+   * Each batch's sequence number, keyed by its first data. Not a `Map` of the proposals: the tables
+   * that a `Map` discards would keep their data alive until a full garbage collection.
    */
   readonly #numbers = new WeakMap<Uint8Array, number>();
   #addedCount = 0;
@@ -41,12 +41,12 @@ export class SentProposals {
     this.#options = options;
   }
 
-  /** Of the data that is kept. */
+  /** Total size of the kept proposals. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The core took them in this term. */
+  /** Records proposals that the core accepted in `term`. */
   add(proposals: Proposals, term: Term): void {
     this.#sent.push({ term, proposals });
     this.#numbers.set(proposals.data[0]!, this.#addedCount++);
@@ -62,7 +62,7 @@ export class SentProposals {
     return this.#sent.at(number - goneCount)?.proposals;
   }
 
-  /** Lets go of what nobody waits for. */
+  /** Drops the oldest batches that have no pending proposal. */
   trim(): void {
     const { isPending } = this.#options;
     while (this.#sent.length > 0 && !this.#sent.first!.proposals.ids.some(isPending)) this.#shift();
@@ -78,7 +78,7 @@ export class SentProposals {
     return before;
   }
 
-  /** A snapshot stands for entries that this member never sees: any proposal may be among them. */
+  /** Forgets all proposals after a snapshot, which may contain any of them unseen. */
   forget(): void {
     this.#sent.takeAll();
     this.#bytes = 0;

@@ -22,20 +22,20 @@ export interface SnapshotTakerOptions {
   readonly compactor: LogCompactor;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The members that a snapshot names, before its content is there. */
+  /** Called with the snapshot's members before its content is installed. */
   readonly onBegin: (members: readonly SnapMember[]) => void;
   readonly onPosition: (position: Position) => void;
-  /** The members are those of the snapshot now. */
+  /** Called once the cluster's members are those of the snapshot. */
   readonly onMembers: () => void;
 }
 
 /** Saves and installs a leader's snapshot when this member has fallen behind the leader's log. */
 export class SnapshotTaker implements SnapshotSink {
   readonly #options: SnapshotTakerOptions;
-  /** The engine's files that are in use. */
+  /** The directory of the engine in use. */
   #directory: string;
   #isInstalling = false;
-  /** Files of engines that were in use before. */
+  /** The removal of the previous engines' files. */
   #removing: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -44,7 +44,7 @@ export class SnapshotTaker implements SnapshotSink {
     this.#directory = options.place.dataDir.engineDirectory;
   }
 
-  /** A snapshot is taking the place of the store's content. */
+  /** True while a snapshot is replacing the store's content. */
   get isInstalling(): boolean {
     return this.#isInstalling;
   }
@@ -67,7 +67,7 @@ export class SnapshotTaker implements SnapshotSink {
     compactor.release(snapshot.metadata.index);
   }
 
-  /** Resolves when nothing is being removed any more. */
+  /** Resolves when the removal of old files has ended. */
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#removing;
@@ -99,7 +99,7 @@ export class SnapshotTaker implements SnapshotSink {
     return position;
   }
 
-  /** In the background: nobody waits for it. */
+  /** Removes an old engine's files in the background. */
   #remove(directory: string): void {
     const { place, clock, logger } = this.#options;
     const isHurried = () => this.#isStopped;

@@ -20,11 +20,11 @@ export interface StallWatchOptions {
 }
 
 /** Checks per `stallMs`. They are counted, not timed: a paused process had no chance to apply. */
-const LOOKS = 7;
+const CHECKS = 7;
 /** A member is keeping pace if it has applied what was committed this many checks ago. */
-const PACE_LOOKS = 2;
+const PACE_CHECKS = 2;
 /** A member stands still if it has applied nothing for this many checks. */
-const STILL_LOOKS = 5;
+const STILL_CHECKS = 5;
 const WARNING_INTERVAL_MS = 60_000;
 
 /**
@@ -37,27 +37,27 @@ export class StallWatch {
   readonly #options: StallWatchOptions;
   readonly #timer: Timer;
   /** Newest first. */
-  readonly #looks: { readonly applied: LogIndex; readonly committed: LogIndex }[] = [];
+  readonly #checks: { readonly applied: LogIndex; readonly committed: LogIndex }[] = [];
   #warnsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: StallWatchOptions) {
     this.#options = options;
-    this.#timer = options.clock.every(options.stallMs / LOOKS, () => this.#look());
+    this.#timer = options.clock.every(options.stallMs / CHECKS, () => this.#check());
   }
 
   stop(): void {
     this.#timer.clear();
   }
 
-  #look(): void {
+  #check(): void {
     const { isLeader, appliedIndex: applied, committedIndex: committed } = this.#options.node;
-    if (this.#looks.unshift({ applied, committed }) <= LOOKS) return;
-    const oldest = this.#looks.pop()!;
+    if (this.#checks.unshift({ applied, committed }) <= CHECKS) return;
+    const oldest = this.#checks.pop()!;
     if (applied >= oldest.committed) return;
     this.#warn();
     if (!isLeader) return;
-    const standsStill = applied === this.#looks[STILL_LOOKS]!.applied;
-    const appliedMin = standsStill ? applied + 1 : this.#looks[PACE_LOOKS]!.committed;
+    const standsStill = applied === this.#checks[STILL_CHECKS]!.applied;
+    const appliedMin = standsStill ? applied + 1 : this.#checks[PACE_CHECKS]!.committed;
     this.#options.onStall({ standsStill, appliedMin });
   }
 

@@ -4,7 +4,7 @@ import type { RawNode } from "@kvorum/raft";
 type Follower = Pick<RawNode, "id" | "leader" | "takeOver">;
 
 /** Ticks between two voters' attempts: enough for an election if a round trip takes one tick. */
-const TURN_TICKS = 3;
+const STAGGER_TICKS = 3;
 
 /**
  * Replaces a leader that was removed from the cluster without waiting for the election time-out. The
@@ -18,7 +18,7 @@ export class Succession {
     this.#node = node;
   }
 
-  /** @param voters those that are left */
+  /** @param voters the remaining voters */
   memberRemoved(removed: MemberId, voters: readonly MemberId[]): void {
     const { id, leader } = this.#node;
     if (removed !== leader || !voters.includes(id)) return;
@@ -26,7 +26,7 @@ export class Succession {
     // it is that voter, and would serve reads without asking anybody.
     if (voters.length === 1) return;
     const before = voters.filter((voter) => voter < id).length;
-    this.#due = { removed, ticks: 1 + before * TURN_TICKS };
+    this.#due = { removed, ticks: 1 + before * STAGGER_TICKS };
   }
 
   tick(): void {

@@ -19,9 +19,9 @@ export interface UnloadedEntriesOptions extends ReadBackOptions {
 export class UnloadedEntries {
   readonly #options: UnloadedEntriesOptions;
   readonly #readBack: ReadBack;
-  /** Read lately, each without a gap, the newest last. */
-  #pieces: (readonly Entry[])[] = [];
-  /** Whether a piece was used since `#expiry` last looked. */
+  /** Recently read chunks of consecutive entries, the newest last. */
+  #chunks: (readonly Entry[])[] = [];
+  /** Whether a chunk was used since `#expiry` last looked. */
   #isUsed = false;
   #expiry: Timer | undefined;
   /** Where the current read begins, and where another follower asked meanwhile. */
@@ -37,11 +37,11 @@ export class UnloadedEntries {
 
   /** Entries for one message, from `low` on; undefined when they must be read first. */
   from(low: LogIndex): readonly Entry[] | undefined {
-    const piece = this.#pieceWith(low);
-    if (piece !== undefined) {
+    const chunk = this.#chunkWith(low);
+    if (chunk !== undefined) {
       this.#isUsed = true;
-      const at = low - piece[0]!.index;
-      return piece.slice(at, messageEnd(piece, at));
+      const at = low - chunk[0]!.index;
+      return chunk.slice(at, messageEnd(chunk, at));
     }
     // An unreadable entry can't be compacted until it is applied. The core asks again with each
     // heartbeat.
@@ -52,33 +52,34 @@ export class UnloadedEntries {
     return undefined;
   }
 
-  #pieceWith(index: LogIndex): readonly Entry[] | undefined {
-    return this.#pieces.find((piece) => piece[0]!.index <= index && index <= piece.at(-1)!.index);
+  #chunkWith(index: LogIndex): readonly Entry[] | undefined {
+    return this.#chunks.find((chunk) => chunk[0]!.index <= index && index <= chunk.at(-1)!.index);
   }
 
   /** The core asks in a fixed order, so its first follower would otherwise get every read. */
   #takePassedOver(): LogIndex | undefined {
     const low = this.#passedOver;
     this.#passedOver = undefined;
-    if (low === undefined || low <= this.#unreadable || this.#pieceWith(low)) return undefined;
+    if (low === undefined || low <= this.#unreadable || this.#chunkWith(low)) return undefined;
     return low >= (this.#options.node.unloaded?.first ?? Number.POSITIVE_INFINITY)
       ? low
       : undefined;
   }
 
-  #keep(piece: readonly Entry[]): void {
-    // The piece before it is sent. A short one may still serve a follower that is a little later.
+  #keep(chunk: readonly Entry[]): void {
+    // The preceding chunk has been sent. A short one is kept for a follower that is slightly
+    // behind.
     const isSpent = (other: readonly Entry[]) =>
-      other.at(-1)!.index + 1 === piece[0]!.index && messageEnd(other, 0) < other.length;
-    const others = this.#pieces.filter((other) => !isSpent(other));
-    this.#pieces = [...others, piece].slice(-serverLimits.logPiecesMax);
+      other.at(-1)!.index + 1 === chunk[0]!.index && messageEnd(other, 0) < other.length;
+    const others = this.#chunks.filter((other) => !isSpent(other));
+    this.#chunks = [...others, chunk].slice(-serverLimits.logPiecesMax);
     this.#isUsed = true;
     this.#expiry ??= this.#options.clock.every(serverLimits.logPieceIdleMs, () => this.#expire());
   }
 
   #expire(): void {
     if (!this.#isUsed) {
-      this.#pieces = [];
+      this.#chunks = [];
       this.#expiry?.clear();
       this.#expiry = undefined;
     }
@@ -111,7 +112,7 @@ export class UnloadedEntries {
   }
 }
 
-/** Where the message ends that begins at `start`; it has at least one entry. */
+/** The end of the message that begins at `start`. A message has at least one entry. */
 function messageEnd(entries: readonly Entry[], start: number): number {
   let bytes = entries[start]!.data.length;
   for (let end = start + 1; end < entries.length; end++) {
