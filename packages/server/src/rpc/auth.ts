@@ -45,8 +45,8 @@ export interface AuthServiceOptions {
 }
 
 /**
- * etcdserverpb.Auth. Every call goes through the log, even a read-only one, and permissions are
- * checked when it is applied. Passwords are hashed and compared here, so they never enter the log.
+ * etcdserverpb.Auth. Every call goes through the Raft log, even a read-only one, and permissions
+ * are checked when it is applied. Passwords are hashed and compared here, so they never enter it.
  */
 export class AuthService {
   readonly #options: AuthServiceOptions;
@@ -219,7 +219,7 @@ function bodyOf(applied: AuthApplied): Uint8Array {
       return AuthStatusResponse.encode({ header: undefined, enabled, authRevision }).finish();
     }
     case "names":
-      // Users, roles, and the roles of a user stand in the same field.
+      // Users, roles, and a user's roles all use the same field number.
       return AuthUserListResponse.encode({ header: undefined, users: [...applied.names] }).finish();
     case "permissions":
       return AuthRoleGetResponse.encode({

@@ -5,9 +5,12 @@ import type { CallObserver, Method, StatusCode, StreamCall, UnaryCall } from "@k
 import type { Logger } from "../observe/logger.js";
 import type { Metrics } from "../observe/metrics.js";
 
-/** Counts one method's calls; `begun` is called by the guard, the rest by the transport. */
+/** Counts one method's calls. The guard calls `begun`; the transport calls the other methods. */
 export interface MethodObserver extends CallObserver {
-  /** @param clientVersion the metadata "client-api-version" @throws ApiError when it is no UTF-8 */
+  /**
+   * @param clientVersion the metadata "client-api-version" @throws ApiError if it is not valid
+   * UTF-8
+   */
   begun(clientVersion: string | undefined): void;
 }
 
@@ -21,17 +24,17 @@ export interface CallFiguresOptions {
 
 type Kind = Method["kind"];
 
-/** Different client versions that get a line of their own in the metrics: clients choose the text. */
+/** Limits the distinct client versions in the metrics' labels, since clients choose the text. */
 const CLIENT_VERSIONS_MAX = 64;
 const CLIENT_VERSION_BYTES_MAX = 64;
 
-/** Stands for the versions beyond those bounds. */
+/** The label for versions beyond those limits. */
 const OTHER_VERSION = "other";
 
-/** Stands for the version of a client that does not tell it. */
+/** The label for a client that sends no version. */
 const UNKNOWN_VERSION = "unknown";
 
-/** The counters, histograms and slow-request lines of every gRPC method. */
+/** The metrics and the slow-request log of every gRPC method. */
 export class CallFigures {
   readonly #options: CallFiguresOptions;
   /** Kind and version -> the counter of such calls. */
@@ -83,7 +86,7 @@ export class CallFigures {
     const cells = this.#versions[kind];
     let cell = cells.get(version);
     if (cell === undefined) {
-      // Metadata have one character a byte.
+      // Metadata strings hold one byte per character.
       const bytes = Buffer.from(version, "latin1");
       if (!isUtf8(bytes)) throw apiError("invalidClientApiVersion");
       const isOwn = cells.size < CLIENT_VERSIONS_MAX && bytes.length <= CLIENT_VERSION_BYTES_MAX;

@@ -105,7 +105,8 @@ function openAtRequest(
   const { identities, check, open } = options;
   onRequest(call, (borrowed) => {
     const message = Buffer.from(borrowed);
-    // A stop, or the loss of the leader, may end the stream while a login is waited for.
+    // A stop, or the loss of the leader, may end the stream while it waits for a login to be
+    // applied.
     let isEnded = false;
     call.onCancel = () => {
       isEnded = true;

@@ -8,20 +8,20 @@ import type { Replier } from "./reply.js";
 type Chunks = Generator<RangeChunk, void, void>;
 
 export interface ChunkSenderOptions {
-  /** Says when the next chunk may be read; see `TurnShare`. */
+  /** Schedules the read of the next chunk; see `TurnShare`. */
   readonly clock: Pick<Clock, "soon">;
   readonly readTurns: WorkTurns;
   readonly replier: Pick<Replier, "sendChunk">;
   readonly pace: Pace;
-  /** Begins the read. It is begun anew if it turns out to be long and has to wait for a place. */
+  /** Starts the read. Called again if the read turns out to be long and has to wait for a slot. */
   readonly open: () => Chunks;
 }
 
 /**
- * Sends the chunks of one RangeStream. Each is read in its turn among all reads, so that many
- * streams don't hold up the event loop. A stream takes one of the places for long reads only until
- * its first message, as while it sorts; it never holds one while it waits for its client.
- * It ignores a full connection, since the client may be waiting for this very stream.
+ * Sends the chunks of one RangeStream. Each chunk goes through the work queue of all reads, so that
+ * many streams don't block the event loop. A stream holds a slot for long reads only until its
+ * first message, for example while it sorts. It never holds one while it waits for its client. It
+ * ignores the connection's backpressure, since the client may be waiting for this very stream.
  */
 export class ChunkSender {
   readonly #call: StreamCall;
@@ -50,7 +50,7 @@ export class ChunkSender {
       }
       return this.#isComplete;
     } finally {
-      // That releases the chunks' revision.
+      // Unpins the chunks' revision.
       this.#chunks?.return();
     }
   }
@@ -68,7 +68,10 @@ export class ChunkSender {
     while (!this.#step());
   }
 
-  /** Reads a chunk and sends it. @returns false if the read needs more turns for a message */
+  /**
+   * Reads a chunk and sends it.
+   * @returns false if the read needs more time slices to produce a message
+   */
   #step(): boolean {
     const { replier, pace } = this.#options;
     this.#drained = undefined;
@@ -81,7 +84,7 @@ export class ChunkSender {
     if (kvs.length === 0 && last === undefined) return false;
     this.#isComplete = last !== undefined;
     const response = { kind: "range", kvs: kvs.splice(0), ...(last ?? NOT_LAST) } as const;
-    // Asked for at once: the queue may drain before `run` goes on.
+    // Register for the drain now: the queue may drain before `run` continues.
     if (!replier.sendChunk(this.#call, response, this.#isComplete)) this.#drained = pace.drained();
     return true;
   }

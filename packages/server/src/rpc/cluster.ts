@@ -102,7 +102,7 @@ export class ClusterService {
     else this.#options.reads.wait({ ready, failed: (error: ApiError) => fail(call, error) });
   }
 
-  /** Any user may look. */
+  /** Any user may list the members. */
   #listFor(call: UnaryCall): void {
     const { auth, identities, membership } = this.#options;
     identities.identify(call, (who) => {

@@ -44,7 +44,7 @@ export class CompactionOwner implements ProposalOwner {
 
   failed(error: ApiError): void {
     const refuse = () => fail(this.#call, error);
-    // Who repeats it after a time-out takes this refusal for "done", as it is in etcd.
+    // A client that retries after a time-out takes this refusal to mean "done", as with etcd.
     const isRepeated = this.#physical && apiErrorName(error.message) === "compacted";
     if (isRepeated) void this.#afterDeletions(this.#options.opened.store.compactionsDone(), refuse);
     else refuse();
@@ -55,7 +55,7 @@ export class CompactionOwner implements ProposalOwner {
     const { opened } = this.#options;
     let { store } = opened;
     let error = await ended;
-    // A leader's snapshot has replaced the store, and brings the compaction with it.
+    // A leader's snapshot has replaced the store. The new store includes the compaction.
     while (error !== undefined && store !== opened.store) {
       store = opened.store;
       error = await store.compactionsDone();

@@ -16,7 +16,7 @@ import { type LastingCaller, lastingUnary } from "./lasting-call.js";
 import { openObserve } from "./observe-election.js";
 import { QueuePlaces } from "./queue-places.js";
 
-/** A key in the queue of an election, and the lease that it goes with. */
+/** A key in an election's queue, and the lease that it is attached to. */
 interface Candidate {
   readonly key: Uint8Array;
   readonly createRevision: number;
@@ -24,16 +24,16 @@ interface Candidate {
 }
 
 /**
- * v3electionpb.Election: a queue of candidates, each a key whose value is what it proclaims; the
- * first of them leads. Source: etcd's v3election and concurrency.Election.
+ * v3electionpb.Election: a queue of candidates. Each is a key whose value is its proclamation, and
+ * the first one leads. Source: etcd's v3election and concurrency.Election.
  */
 export class ElectionService {
   readonly #options: QueueServiceOptions;
-  readonly #places: QueuePlaces;
+  readonly #keyClaims: QueuePlaces;
 
   constructor(options: QueueServiceOptions) {
     this.#options = options;
-    this.#places = new QueuePlaces(options.client);
+    this.#keyClaims = new QueuePlaces(options.client);
   }
 
   methods(): [string, Method][] {
@@ -67,7 +67,7 @@ export class ElectionService {
     ];
   }
 
-  /** Answers once the caller leads, with the header of its entry into the queue. */
+  /** Answers once the caller leads, with the header of the transaction that queued it. */
   async #campaign(
     { name, value, lease: asked }: v3electionpb.CampaignRequest,
     caller: LastingCaller,
@@ -76,7 +76,7 @@ export class ElectionService {
     const lease = await leaseOf(client, caller, asked);
     const queue = new KeyQueue(name, this.#options);
     const key = queue.keyOf(lease);
-    return this.#places.use(key, caller, async (place) => {
+    return this.#keyClaims.use(key, caller, async (claim) => {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
         success: [putOf({ key, value, lease })],
@@ -85,8 +85,8 @@ export class ElectionService {
       const before = foundBy(joined, 0);
       const createRevision = before?.createRevision ?? joined.header!.revision;
       // A leader that campaigns again must not be deposed by that call's time-out.
-      if (foundBy(joined, 1)?.createRevision === createRevision) place.keep(createRevision);
-      // Then the key stays, as in etcd: a candidate would not notice that it is gone.
+      if (foundBy(joined, 1)?.createRevision === createRevision) claim.keep(createRevision);
+      // If the caller may have retried, the key stays, as in etcd: it would not notice a deletion.
       const mayLeave = !mayHaveRetried(caller, asked);
       let isWaiting = false;
       try {
@@ -96,10 +96,10 @@ export class ElectionService {
         await queue.waitUntilFirst(caller, createRevision);
       } catch (error) {
         // If only the wait failed, the key stays: its owner may campaign again.
-        if (mayLeave && (!isWaiting || caller.signal.aborted)) place.leave(createRevision);
+        if (mayLeave && (!isWaiting || caller.signal.aborted)) claim.leave(createRevision);
         throw error;
       }
-      place.keep(createRevision);
+      claim.keep(createRevision);
       const leader = { name, key, rev: createRevision, lease };
       return v3electionpb.CampaignResponse.encode({ header: joined.header, leader }).finish();
     });
@@ -150,7 +150,9 @@ export class ElectionService {
     return v3electionpb.ResignResponse.encode({ header }).finish();
   }
 
-  /** The candidate that a request names; one without a lease is given one, as for a campaign. */
+  /**
+   * The candidate that a request names. If it has no lease, it gets a new one, as in a campaign.
+   */
   async #resume(
     leader: v3electionpb.LeaderKey | undefined,
     caller: LastingCaller,

@@ -1,4 +1,4 @@
-// Step 2 of the write path: what every call passes before its handler.
+// Step 2 of the write path: the checks that every call passes before its handler.
 import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
@@ -50,8 +50,8 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
   const observer = calls.observerOf(path, method.kind);
-  // A Range can wait for room in the connection's reply queue. A RangeStream can't: its client may
-  // want to read it before the replies that fill the queue.
+  // A Range can wait for space in the connection's send buffer. A RangeStream can't: its client may
+  // want to read it before the replies that fill the buffer.
   const isRefusedLast = path !== `${RANGE}Stream`;
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;
@@ -109,7 +109,7 @@ function isSerializable(message: Buffer): boolean {
   return decodeMessage(etcdserverpb.RangeRequest, message).serializable;
 }
 
-/** Ends a call with what its handler threw. */
+/** Fails a call with the error that its handler threw. */
 export function failWith(call: UnaryCall | StreamCall, error: unknown): void {
   if (error instanceof WireError) failUndecodable(call, error);
   else failRead(call, error);

@@ -8,7 +8,9 @@ const { SERVING, SERVICE_UNKNOWN } = healthpb.HealthCheckResponse_ServingStatus;
 /** The name of the only service that is reported: the whole server. */
 const SERVER = "";
 
-/** grpc.health.v1.Health. A member that answers is serving: no defragmentation stops it. */
+/**
+ * grpc.health.v1.Health. A member that answers is always serving, even during a defragmentation.
+ */
 export function healthMethods(): [string, Method][] {
   return [
     [

@@ -1,4 +1,4 @@
-// Step 2 of the write path, with authentication on: who calls.
+// Step 2 of the write path, with authentication on: identifies the caller.
 import { createHash } from "node:crypto";
 import { apiError } from "@kvorum/api";
 import type { Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
@@ -11,7 +11,7 @@ import { failWith } from "./guard.js";
 type Call = UnaryCall | StreamCall;
 type Found = AuthInfo | undefined;
 
-/** Digits of a token's digest in the log. */
+/** How many digits of a token's digest go into the server log. */
 const FINGERPRINT_DIGITS = 12;
 
 /**
@@ -42,8 +42,8 @@ export class Identities {
 
   /**
    * Calls `next` with the caller, or with undefined if the call has no credentials. It does so
-   * synchronously unless it must wait for a signature check or the log. After such a wait, any
-   * error ends the call, including one from `next`.
+   * synchronously unless it must wait for a signature check or for a login to be applied. After
+   * such a wait, any error ends the call, including one from `next`.
    * @throws ApiError invalidAuthToken, and what `next` throws
    */
   identify(call: Call, next: (who: Found) => void): void {

@@ -7,12 +7,12 @@ import type { Replier } from "./reply.js";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
 
-/** The granted TTL in seconds, 0 for a lease that is gone, or what ends the stream. */
+/** The granted TTL in seconds, 0 for a lease that is gone, or the error that ends the stream. */
 export type Renewed = number | { readonly error: unknown };
 
 export interface KeepAliveOptions {
   readonly replier: Pick<Replier, "currentRevision" | "withHeader">;
-  /** What it throws ends the stream, too. */
+  /** An error that it throws also ends the stream. */
   readonly renew: (id: LeaseId, done: (renewed: Renewed) => void) => void;
 }
 
@@ -69,7 +69,7 @@ export class KeepAlive {
     } catch (error) {
       done({ error });
     }
-    this.#pace();
+    this.#applyBackpressure();
   }
 
   #answer(): void {
@@ -88,10 +88,10 @@ export class KeepAlive {
       call.write(this.#options.replier.withHeader(body, revision));
     }
     if (this.#isHalfClosed && this.#open.length === 0) call.end();
-    else this.#pace();
+    else this.#applyBackpressure();
   }
 
-  #pace(): void {
+  #applyBackpressure(): void {
     const isFull = this.#isFailing || this.#open.length >= serverLimits.keepAlivesOpenMax;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;

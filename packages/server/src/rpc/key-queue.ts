@@ -10,7 +10,7 @@ import { watchKeys } from "./watch-keys.js";
 export interface QueueServiceOptions {
   /** Reads and writes the keys of the queues. */
   readonly client: LocalClient;
-  /** The watches of those who wait. */
+  /** Serves the waiters' watches. */
   readonly hub: WatchHub;
   readonly openStreams: OpenStreams;
 }
@@ -25,7 +25,7 @@ const {
   WatchCreateRequest_FilterType: FilterType,
 } = etcdserverpb;
 
-/** TTL of the lease for a caller who brings none. Source: defaultSessionTTL of etcd. */
+/** TTL of the lease for a caller that names none. Source: defaultSessionTTL of etcd. */
 const SESSION_TTL_SECONDS = 60;
 
 /**
@@ -52,7 +52,7 @@ export class KeyQueue {
     return lastingCopy(this.#name, Buffer.from(`/${lease.toString(16)}`));
   }
 
-  /** All keys: "0" comes right behind "/". */
+  /** The range of all keys in the queue. "0" is the character after "/". */
   get range(): { readonly key: Buffer; readonly rangeEnd: Buffer } {
     return {
       key: lastingCopy(this.#name, Buffer.from("/")),
@@ -60,7 +60,7 @@ export class KeyQueue {
     };
   }
 
-  /** Asks for the first of the queue. */
+  /** The request for the queue's first key. */
   get first(): RangeRequest {
     return { ...this.range, limit: 1, sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE };
   }
@@ -134,9 +134,9 @@ export function deletion(key: Uint8Array): etcdserverpb.RequestOp {
 /** The first key found by the range at this index of a transaction. */
 export function foundBy(
   { responses }: etcdserverpb.TxnResponse,
-  place: number,
+  index: number,
 ): mvccpb.KeyValue | undefined {
-  const response = responses[place]?.response;
+  const response = responses[index]?.response;
   return response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
 }
 

@@ -1,4 +1,5 @@
-// Step 3 of the write path: validate the request, then quota (4) and propose (5); and the reads.
+// Step 3 of the write path: validates the request, checks the quota (4) and proposes (5). Reads
+// start here too.
 import {
   type ApiError,
   apiError,
@@ -44,7 +45,7 @@ import {
 import { unary } from "./unary.js";
 
 export interface KvServiceOptions extends RangeStreamOptions {
-  /** For reads that may take long. */
+  /** The work queue for reads that may take long. */
   readonly readTurns: WorkTurns;
   readonly proposer: Proposer;
   readonly quota: Quota;
@@ -249,7 +250,7 @@ class KeyRead implements ReadOwner, GatheredRead {
     if (bytes > COPIED_RECORD_BYTES_MAX) this.#answerAsRange();
     else if (bytes > ALWAYS_SENT_BYTES && isQueueFull(this.#call)) this.#answerLater(readTurns);
     else replier.respondRecord(this.#call, store.currentRevision, isFound ? record : undefined);
-    // That was the memory of the whole cache, which a member at rest gives back.
+    // Drop the reference to the cache's memory, so that an idle member can reclaim it.
     record.bytes = NO_BYTES;
   }
 
@@ -269,13 +270,14 @@ class KeyRead implements ReadOwner, GatheredRead {
 }
 
 /**
- * Records up to this size never wait for room in the reply queue: over all streams of a connection
- * they add up to 256 MiB.
+ * Records up to this size never wait for space in the send buffer. Over all streams of a connection
+ * they add up to at most 256 MiB.
  */
 const ALWAYS_SENT_BYTES = 4_096;
 
 /**
- * A longer record is read as a range is: in its turn, and shared with the cache until it is sent.
+ * A longer record is read like a range: through the work queue, and sharing the cache's memory
+ * until it is sent.
  * Source: 2,000 reads of 1 MB held up the event loop for 1.4 s, each with a copy of its own.
  */
 const COPIED_RECORD_BYTES_MAX = 64 * 1024;

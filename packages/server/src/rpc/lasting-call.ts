@@ -18,16 +18,17 @@ import { failWith } from "./guard.js";
 import type { Caller } from "./local-client.js";
 import type { OpenStreams } from "./open-streams.js";
 
-/** Who asked, and until when. */
+/** The caller of a long-lived call. */
 export interface LastingCaller extends Caller {
-  /** Aborted when nobody waits for the answer any more, or a stop ends the call; with an ApiError. */
+  /** Aborted with an ApiError when nobody waits for the answer any more, or the member stops. */
   readonly signal: AbortSignal;
 }
 
 /**
  * A unary method that makes several requests to this member and may wait for other clients in
  * between. Errors from `serve` are reported as in etcd; see `asLocalError`.
- * @param openStreams ends it at a stop; undefined for a call that ends by itself, and is drained
+ * @param openStreams ends the call when the member stops; undefined for a call that ends by itself,
+ * which is drained instead
  * @param serve returns the encoded reply; it owns the request and the bytes in it
  */
 export function lastingUnary<Request>(
@@ -55,7 +56,7 @@ export function lastingUnary<Request>(
   };
 }
 
-/** The caller of a call, whose signal is that of `abort`. */
+/** The caller of `call`, with the signal of `abort`. Cancelling the call aborts it. */
 export function lastingCaller(
   call: UnaryCall | StreamCall,
   abort = new AbortController(),

@@ -32,8 +32,9 @@ export interface LeaseServiceOptions {
   readonly opened: OpenedStore;
   readonly readTurns: WorkTurns;
   /**
-   * For checking a user's rights on a lease's keys, which takes milliseconds if they lie in hundreds
-   * of granted ranges. Apart from `readTurns`, so that no renewal waits for reads.
+   * The work queue for checking a user's permissions on a lease's keys. A check takes milliseconds
+   * if the keys lie in hundreds of granted ranges. Separate from `readTurns`, so that renewals
+   * don't wait for reads.
    */
   readonly checkTurns: WorkTurns;
   readonly identities: Identities;
@@ -119,9 +120,9 @@ export class LeaseService {
   }
 
   /**
-   * Like `#identified`, with `next` in one of the `checkTurns`. A known token is looked up only then,
-   * or a change of users during the wait would make its auth revision too old.
-   * @param onLateError takes the errors that are not thrown here, after a wait
+   * Like `#identified`, but runs `next` through `checkTurns`. A known token is looked up only after
+   * the wait. Otherwise a change of users during the wait would make its auth revision stale.
+   * @param onLateError receives the errors that occur after a wait
    */
   #identifiedInTurn(
     call: UnaryCall | StreamCall,
@@ -191,7 +192,7 @@ export class LeaseService {
   #leases(call: UnaryCall): void {
     this.#identified(call, (who) => {
       const { opened, readTurns, replier } = this.#options;
-      // First, since sorting a million leases takes seconds.
+      // Check this first, since sorting a million leases takes seconds.
       refuse(opened.auth.anonymousRefusal(who));
       readInTurn(call, readTurns, () => {
         const ids = opened.lessor.leases();

@@ -17,7 +17,7 @@ import type {
 } from "@kvorum/grpc";
 import { failWith } from "./guard.js";
 
-/** On whose behalf a member asks itself: whoever made the call that is being served. */
+/** The client on whose behalf the member makes a local request. */
 export interface Caller {
   readonly metadata: Metadata;
   readonly peer: Peer;
@@ -131,7 +131,7 @@ interface LocalCallOptions {
   readonly reject: (error: ApiError) => void;
 }
 
-/** A local request as its handler sees it. Its answer may be kept long. */
+/** A local request as its handler sees it. The caller may keep its response for a long time. */
 class LocalCall implements UnaryCall {
   readonly path: string;
   readonly metadata: Metadata;

@@ -19,11 +19,11 @@ import { QueuePlaces } from "./queue-places.js";
  */
 export class LockService {
   readonly #options: QueueServiceOptions;
-  readonly #places: QueuePlaces;
+  readonly #keyClaims: QueuePlaces;
 
   constructor(options: QueueServiceOptions) {
     this.#options = options;
-    this.#places = new QueuePlaces(options.client);
+    this.#keyClaims = new QueuePlaces(options.client);
   }
 
   methods(): [string, Method][] {
@@ -41,13 +41,13 @@ export class LockService {
     ];
   }
 
-  /** Answers at once if the caller holds the lock. A lease that asks again keeps its place. */
+  /** Answers at once if the caller holds the lock. A lease that asks again keeps its position. */
   async #lock(request: v3lockpb.LockRequest, caller: LastingCaller): Promise<Uint8Array> {
     const { client } = this.#options;
     const lease = await leaseOf(client, caller, request.lease);
     const queue = new KeyQueue(request.name, this.#options);
     const key = queue.keyOf(lease);
-    return this.#places.use(key, caller, async (place) => {
+    return this.#keyClaims.use(key, caller, async (claim) => {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
         success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
@@ -63,12 +63,12 @@ export class LockService {
         const { header } = isFirst
           ? joined
           : await this.#wait(queue, caller, { key, createRevision });
-        place.keep(createRevision);
+        claim.keep(createRevision);
         return encodeLock({ header, key });
       } catch (error) {
         // While the holder is the same, no retry can have won.
         const conditions = mayBeTaken ? [wasCreatedAt(holder!.key, holder!.createRevision)] : [];
-        place.leave(createRevision, conditions);
+        claim.leave(createRevision, conditions);
         throw error;
       }
     });
@@ -82,7 +82,7 @@ export class LockService {
     await queue.waitUntilFirst(caller, createRevision);
     const found = await this.#options.client.range(caller, { key });
     caller.signal.throwIfAborted();
-    // The lease has ended meanwhile, or somebody has deleted the key. A new key has another place.
+    // The lease has ended, or the key was deleted. A recreated key has a new position in the queue.
     if (found.kvs[0]?.createRevision !== createRevision) throw apiError("sessionExpired");
     return found;
   }

@@ -9,11 +9,11 @@ import { RecordsSource } from "./records-source.js";
 export type LongReply = readonly (MessagePart | Gap)[];
 
 export interface LongReplyOptions {
-  /** Says when the next piece may be read; see `TurnShare`. */
+  /** Schedules the read of the next chunk; see `TurnShare`. */
   readonly clock: Pick<Clock, "soon">;
-  /** Bound the reading of pieces. A reply that has begun must not wait for a place among reads. */
+  /** The work queue for chunks. A reply that has begun must not wait for a slot among the reads. */
   readonly turns: WorkTurns;
-  /** Where reads wait. A second line for the same room would never get any. */
+  /** The work queue of reads. A second queue for the same send buffer would starve. */
   readonly readTurns: WorkTurns;
 }
 
@@ -24,8 +24,8 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
 }
 
 /**
- * Sends the reply at the client's pace. A reply that is too long for the call is refused before any
- * more of it is read.
+ * Sends the reply in chunks, with backpressure from the client. A reply that is too long for the
+ * call is refused before any more of it is read.
  * @throws as `UnreadList.batches`
  */
 export async function sendLongReply(
@@ -37,43 +37,45 @@ export async function sendLongReply(
   for (const part of reply) length += "unread" in part ? part.unread.listBytes : part.length;
   if (call.cancelled || call.refusesReply?.(length) === true) return;
   const isWhole = length <= (call.wholeReplyBytesMax ?? 0);
-  const pieces = isWhole ? undefined : call.respondInPieces?.(length);
-  if (pieces === undefined) return sendWhole(call, reply, options);
+  const chunked = isWhole ? undefined : call.respondInPieces?.(length);
+  if (chunked === undefined) return sendWhole(call, reply, options);
   const { clock, turns } = options;
-  const pace = new Pace(pieces);
+  const pace = new Pace(chunked);
   const parts = partsOf(reply, call);
   let mayGoOn: Promise<unknown> | undefined;
   const sendNext = (): void => {
     const part = pace.isOver ? undefined : parts.next().value;
-    // Asked for at once: the queue may drain before the loop goes on.
+    // Register for the drain now: the queue may drain before the loop continues.
     if (part === undefined) mayGoOn = undefined;
-    else if (part.length > 0 && pieces.writePieces([part])) mayGoOn = turn(clock);
+    else if (part.length > 0 && chunked.writePieces([part])) mayGoOn = turn(clock);
     else mayGoOn = Promise.all([pace.drained(), turn(clock)]);
   };
   try {
-    // The first part pins the revisions, which can't wait; it has no unread record.
+    // Sending the first part pins the revisions, so it can't wait. That part has no unread record.
     sendNext();
     while (mayGoOn !== undefined && !pace.isOver) {
       await mayGoOn;
       await pace.until(turns.run(call, sendNext));
     }
-    if (!pace.isOver) pieces.end();
+    if (!pace.isOver) chunked.end();
   } finally {
-    // That releases the revisions.
+    // Unpins the revisions.
     parts.return();
   }
 }
 
-/** For a call that wants this reply whole. It waits for room as a read does. */
+/**
+ * Sends the reply in one piece, for a call that needs it so. Waits for the send buffer like a read.
+ */
 async function sendWhole(
   call: UnaryCall,
   reply: LongReply,
   { clock, readTurns }: LongReplyOptions,
 ): Promise<void> {
   const parts = partsOf(reply, call);
-  // That pins the revisions.
+  // Taking the first part pins the revisions.
   const read = [parts.next().value!];
-  const readRest = async (): Promise<void> => {
+  const readRemainder = async (): Promise<void> => {
     if (call.cancelled) return void parts.return();
     for (const part of parts) {
       read.push(part);
@@ -82,17 +84,17 @@ async function sendWhole(
     }
     call.respondParts(read);
   };
-  if (!call.defersLarge) return turn(clock).then(readRest);
-  // Work for a cancelled waiter would be dropped, and its revisions never released.
-  return readTurns.run({ peer: call.peer, cancelled: false }, readRest, call.peer.room);
+  if (!call.defersLarge) return turn(clock).then(readRemainder);
+  // Never marked as cancelled: the queue would drop the work, and its revisions would stay pinned.
+  return readTurns.run({ peer: call.peer, cancelled: false }, readRemainder, call.peer.room);
 }
 
-/** An empty part means that the taker has put off a large record. */
-function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, void, void> {
+/** Yields the reply's parts. An empty part means that the consumer has deferred a large record. */
+function* partsOf(reply: LongReply, consumer: ReplyTaker): Generator<MessagePart, void, void> {
   const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {
     for (const part of reply) {
-      if ("unread" in part) yield* sourcesOf(part, taker);
+      if ("unread" in part) yield* sourcesOf(part, consumer);
       else if (part.length > 0) yield part;
     }
   } finally {
@@ -101,9 +103,12 @@ function* partsOf(reply: LongReply, taker: ReplyTaker): Generator<MessagePart, v
 }
 
 /** The message's length was announced in advance, so the records must add up to it exactly. */
-function* sourcesOf({ unread, tag }: Gap, taker: ReplyTaker): Generator<RecordsSource, void, void> {
+function* sourcesOf(
+  { unread, tag }: Gap,
+  consumer: ReplyTaker,
+): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
-  for (const batch of unread.batches(taker)) {
+  for (const batch of unread.batches(consumer)) {
     const source = sourceOf(batch, tag);
     left -= source.length;
     assert(left >= 0, "records are no longer than their sizes say");
@@ -112,7 +117,7 @@ function* sourcesOf({ unread, tag }: Gap, taker: ReplyTaker): Generator<RecordsS
   assert(left === 0, "records are no shorter than their sizes say");
 }
 
-/** Empties the batch, which the generators would keep while the reply waits. */
+/** Empties the batch, which the generators would otherwise keep alive while the reply waits. */
 function sourceOf(batch: RawKeyValue[], tag: number): RecordsSource {
   return new RecordsSource(batch.splice(0), tag);
 }

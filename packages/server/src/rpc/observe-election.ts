@@ -60,7 +60,7 @@ async function observe(
         ? await nextPut(caller, context, header!.revision)
         : { header: header!, kv: first };
     if (!send(call, leader)) await drained(call, signal);
-    // Either wait may have been long: a watch begins only with the right to read, as in etcd.
+    // Either wait may have been long, so check the read permission again, as etcd's watch does.
     await client.range(caller, { key: leader.kv.key, countOnly: true, serializable: true });
     await watchKeys(hub, {
       key: leader.kv.key,
@@ -100,12 +100,12 @@ async function nextPut(
   return found!;
 }
 
-/** @returns false when the client should be waited for */
+/** @returns false on backpressure from the client */
 function send(call: StreamCall, proclamation: Proclamation): boolean {
   return call.write(LeaderResponse.encode(proclamation).finish());
 }
 
-/** Resolves when the client has taken what was sent; rejects with the signal's reason. */
+/** Resolves when the send buffer has drained; rejects with the signal's reason. */
 function drained(call: StreamCall, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = () => reject(signal.reason);

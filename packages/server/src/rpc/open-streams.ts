@@ -6,7 +6,7 @@ import { fail } from "./reply.js";
 /** Election time-outs without a leader after which streams that need one end. Source: etcd. */
 const LEADERLESS_TICKS_MAX = 3;
 
-/** A stream, or what stands for a unary call that waits for others. */
+/** A long-lived call: a stream, or the handle of a unary call that waits for other clients. */
 export type Lasting = Pick<StreamCall, "fail"> & Partial<Pick<StreamCall, "onCancel">>;
 
 /**
@@ -26,7 +26,7 @@ export class OpenStreams {
     readonly hasLeader: () => boolean;
   }) {
     this.#hasLeader = options.hasLeader;
-    this.#timer = options.clock.every(options.electionTimeoutMs, () => this.#look());
+    this.#timer = options.clock.every(options.electionTimeoutMs, () => this.#checkLeader());
   }
 
   /** @throws ApiError "stopped" after the stop */
@@ -39,14 +39,14 @@ export class OpenStreams {
     this.#streams.delete(call);
   }
 
-  /** Ends all: calls without an end would keep a server from draining. */
+  /** Ends all calls. Calls that never end would keep the server from draining. */
   stop(): void {
     this.#isStopped = true;
     this.#timer.clear();
     this.#fail("stopped", () => true);
   }
 
-  #look(): void {
+  #checkLeader(): void {
     this.#leaderlessTicks = this.#hasLeader() ? 0 : this.#leaderlessTicks + 1;
     if (this.#leaderlessTicks < LEADERLESS_TICKS_MAX) return;
     this.#fail("noLeader", ({ needsLeader }) => needsLeader);
@@ -56,7 +56,7 @@ export class OpenStreams {
     for (const [call, options] of [...this.#streams]) {
       if (!isChosen(options)) continue;
       fail(call, apiError(error));
-      // The handler's work for the call ends, as it does when the client goes.
+      // Stop the handler's work for the call, as if the client had cancelled it.
       call.onCancel?.();
     }
   }

@@ -5,7 +5,10 @@ import { fail } from "./reply.js";
 /** How a call is answered once its proposal is applied. */
 export type Answer = Pick<ProposalOwner, "applied">;
 
-/** Waits for a proposal in the name of `call`: fails it, and is over when its client has gone. */
+/**
+ * The owner of a proposal made for `call`. It passes errors to the call, and is over once the call
+ * is cancelled.
+ */
 export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
   return {
     client: call.peer,

@@ -2,8 +2,8 @@ import { rethrowInvariant } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 
 /**
- * Keeps a long answer at the pace of its client. Owns the call's `onDrain` and `onCancel`; make it
- * before anything is waited for, so that no end of the call is missed.
+ * Applies a client's backpressure to a long response. Owns the call's `onDrain` and `onCancel`.
+ * Create it before the first wait, so that the call's end is not missed.
  */
 export class Pace {
   #isOver: boolean;
@@ -18,7 +18,7 @@ export class Pace {
       waiting?.();
     };
     call.onDrain = wake;
-    // Also told when the call was ended for another reason, such as the member's stop.
+    // Also called when the server ends the call, for example because the member stops.
     call.onCancel = () => {
       this.#isOver = true;
       wake();
@@ -26,17 +26,17 @@ export class Pace {
     };
   }
 
-  /** Nobody takes the answer any more. */
+  /** True once the call has ended. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Settles as `work` does, or resolves when the answer is over: queued work is dropped then. */
+  /** Settles as `work` does, or resolves when the call ends, since queued work is dropped then. */
   until(work: void | Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#giveUp = resolve;
       Promise.resolve(work).then(resolve, (error: unknown) => {
-        // After the end nobody hears of a rejection.
+        // After the call has ended, a rejection would go unnoticed.
         if (this.#isOver) rethrowInvariant(error);
         reject(error);
       });
@@ -44,7 +44,7 @@ export class Pace {
     });
   }
 
-  /** Resolves when the client has taken what was sent, or the answer is over. */
+  /** Resolves when the send buffer has drained, or the call has ended. */
   drained(): Promise<void> {
     if (this.#isOver) return Promise.resolve();
     return new Promise((resolve) => {

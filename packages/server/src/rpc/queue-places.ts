@@ -3,13 +3,13 @@ import { bytesToLatin1, type MainRevision } from "@kvorum/base";
 import { deletion, wasCreatedAt } from "./key-queue.js";
 import type { Caller, LocalClient } from "./local-client.js";
 
-/** What a call decides about its key, which it names by the create revision. */
+/** A call's decision about its key, which it identifies by the create revision. */
 export interface Place {
   /** The key must stay, whatever other calls decide. */
   keep(createRevision: MainRevision): void;
   /**
    * The key is to be deleted, unless another call keeps it or it has been recreated.
-   * @param conditions must hold for that, too
+   * @param conditions must also hold for the deletion
    */
   leave(createRevision: MainRevision, conditions?: readonly etcdserverpb.Compare[]): void;
 }
@@ -43,7 +43,7 @@ export class QueuePlaces {
     this.#client = client;
   }
 
-  /** Runs a call that uses `key`. If the key is to go, it is deleted before this settles. */
+  /** Runs a call that uses `key`. If the key is to be deleted, that happens before this settles. */
   async use<Result>(
     key: Buffer,
     caller: Caller,

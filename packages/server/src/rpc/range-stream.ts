@@ -23,13 +23,13 @@ export interface RangeStreamOptions {
   readonly reads: ReadIndexQueue;
   readonly readTurns: WorkTurns;
   readonly replier: Replier;
-  /** --max-request-bytes, which chunks are sized by. */
+  /** --max-request-bytes, which determines the chunk size. */
   readonly requestBytesMax: number;
 }
 
 /**
- * KV.RangeStream: the reply of a range in chunks that grow and shrink with the size of what they
- * hold. Only the last message has the header, `more` and the exact count.
+ * KV.RangeStream: sends a range's reply in chunks, whose record counts adapt to the records' sizes.
+ * Only the last message has the header, `more` and the exact count.
  */
 export function openRangeStream(call: StreamCall, options: RangeStreamOptions): void {
   const pace = new Pace(call);
@@ -38,7 +38,7 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
     validateRange(request);
     const { identities, refusals, opened, requestBytesMax } = options;
     const sendFor = (who: AuthInfo) => {
-      // Rights are checked in the turn that chooses the revision: they may change during the wait.
+      // Permissions may change during the wait, so they are checked when the revision is chosen.
       const open = () => {
         refuse(refusals.range(who, request));
         return opened.store.rangeChunks(request, requestBytesMax, call);

@@ -1,4 +1,5 @@
-// When a read may begin, and when its reply may join those that wait for the client.
+// Admission control for reads: when a read may begin, and when its reply may enter the connection's
+// send buffer.
 import type { RawResponse, UnreadList } from "@kvorum/api";
 import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
 import type { WorkTurns } from "../work-turns.js";
@@ -6,8 +7,9 @@ import { isLocal } from "./local-client.js";
 import { failRead } from "./reply.js";
 
 /**
+ * Runs a read through the work queue, with backpressure from the call's connection.
  * @param work as for `WorkTurns.runShortFirst`
- * @throws what `work` throws at once; what it throws later fails the call
+ * @throws what `work` throws synchronously; a later error fails the call
  */
 export function readInTurn(
   call: UnaryCall,
@@ -19,24 +21,27 @@ export function readInTurn(
 }
 
 /**
- * Undefined for local reads: their replies join no queue, and delaying a lock's read would hold up
- * other clients.
+ * The send buffer of the call's connection. Undefined for local reads: their replies are not
+ * buffered, and delaying a lock's read would hold up other clients.
  */
 export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
   return isLocal(call) ? undefined : call.peer.room;
 }
 
-/** Whether even one long value has to wait. It passes the lists that are still to be read. */
+/**
+ * Whether the send buffer is too full even for one long value. Such a value may overtake lists that
+ * are still to be read.
+ */
 export function isQueueFull(call: UnaryCall): boolean {
-  const room = roomOf(call);
-  return room !== undefined && (room.isFull ?? room.isShort);
+  const sendBuffer = roomOf(call);
+  return sendBuffer !== undefined && (sendBuffer.isFull ?? sendBuffer.isShort);
 }
 
 /**
- * Answers once the reply queue has room: other replies may have filled it while this read took
- * several turns. Few reads wait here, since no new ones begin while the queue is full. The read's
- * revision is retained as it is for a slow client.
- * @throws what `answer` throws at once; what it throws later fails the call
+ * Answers once the send buffer has space. Other replies may have filled it while this read took
+ * several time slices. Few reads wait here, since no new ones begin while the buffer is full. The
+ * read's revision stays pinned, as for a slow client.
+ * @throws what `answer` throws synchronously; a later error fails the call
  */
 export function answerWithRoom(
   call: UnaryCall,
@@ -44,14 +49,14 @@ export function answerWithRoom(
   answer: (response: RawResponse) => void,
 ): void {
   if (call.cancelled) return;
-  const room = roomOf(call);
-  if (!room?.isShort) {
+  const sendBuffer = roomOf(call);
+  if (!sendBuffer?.isShort) {
     answer(response);
     return;
   }
   const releases = unreadOf(response).map((unread) => unread.keep());
   // Go through a promise: the transport is in the middle of sending when it calls back.
-  new Promise<void>((resolve) => room.whenFree(resolve))
+  new Promise<void>((resolve) => sendBuffer.whenFree(resolve))
     .then(() => answerWithRoom(call, response, answer))
     .catch((error: unknown) => failRead(call, error))
     .finally(() => {

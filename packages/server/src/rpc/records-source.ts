@@ -8,8 +8,8 @@ const FIELD_HEAD_BYTES_MAX = 6;
 const TAG_KVS = 0x12;
 
 /**
- * A list of a reply, such as `kvs` of a range, each record behind tag and length. Records are copied once,
- * when there is room in the output:
+ * A list in a reply, such as `kvs` of a range, with a tag and a length before each record. Records
+ * are copied once, when there is space in the output:
  *
  *     | 12 length record | 12 length rec        first call
  *     ord | 12 length record | 12 length ...    next call
@@ -18,12 +18,12 @@ export class RecordsSource implements MessageSource {
   readonly length: number;
   #records: readonly RawKeyValue[];
   readonly #tag: number;
-  /** The first record of which something is left. */
+  /** The first record that is not fully copied. */
   #next = 0;
   /** How many of its bytes, head included, have been copied. */
-  #gone = 0;
+  #copiedBytes = 0;
 
-  /** @param records stored bytes, which nobody changes */
+  /** @param records stored bytes, which must not change */
   constructor(records: readonly RawKeyValue[], tag = TAG_KVS) {
     this.#records = records;
     this.#tag = tag;
@@ -35,7 +35,7 @@ export class RecordsSource implements MessageSource {
   copyNext(into: Uint8Array, at: number, count: number): void {
     const records = this.#records;
     const end = at + count;
-    let offset = this.#gone === 0 ? at : this.#copyPart(into, at, end);
+    let offset = this.#copiedBytes === 0 ? at : this.#copyPart(into, at, end);
     while (offset < end) {
       const record = records[this.#next]!;
       // A record that might not fit is copied in part, so nothing is written past `end`.
@@ -48,24 +48,28 @@ export class RecordsSource implements MessageSource {
       offset += record.length;
       this.#next++;
     }
-    // A long reply keeps its first source until its end.
+    // Drop the records, because a long reply holds on to its first source until it ends.
     if (this.#next === records.length) this.#records = [];
   }
 
-  /** Copies what is left of a record, as far as there is room. @returns where it ends */
+  /**
+   * Copies as much of the current record's remainder as fits.
+   * @returns the offset after the copied bytes
+   */
   #copyPart(into: Uint8Array, at: number, end: number): number {
     const record = this.#records[this.#next]!;
     const headBytes = this.#writeHead(head, 0, record.length);
     let offset = at;
-    while (offset < end && this.#gone < headBytes) into[offset++] = head[this.#gone++]!;
-    const from = this.#gone - headBytes;
+    while (offset < end && this.#copiedBytes < headBytes)
+      into[offset++] = head[this.#copiedBytes++]!;
+    const from = this.#copiedBytes - headBytes;
     const count = Math.min(end - offset, record.length - from);
     if (count > 0) {
       into.set(record.subarray(from, from + count), offset);
-      this.#gone += count;
+      this.#copiedBytes += count;
     }
-    if (this.#gone === headBytes + record.length) {
-      this.#gone = 0;
+    if (this.#copiedBytes === headBytes + record.length) {
+      this.#copiedBytes = 0;
       this.#next++;
     }
     return offset + Math.max(0, count);

@@ -16,14 +16,16 @@ interface Line {
 }
 
 /**
- * Bounds the long replies that are being fetched for each connection, as from the leader. Such a reply
- * joins the connection's queue only later, so the room there says nothing of those under way.
- * `WorkTurns` does not serve here: work that waits for a leader would take the places of all reads.
+ * Limits how many long replies each connection fetches at once, for example from the leader. Such a
+ * reply enters the send buffer only later, so the buffer's backpressure misses those in flight.
+ * `WorkTurns` doesn't fit here: work that waits for a leader would take the slots of all reads.
  */
 export class ReplyTurns {
   readonly #lines = new WeakMap<ConnectionRoom, Line>();
 
-  /** Runs `answer` once the connection has a place and room. Owns the call's `onCancel`. */
+  /**
+   * Runs `answer` once the connection has a free slot and buffer space. Owns the call's `onCancel`.
+   */
   run(call: UnaryCall, answer: Answer): void {
     const room = roomOf(call);
     if (room === undefined) {

@@ -62,9 +62,9 @@ export class Replier {
   }
 
   /**
-   * Ends a call with a key-value reply. A reply with unread records is sent at the client's pace
-   * and may still fail. A range then fails with the error of `UnreadList.batches`. Anything else
-   * fails with a timeout, since any other error would imply that nothing was written.
+   * Ends a call with a key-value reply. A reply with unread records is sent in chunks, with
+   * backpressure, and may still fail. A range then fails with the error of `UnreadList.batches`.
+   * Anything else fails with a timeout, since any other error would imply that nothing was written.
    */
   respond(call: UnaryCall, response: RawResponse): void {
     if (response.kind === "txn" && response.isCut === true) {
@@ -117,7 +117,7 @@ export class Replier {
     }
     reply.setRecord(record);
     call.respondSpliced(reply);
-    // It would keep the cache's memory alive.
+    // Drop the reference, which would keep the cache's memory alive.
     reply.body = NO_BYTES;
   }
 
@@ -128,7 +128,7 @@ export class Replier {
   sendChunk(call: StreamCall, response: RawRangeResponse, isLast: boolean): boolean {
     const writer = this.#writer;
     if (!isLast && isLongerThan(COPIED_BYTES_MAX, response.kvs)) {
-      // It is nothing but the list, in field 1 of the message.
+      // The message consists only of the list, in field 1.
       const records = new RecordsSource(response.kvs);
       writer.reset();
       writer.byte(0x0a);
@@ -225,7 +225,7 @@ export function fail(
  */
 export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
   if (error instanceof ApiError) fail(call, error);
-  // With this status a client turns to another member.
+  // This status makes a client try another member.
   else if (error instanceof MvccError && error.code === "UNREADABLE")
     fail(call, apiError("stopped"));
   else throw error;
@@ -233,7 +233,7 @@ export function failRead(call: UnaryCall | StreamCall, error: unknown): void {
 
 /** Fails a call whose request is not valid protobuf, with grpc-go's unary or stream message. */
 export function failUndecodable(call: UnaryCall | StreamCall, error: unknown): void {
-  // A handler of a stream sets this before anything can fail.
+  // A stream's handler sets `onMessage` before anything can fail.
   const isStream = "onMessage" in call && call.onMessage !== undefined;
   const what = isStream
     ? "failed to unmarshal the received message"

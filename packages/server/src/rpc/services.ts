@@ -56,7 +56,7 @@ export interface ServicesOptions {
 export interface WiredServices {
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
-  /** Asks for the same methods within this process. */
+  /** Calls the same methods from within this process. */
   readonly local: LocalClient;
 }
 

@@ -7,12 +7,15 @@ import { Pace } from "./pace.js";
 export interface SnapshotStream {
   readonly totalBytes: number;
   readonly chunks: AsyncIterable<Buffer>;
-  /** Takes chunks back that were sent. */
+  /** Recycles chunks that have been sent. */
   readonly memory: { give(chunk: Buffer): void };
 }
 
 export interface SnapshotSource {
-  /** A frozen state of the store, with etcd's trailer; released when its chunks end or are returned. */
+  /**
+   * Opens a frozen view of the store, with etcd's trailer. The view is released when the iteration
+   * of its chunks ends, early or not.
+   */
   openSnapshot(): Promise<SnapshotStream>;
   /** For the messages' version field; empty while unknown. */
   storageVersion(): string;
@@ -21,7 +24,7 @@ export interface SnapshotSource {
 /**
  * Maintenance.Snapshot: sends 32 KiB messages, each with the number of bytes remaining, then one
  * with the SHA-256 of the preceding bytes. The file's bytes are copied once, into the output's own
- * buffer when it has room.
+ * buffer when it has space.
  */
 export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Promise<void> {
   const pace = new Pace(call);
@@ -33,8 +36,8 @@ export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Pr
   for await (const chunk of snapshot.chunks) {
     for (let start = 0; start < chunk.length; ) {
       let mayGoOn = true;
-      const portionEnd = Math.min(chunk.length, start + PORTION_BYTES);
-      for (; start < portionEnd; start += limits.snapshotChunkBytes) {
+      const burstEnd = Math.min(chunk.length, start + BURST_BYTES);
+      for (; start < burstEnd; start += limits.snapshotChunkBytes) {
         if (pace.isOver) return;
         const blob = chunk.subarray(start, start + limits.snapshotChunkBytes);
         remainingBytes = Math.max(0, remainingBytes - blob.length);
@@ -54,7 +57,7 @@ export async function sendSnapshot(call: StreamCall, source: SnapshotSource): Pr
   call.end();
 }
 
-/** Bytes that are copied into the output, and not referred to by it. */
+/** Bytes that are copied into the output, so that it holds no reference to them. */
 class BytesSource implements MessageSource {
   readonly #bytes: Buffer;
   #at = 0;
@@ -105,7 +108,7 @@ const BLOB_TAG = (3 << 3) | 2;
  * Bytes written between checks for backpressure, and so roughly how much of a snapshot a connection
  * buffers. Fewer, larger socket writes cost less.
  */
-const PORTION_BYTES = 8 * limits.snapshotChunkBytes;
+const BURST_BYTES = 8 * limits.snapshotChunkBytes;
 
 /** SHA-256 */
 const TRAILER_BYTES = 32;

@@ -20,7 +20,7 @@ export interface StoreReadOptions {
   readonly readTurns: WorkTurns;
 }
 
-/** Reads the store for a call, once it may. */
+/** One range or read-only transaction of a call. It reads the store once `ready` is called. */
 export class StoreRead<Request> implements ReadOwner, RangeReader {
   readonly #call: UnaryCall;
   readonly #query: Query<Request>;
@@ -50,7 +50,10 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
     return this.#call.defersLarge;
   }
 
-  /** Not a lock's read: a compaction or a change of users between its turns would end the wait. */
+  /**
+   * False for a lock's read: a compaction or a change of users between its time slices would end
+   * the lock's wait.
+   */
   get sharesTurns(): boolean {
     return this.#options.readTurns.isCalm && !isLocal(this.#call);
   }
@@ -68,23 +71,25 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
     fail(this.#call, error);
   }
 
-  /** Rights are checked in the turn that reads: users and roles may change while a read waits. */
+  /**
+   * Permissions are checked right before reading: users and roles may change while a read waits.
+   */
   #begin(isTrial: boolean): void | Promise<void> {
     const call = this.#call;
     const { identities, replier, readTurns } = this.#options;
     if (!identities.areNeeded) return this.#read(isTrial, (found) => replier.respond(call, found));
     const found = identities.of(call);
     if (!(found instanceof Promise)) return this.#readPermitted(isTrial, found);
-    // Waiting for a login must not hold one of the few turns.
+    // Waiting for a login must not hold one of the few slots.
     found
       .then((who) => readInTurn(call, readTurns, (again) => this.#readPermitted(again, who)))
       .catch((error: unknown) => failRead(call, error));
   }
 
-  /** Short reads answer at once; long ones give other requests a turn and answer later. */
+  /** Short reads answer at once; long ones yield to other requests and answer later. */
   #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
     const { portionBytes, defersLarge } = this.#call;
-    // As for a caller that has gone, a trial stops where it would first give others a turn.
+    // A trial run poses as a cancelled reader, so it stops where it would first yield.
     const reader = isTrial ? { cancelled: true, portionBytes, defersLarge } : this;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
     if (!(response instanceof Promise)) return answer(response);
@@ -110,7 +115,7 @@ interface Query<Request> {
     request: Request,
     reader: RangeReader,
   ): RawResponse | Promise<RawResponse>;
-  /** Why this caller may not ask for it. */
+  /** Why this caller may not make the request, if there is a reason. */
   refusal(
     refusals: RequestRefusals,
     who: AuthInfo,

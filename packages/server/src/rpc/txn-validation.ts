@@ -157,7 +157,7 @@ function intervalOf(request: etcdserverpb.DeleteRangeRequest): Interval {
   return { key, end };
 }
 
-/** Whether a transaction changes nothing and may be served from the store without the log. */
+/** Whether a transaction changes nothing and may be served from the store without a proposal. */
 export function isReadOnlyTxn(request: TxnRequest): boolean {
   const isRange = (op: RequestOp) => op.request?.$case === "requestRange";
   return request.success.every(isRange) && request.failure.every(isRange);

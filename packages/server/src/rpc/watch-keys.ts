@@ -13,8 +13,8 @@ export interface KeyWatch {
   /** Aborting it ends the watch with its reason, which is an ApiError. */
   readonly signal: AbortSignal;
   /**
-   * Given each response with events: "done" ends the watch, "wait" holds it until `resume` is called.
-   * What it throws ends the watch, too.
+   * Receives each response that has events. "done" ends the watch; "wait" pauses it until `resume`
+   * is called. An error that it throws also ends the watch.
    */
   readonly take: (
     response: etcdserverpb.WatchResponse,
@@ -65,5 +65,5 @@ const NO_BYTES = new Uint8Array(0);
 
 const EMPTY_CREATE = etcdserverpb.WatchCreateRequest.decode(NO_BYTES);
 
-/** Responses are neither split nor sent for their progress alone. */
+/** Turns off fragmentation and progress notifications. */
 const NOT_ASKED_FOR = { fragmentBytes: Number.MAX_SAFE_INTEGER, progressIntervalMs: 0 };

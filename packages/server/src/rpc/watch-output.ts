@@ -21,7 +21,8 @@ export interface CallWatchOutputOptions {
 
 /**
  * Writes a watch stream's responses to its call, and owns the call's `onDrain` and `onCancel`. A
- * long response is sent one piece per turn, at the client's pace, and later responses wait for it.
+ * long response is sent one chunk per turn of the event loop, with backpressure, and later
+ * responses wait for it.
  */
 export class CallWatchOutput implements WatchOutput {
   readonly #options: CallWatchOutputOptions;
@@ -72,7 +73,7 @@ export class CallWatchOutput implements WatchOutput {
     return this.#call.closeFrame(length, responses);
   }
 
-  /** Gives up what is not sent yet; the call has ended, or is about to. */
+  /** Drops what is not sent yet. The call has ended, or is about to. */
   end(): void {
     this.#long?.return();
     this.#long = undefined;

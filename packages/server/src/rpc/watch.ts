@@ -77,7 +77,9 @@ export class WatchService {
     };
   }
 
-  /** A refusal ends the watch alone; UNAVAILABLE ends the stream, so that the client opens another. */
+  /**
+   * A refusal ends only this watch. UNAVAILABLE ends the stream, so that the client opens another.
+   */
   #createPermitted(
     call: StreamCall,
     { stream, end }: { readonly stream: WatchStream; readonly end: (error: unknown) => void },
@@ -131,7 +133,7 @@ function deniedText(refusal: ApiErrorName): string {
   return statusText(apiError(refusal));
 }
 
-/** What Go prints for an error of gRPC. */
+/** Formats a gRPC error as Go prints it. */
 function statusText({ code, message }: ApiError): string {
   return `rpc error: code = ${CODE_NAMES[code] ?? code} desc = ${message}`;
 }
