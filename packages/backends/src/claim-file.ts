@@ -1,13 +1,16 @@
 import { closeSync, openSync } from "node:fs";
 import { loadTryLock } from "./common/load-try-lock.js";
 
-/** A byte that no file has, since on SMB a lock keeps writers out. On macOS only whole files are locked. */
+/**
+ * A byte past the end of any file, since on SMB a lock blocks writers. macOS locks whole files
+ * only.
+ */
 const [START, BYTES] = process.platform === "darwin" ? [0, 0] : [2 ** 50, 1];
 
 /**
- * Tells other processes that a file is being written, until this one ends in whatever way.
- * @returns what gives it free, or undefined when another has claimed it. A file that is not there, or
- *   on a file system without locks, is anybody's.
+ * Locks a file to tell other processes that it is being written. The lock ends with this process.
+ * @returns a function that releases the claim, or undefined if someone else holds it. Claiming a
+ *   missing file, or one on a file system without locks, always succeeds.
  */
 export function claimFile(path: string): (() => void) | undefined {
   let descriptor: number | undefined;
@@ -21,7 +24,7 @@ export function claimFile(path: string): (() => void) | undefined {
     release();
     return undefined;
   } catch {
-    // Whoever writes the file meets what matters of this error, and tells it.
+    // If this error matters, the file's writer hits it too and reports it.
     return release;
   }
 }

@@ -7,27 +7,27 @@ import { loadTryLock } from "./common/load-try-lock.js";
 import { BackendError } from "./port.js";
 
 export interface DirectoryLock {
-  /** Gives the directory free; idempotent. The file stays. */
+  /** Unlocks the directory; idempotent. The lock file stays. */
   release(): Promise<void>;
 }
 
 /**
- * The bytes of the file that are locked; they need not exist. They are those of SQLite's exclusive
- * lock (PENDING_BYTE, RESERVED_BYTE and the shared range of its os.h), by which Kvorum 0.1.0 holds a
- * directory, so that the two keep each other out.
+ * The locked byte range, which need not exist in the file. It matches SQLite's exclusive lock
+ * (PENDING_BYTE, RESERVED_BYTE and the shared range in its os.h). Kvorum 0.1.0 locks a directory
+ * through SQLite, so the two versions exclude each other.
  */
 const RANGE = { start: 0x4000_0000, bytes: 512 };
 
-/** There the library locks whole files only, which excludes every range as well. */
+/** On macOS the library locks only whole files, which also covers every range. */
 const WHOLE = { start: 0, bytes: 0 };
 
 /**
- * Takes a directory for this process alone, against other processes and against a second call here.
- * The kernel holds the lock for the open file `lock` in it, and releases it when the process ends in
- * whatever way. On Linux it is an open file description lock: unlike a POSIX lock it outlives that
- * another descriptor of the file is closed.
- * @param path created (0700) when absent
- * @throws BackendError "LOCKED" | "IO" | "NO_SPACE" | "ENGINE", the last when the library that locks
+ * Locks a directory against other processes and against a second call in this process. The kernel
+ * holds the lock on the open file `lock`, and releases it however the process ends. On Linux it is
+ * an open file description lock: unlike a POSIX lock, it survives closing another descriptor of the
+ * file.
+ * @param path created (0700) if absent
+ * @throws BackendError "LOCKED" | "IO" | "NO_SPACE" | "ENGINE", the last if the locking library
  *   can't be loaded
  */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {

@@ -1,4 +1,4 @@
-/** `engine`, or the default; a CommonJS module has its exports under the default. */
+/** The module's `engine` export, or its default. CommonJS exports are found under the default. */
 export function exportedEngine(module: unknown): unknown {
   const direct = property(module, "engine");
   if (direct !== undefined) return direct;
@@ -6,7 +6,7 @@ export function exportedEngine(module: unknown): unknown {
   return property(fallback, "engine") ?? property(fallback, "default") ?? fallback;
 }
 
-/** Why a value that a module exports is no engine. */
+/** Why an exported value is not an engine; undefined if it is one. */
 export function faultOf(engine: unknown): string | undefined {
   if (engine === undefined) return 'it exports neither "engine" nor a default';
   const name = property(engine, "name");

@@ -13,8 +13,7 @@ import { portOnly } from "./port-only.js";
 export const ENGINE_NAMES = ["lmdb", "leveldb", "sqlite", "memory"] as const;
 
 /**
- * Engines in packages of their own, which know of this one only what it tells everybody. Who uses one
- * installs its library.
+ * Engines in their own packages, which use only the public engine API. Users install the library.
  */
 export const OPTIONAL_ENGINE_NAMES = ["rocksdb"] as const;
 
@@ -24,7 +23,7 @@ const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
   lmdb: () => loadNative("lmdb", () => import("./lmdb/engine.js")),
   leveldb: () => loadNative("classic-level", () => import("./leveldb/engine.js")),
   async sqlite() {
-    // Now, because a start that finds it missing later has already given the directory to SQLite.
+    // Load it now: a later failure would leave the data directory already assigned to SQLite.
     (await import("./sqlite/library.js")).loadSqlite();
     return import("./sqlite/engine.js");
   },
@@ -77,7 +76,7 @@ function splitSettings(backend: string): { nameOrModule: string; settings: strin
   return { nameOrModule: backend.slice(0, at), settings: backend.slice(at + 1) };
 }
 
-/** "cache=64MB&sync=false"; what stands for itself in a URL may be escaped as there. */
+/** Parses "cache=64MB&sync=false". Values may be percent-encoded, as in a URL. */
 function settingsOf(text: string): Readonly<Record<string, string>> {
   const parts = text.split("&").filter((part) => part !== "");
   return Object.fromEntries(
@@ -111,7 +110,7 @@ async function load(nameOrModule: string): Promise<Engine> {
   return isEngineName(nameOrModule) ? (engine as Engine) : portOnly(engine as Engine);
 }
 
-/** Whether `--backend` takes this for an engine that comes with Kvorum. */
+/** Whether this is the name of an engine that comes with Kvorum. */
 export function isEngineName(text: string): text is EngineName {
   return Object.hasOwn(BY_NAME, text);
 }

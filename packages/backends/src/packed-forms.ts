@@ -1,21 +1,21 @@
-/** Records in the forms in which the threads of engines hand them over (`fast-paths.ts`). */
+/** The formats in which engine threads hand over records (`fast-paths.ts`). */
 
-/** Consecutive records in one piece of memory, which is the receiver's. */
+/** Consecutive records in one buffer, which the receiver owns. */
 export interface PackedRecords {
   readonly count: number;
   readonly bytes: Uint8Array;
   /**
-   * Three positions in `bytes` a record: where its key begins, where its value begins (the key ends
-   * there), where its value ends. At least `3 * count` numbers.
+   * Three offsets into `bytes` per record: key start, value start (also the key's end) and value
+   * end. At least `3 * count` numbers.
    */
   readonly bounds: Uint32Array;
-  /** Each key was compared with the one before it, also that of the batch before. */
+  /** The key order was already checked, also against the previous batch. */
   readonly inOrder?: boolean | undefined;
   /** The same records as they are stored, compressed and with checksums; see `BatchMemory`. */
   readonly sealed?: PackedRecords | undefined;
   /**
-   * Gives the memory back, for a later batch of the scan or to be freed at once. A reader of many
-   * records who keeps no bytes should call it, once: nobody may look at the batch afterwards.
+   * Releases the buffer, for reuse by the scan or to be freed at once. A bulk reader that keeps no
+   * bytes should call it, once. The batch must not be used afterwards.
    */
   readonly recycle?: (() => void) | undefined;
 }
@@ -23,23 +23,23 @@ export interface PackedRecords {
 /** Which pages a view should make of its records. */
 export interface PagesRequest {
   readonly pageSize: number;
-  /** Where the root bucket has to stand, if the pages before it leave room; else right behind them. */
+  /** The page for the root bucket, if the other pages fit before it; otherwise it follows them. */
   readonly rootPage: number | undefined;
-  /** What the chunks are made in. */
+  /** The buffer pool for the chunks. */
   readonly memory: PagesMemory;
   /** In key order. With fewer records the pages fail with "CORRUPT" before they are complete. */
   readonly expected?: readonly ExpectedRecords[] | undefined;
 }
 
-/** What a scan of bucket "key" must find below `end`, from the end of the part before it on. */
+/** A scan of bucket "key" must find `countMin` records between the previous `end` and this one. */
 export interface ExpectedRecords {
   readonly end: Uint8Array;
   readonly countMin: number;
 }
 
-/** Memory for chunks, which comes back when they have been used. */
+/** A pool of chunk buffers, which the consumer returns after use. */
 export interface PagesMemory {
-  /** All that came back and waits. */
+  /** Takes all buffers that have been returned. */
   takeSpare(): ArrayBuffer[];
 }
 

@@ -1,9 +1,9 @@
 import type { Backend, Engine, View } from "./port.js";
 
-/** By name, because an engine's module may bring its own copy of this package along. */
+/** A registered symbol, because an engine's module may bring its own copy of this package. */
 const OWN = Symbol.for("kvorum.ownEngineFunction");
 
-/** Marks an engine of this package, so that one that only wraps it can be told from it. */
+/** Marks an engine of this package, to distinguish it from a wrapper around it. */
 export function ownEngine<Own extends Engine>(engine: Own): Own {
   for (const each of [engine.open, engine.configure])
     if (each) Object.assign(each, { [OWN]: each });
@@ -11,9 +11,9 @@ export function ownEngine<Own extends Engine>(engine: Own): Own {
 }
 
 /**
- * Somebody's engine with nothing but the port. One that wraps an engine of this package, as
- * `{ ...lmdb, open }` or by a Proxy, inherits its fast paths. They would go around the wrapper: a
- * snapshot or a long revision would be stored without its encryption, say.
+ * Strips a third-party engine down to the port. A wrapper around a built-in engine (`{ ...lmdb,
+ * open }` or a Proxy) inherits its fast paths, which would bypass the wrapper. For example, a
+ * snapshot or a large revision would be stored without the wrapper's encryption.
  */
 export function portOnly(engine: Engine): Engine {
   const { name, capabilities, formatVersion, configure } = engine;

@@ -59,7 +59,7 @@ export interface View {
   scan(bucket: Bucket, range?: ScanRange): AsyncIterable<ScanBatch>;
   /** A fast path of the built-in engines: see `FastView`. */
   pages?(request: PagesRequest): AsyncGenerator<Buffer, PagesLayout, undefined>;
-  /** Ends the view and releases what it pinned; idempotent. Scans under way stop with an error. */
+  /** Ends the view and releases what it pinned; idempotent. Scans in flight fail. */
   close(): Promise<void>;
 }
 
@@ -74,9 +74,9 @@ export interface Capabilities {
    * engines that many deletions slow down. Absent: no limit.
    */
   readonly deletedBytesMax?: number;
-  /** A deletion reads nothing of the store, so a compaction need not wait for commits. */
+  /** Deletions read nothing from the store, so a compaction need not wait for commits. */
   readonly blindDeletes?: boolean;
-  /** A commit may take long however little it holds, so a backlog should come in larger ones. */
+  /** Even a small commit may be slow, so a backlog should be written in larger commits. */
   readonly costlyCommits?: boolean;
   /** Reads and commits are known to go on while `defragment` runs. Kvorum does not read it. */
   readonly onlineDefragment: boolean;
@@ -87,7 +87,7 @@ export interface Capabilities {
 export interface BackendStat {
   /** Bytes that the engine occupies on its medium. */
   readonly sizeBytes: number;
-  /** Of these, the bytes that hold live data; `sizeBytes` where the engine can't tell. */
+  /** Bytes of live data; `sizeBytes` if the engine can't tell. */
   readonly sizeInUseBytes: number;
 }
 
@@ -124,11 +124,11 @@ export interface Backend {
   stat(): BackendStat;
 
   /**
-   * Gives unused space back to the medium. Reads and commits may either continue or wait meanwhile.
-   * A second call may join the defragmentation that is already running.
+   * Reclaims unused space. Reads and commits may either continue or wait meanwhile. A second call
+   * may join the defragmentation that is already running.
    * @param onProgress called before each step; if it throws, the defragmentation stops there and
    *   rejects, and the store remains usable as it is
-   * @param mayHurry true while an engine need not rest between steps for the sake of requests
+   * @param mayHurry true while the engine need not sleep between steps to make way for requests
    * @throws BackendError "NO_SPACE" | "IO" | "CORRUPT" | "CLOSED"; "CLOSED" if the store is closed
    *   meanwhile, which ends the defragmentation at its next step
    */
@@ -138,8 +138,8 @@ export interface Backend {
   ): Promise<void>;
 
   /**
-   * Waits for commits under way and the step of a defragmentation, then releases files and locks;
-   * idempotent.
+   * Waits for commits in flight and the current defragmentation step, then releases files and
+   * locks; idempotent.
    */
   close(): Promise<void>;
 }
@@ -161,8 +161,8 @@ export interface Engine {
   readonly capabilities: Capabilities;
   /**
    * The data directory format version that this engine's stores need. Default: 1. It stops older
-   * Kvorum releases from opening a store that a built-in engine has migrated or compressed. An engine that wraps
-   * a built-in one passes it on; other engines omit it.
+   * Kvorum releases from opening a store that a built-in engine has migrated or compressed. An
+   * engine that wraps a built-in one passes it on; other engines omit it.
    */
   readonly formatVersion?: 1 | 2 | 3;
   /**
@@ -184,11 +184,11 @@ export const COMMIT_OPS_MAX = 50_000_000;
 export type BackendErrorCode =
   | "IO" // the medium failed
   | "NO_SPACE" // the medium is full
-  | "CORRUPT" // what is stored is damaged; the message names the file
+  | "CORRUPT" // what is stored is corrupt; the message names the file
   | "CLOSED" // used after close
   | "LOCKED" // another process holds the directory
-  | "ENGINE" // unknown engine, a module that is none, a library that can't load or read the files
-  | "FORMAT"; // an outside file (bolt) that breaks its format
+  | "ENGINE" // unknown engine, not an engine module, or a library that can't load or read files
+  | "FORMAT"; // an external (bolt) file is malformed
 
 export class BackendError extends Error {
   override readonly name = "BackendError";

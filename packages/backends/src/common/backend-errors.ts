@@ -3,7 +3,7 @@ import { BackendError, type BackendErrorCode } from "../port.js";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and
- * classic-level. The one place where foreign errors are read.
+ * classic-level. No other code interprets library errors.
  * @param file the file or directory to name
  */
 export function toBackendError(error: unknown, file: string): BackendError {
@@ -60,7 +60,7 @@ const CODES: ReadonlyMap<unknown, BackendErrorCode> = new Map<unknown, BackendEr
   ["SQLITE_FULL", "NO_SPACE"],
   ["SQLITE_CORRUPT", "CORRUPT"],
   ["SQLITE_NOTADB", "CORRUPT"],
-  // The statements are fixed and right, so it is the stored schema that has changed.
+  // The statements are fixed and valid, so the stored schema must have changed.
   ["SQLITE_ERROR", "CORRUPT"],
   ["SQLITE_BUSY", "LOCKED"],
   ["LEVEL_CORRUPTION", "CORRUPT"],
@@ -98,7 +98,7 @@ function classify(error: unknown): BackendErrorCode | undefined {
   const code = CODES.get(raw);
   if (code !== undefined) return code;
   if (typeof raw === "string" && /^SQLITE_CORRUPT/.test(raw)) return "CORRUPT";
-  // LevelDB and RocksDB begin with it; a binding may say before what it was doing.
+  // LevelDB and RocksDB start the message with this; a binding may prefix its operation.
   if (/(^|: )corruption:/i.test(messageOf(error))) return "CORRUPT";
   return undefined;
 }

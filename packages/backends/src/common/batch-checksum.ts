@@ -8,12 +8,12 @@ import { ZeroExtension } from "./zero-extension.js";
  * Checks all records of a batch with one native call, since a call costs as much as checksumming a
  * few thousand bytes. The records are contiguous, without their checksums, and the batch's expected
  * CRC is computed from those checksums. Only on a mismatch is each record checked, to find the
- * damaged one. Damage is missed as rarely as with one call per record: once in 2^32.
+ * corrupt one. Corruption is missed as rarely as with one call per record: once in 2^32.
  */
 export class BatchChecksum {
   readonly #records: RunChecksum;
   readonly #extension = new ZeroExtension();
-  /** Of the bucket's number, which each checksum begins with. */
+  /** The CRC state after the bucket id, with which every checksum begins. */
   readonly #head: number;
   #expected: number;
   #checksums = new Uint32Array(1_024);
@@ -38,8 +38,8 @@ export class BatchChecksum {
   }
 
   /**
-   * The index of a damaged record; undefined when there is none. The next batch begins then.
-   * @param records as many as were expected
+   * The index of the first corrupt record, or undefined. Resets for the next batch.
+   * @param records one for each call of `expect`
    */
   findDamaged({ count, bytes, bounds }: PackedRecords): number | undefined {
     const expected = this.#expected;
@@ -47,13 +47,13 @@ export class BatchChecksum {
     this.#count = 0;
     const whole = Buffer.from(bytes.buffer, bytes.byteOffset, bounds[3 * count - 1]!);
     if (crc32c(whole.subarray(bounds[0]), ~this.#head >>> 0) === ~expected >>> 0) return undefined;
-    let damaged = 0;
-    while (damaged < count && this.#isWhole(damaged, whole, bounds)) damaged++;
-    assert(damaged < count, "what is damaged as a whole has a damaged record");
-    return damaged;
+    let corrupt = 0;
+    while (corrupt < count && this.#isIntact(corrupt, whole, bounds)) corrupt++;
+    assert(corrupt < count, "what is damaged as a whole has a damaged record");
+    return corrupt;
   }
 
-  #isWhole(index: number, bytes: Buffer, bounds: Uint32Array): boolean {
+  #isIntact(index: number, bytes: Buffer, bounds: Uint32Array): boolean {
     const checksum = this.#records.of(bytes, bounds[3 * index]!, bounds[3 * index + 2]!);
     return checksum === this.#checksums[index];
   }

@@ -17,7 +17,7 @@ export class BatchMemory {
     this.#spare.push(...memory);
   }
 
-  /** At least `bytes`, of undefined content. What was given back and is too small is forgotten. */
+  /** At least `bytes`, uninitialized. A returned buffer that is too small is dropped. */
   take(bytes: number): Buffer<ArrayBuffer> {
     const spare = this.#spare.pop();
     return spare === undefined || spare.byteLength < bytes

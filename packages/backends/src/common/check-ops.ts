@@ -2,7 +2,7 @@ import { assert } from "@kvorum/base";
 import { KEY_BYTES_MAX } from "../limits.js";
 import { COMMIT_OPS_MAX, type Op } from "../port.js";
 
-/** The limits of the port. A caller that breaks them is wrong, hence no BackendError. */
+/** Asserts the port's limits. Breaking them is a bug in the caller, so it is no BackendError. */
 export function checkOps(ops: readonly Op[]): void {
   assert(ops.length <= COMMIT_OPS_MAX, `a commit has ${ops.length} operations`);
   for (const { key } of ops) {

@@ -9,19 +9,19 @@ import { PackedBuilder, type StoredParts } from "./packed-batch.js";
 import { CHECKSUM_BYTES, damagedRecord, readUint32, recordChecksum } from "./record-checksum.js";
 
 export interface CheckedBuilderOptions {
-  /** What to name in errors. */
+  /** The path to name in errors. */
   readonly file: string;
   readonly bucket: Bucket;
   readonly memory?: BatchMemory;
-  /** As of a `PackedBuilder`. */
+  /** See `PackedBuilder`. */
   readonly windowBytes?: number;
   /** The caller compares each key with the one before it. */
   readonly inOrder?: boolean;
 }
 
 /**
- * A `PackedBuilder` of records with their stored checksums: no batch leaves it unchecked. Compressed
- * values are decompressed as they are added, which throws as `unseal` does.
+ * A `PackedBuilder` that verifies the stored checksums of every batch before handing it out.
+ * Compressed values are decompressed as they are added, which throws as `unseal` does.
  */
 export class CheckedBuilder {
   readonly #options: CheckedBuilderOptions;
@@ -41,20 +41,17 @@ export class CheckedBuilder {
     return this.#builder.empty;
   }
 
-  /** As of a `PackedBuilder`. */
+  /** See `PackedBuilder`. */
   get window(): Buffer {
     return this.#builder.window;
   }
 
-  /** As of a `PackedBuilder`. */
+  /** See `PackedBuilder`. */
   get full(): boolean {
     return this.#builder.full;
   }
 
-  /**
-   * Adds a record whose key, value and checksum stand side by side in `source`, the value up to
-   * `valueEnd`.
-   */
+  /** Adds a record whose key, value and checksum are contiguous in `source`. */
   addJoined(source: Uint8Array, keyStart: number, valueStart: number, valueEnd: number): void {
     const checksum = readUint32(source, valueEnd);
     if (source[valueStart] === FRAME_FIRST_BYTE || this.#sealed !== undefined) {
@@ -66,7 +63,7 @@ export class CheckedBuilder {
     this.#checksum.expect(valueEnd - keyStart, checksum);
   }
 
-  /** Adds a record whose parts stand apart. */
+  /** Adds a record whose parts are separate. */
   addParts(key: Uint8Array, stored: Uint8Array, checksum: number): void {
     const sealed = this.#sealed?.addUnwritten(key, stored.length + CHECKSUM_BYTES);
     sealed?.set(stored);
@@ -77,19 +74,19 @@ export class CheckedBuilder {
       this.#builder.addParts(key, stored);
     } else {
       const value = this.#builder.addUnwritten(key, length);
-      if (!loadZstd().decompress({ frame: stored, value })) throw this.#damaged(key);
+      if (!loadZstd().decompress({ frame: stored, value })) throw this.#corruptionError(key);
     }
     this.#checksum.expect(key.length + length, checksum);
   }
 
   /**
-   * Adds a record from a store that puts one byte before each key, and its checksum behind its value.
+   * Adds a record stored with a one-byte key prefix, and its checksum after the value.
    * @throws BackendError "CORRUPT"
    */
   addStored(record: StoredParts): void {
     const { key, keyLength, values, valueStart, valueEnd } = record;
     const end = valueEnd - CHECKSUM_BYTES;
-    if (end < valueStart) throw this.#damaged(key.subarray(1, keyLength));
+    if (end < valueStart) throw this.#corruptionError(key.subarray(1, keyLength));
     const checksum = readUint32(values, end);
     if (values[valueStart] === FRAME_FIRST_BYTE || this.#sealed !== undefined) {
       this.addParts(key.subarray(1, keyLength), values.subarray(valueStart, end), checksum);
@@ -100,7 +97,7 @@ export class CheckedBuilder {
   }
 
   /**
-   * The records so far, in memory of their own; the builder starts anew.
+   * Returns the records so far in their own buffer, and resets the builder.
    * @throws BackendError "CORRUPT"
    */
   take(): PackedRecords {
@@ -109,10 +106,10 @@ export class CheckedBuilder {
     const index = this.#checksum.findDamaged(records);
     if (index === undefined) return records;
     const { bytes, bounds } = records;
-    throw this.#damaged(bytes.subarray(bounds[3 * index], bounds[3 * index + 1]));
+    throw this.#corruptionError(bytes.subarray(bounds[3 * index], bounds[3 * index + 1]));
   }
 
-  #damaged(key: Uint8Array): Error {
+  #corruptionError(key: Uint8Array): Error {
     return damagedRecord(this.#options.file, this.#options.bucket, key);
   }
 }

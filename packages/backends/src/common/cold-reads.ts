@@ -6,17 +6,17 @@ import {
 import type { ReadAhead } from "./read-ahead.js";
 
 /**
- * Knows whether the records that a store is asked for come from the disk. Only then does it pay to
- * read ahead: in memory that would take longer than the reads themselves.
+ * Detects whether a store's reads go to the disk. Only then does prefetching pay: for cached pages
+ * it takes longer than the reads themselves.
  *
  *     in memory --one of the sampled reads came from the disk--> cold
- *               <--reading ahead found nearly all in memory----
+ *               <--prefetching found nearly all in memory------
  */
 export class ColdReads {
   readonly #readAhead: ReadAhead;
   #reads = 0;
   #isCold = false;
-  /** Keys that were read ahead for since the last judgement, and the blocks that came for them. */
+  /** Keys prefetched since the last decision, and the disk blocks read for them. */
   #keys = 0;
   #blocks = 0;
 
@@ -28,7 +28,7 @@ export class ColdReads {
     return this.#isCold;
   }
 
-  /** Before a read. What it returns is for `after`; mostly undefined. */
+  /** Call before a read, and pass the result to `after`. Undefined unless the read is sampled. */
   before(): number | undefined {
     if (this.#isCold || ++this.#reads < COLD_READS_SAMPLE_PERIOD) return undefined;
     this.#reads = 0;
@@ -40,7 +40,7 @@ export class ColdReads {
     this.#isCold = this.#readAhead.diskReads() !== before && this.#readAhead.isPossible();
   }
 
-  /** Has `walk` read ahead for so many keys, if the store is cold. */
+  /** Calls `walk` to prefetch for `keys` keys, if the store is cold. */
   readAhead(keys: number, walk: (readAhead: ReadAhead) => void): void {
     if (!this.#isCold) return;
     const before = this.#readAhead.diskReads();

@@ -4,7 +4,7 @@ import { type OpTotals, type PackedOps, packedLength, packOpsAt, totalsOf } from
 
 /**
  * `FastBackend.commitInParts` of an engine that commits packed operations.
- * @param reservedBytes may be too many: the system hands out only the pages that are written
+ * @param reservedBytes may be an overestimate: the OS backs only the pages that are written
  */
 export function commitInParts(
   reservedBytes: number,

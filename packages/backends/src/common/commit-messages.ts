@@ -1,15 +1,15 @@
 import type { SentError } from "./scan-messages.js";
 
-/** What a store asks of its committing thread; answered in the order of asking. */
+/** A store's requests to its commit thread, which answers them in order. */
 export type CommitRequest<Work> =
-  /** The first `length` bytes of `packed` are the operations; the memory comes back. */
+  /** The first `length` bytes of `packed` are the operations; the answer returns the buffer. */
   | {
       readonly id: number;
       readonly kind: "commit";
       readonly packed: ArrayBuffer;
       readonly length: number;
     }
-  /** What the engine's own script understands. */
+  /** An engine-specific request. */
   | { readonly id: number; readonly kind: "work"; readonly work: Work }
   | { readonly id: number; readonly kind: "close" };
 
@@ -18,7 +18,7 @@ export type CommitAnswer<Result> =
   | { readonly id: number; readonly error: SentError }
   | { readonly id: number; readonly closed: true };
 
-/** What the thread says unasked: a line for the log. */
+/** An unsolicited warning for the server log. */
 export interface CommitWarning {
   readonly warning: string;
 }

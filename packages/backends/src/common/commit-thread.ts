@@ -10,9 +10,9 @@ export interface CommitThreadOptions {
   /** The built script; it calls `serveCommits`. */
   readonly script: URL;
   readonly workerData: unknown;
-  /** What to name in errors. */
+  /** The path to name in errors. */
   readonly file: string;
-  /** Takes the script's lines for the log. */
+  /** Receives the script's warnings for the server log. */
   readonly warn?: ((message: string) => void) | undefined;
   readonly onExit?: () => void;
 }
@@ -42,18 +42,18 @@ export class CommitThread<Work, Result> {
     this.#worker = startThread(script, { workerData, resourceLimits: THREAD_RESOURCE_LIMITS });
     onThreadMessage(this.#worker, (message: CommitAnswer<Result> | CommitWarning) => {
       if ("warning" in message) warn?.(message.warning);
-      else this.#settle(message);
+      else this.#receive(message);
     });
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => {
       onExit?.();
       this.#end(undefined);
     });
-    // Only work under way keeps the process alive.
+    // Only requests in flight keep the process alive.
     this.#worker.unref();
   }
 
-  /** Nothing is under way. */
+  /** No request is in flight. */
   get isIdle(): boolean {
     return this.#waiters.size === 0;
   }
@@ -70,20 +70,20 @@ export class CommitThread<Work, Result> {
     return this.#ask({ id: this.#nextId++, kind: "commit", packed, length }, [packed]);
   }
 
-  /** Asks for something of the engine's own. */
+  /** Sends an engine-specific request. */
   ask(work: Work): Promise<Result> {
     return this.#ask({ id: this.#nextId++, kind: "work", work });
   }
 
-  /** Waits for what was asked before, then ends the thread. */
+  /** Waits for earlier requests, then ends the thread. */
   async close(): Promise<void> {
     const id = this.#nextId++;
-    await new Promise<void>((settle) =>
+    await new Promise<void>((done) =>
       this.#post(
         { id, kind: "close" },
         {
-          resolve: () => settle(),
-          end: () => settle(),
+          resolve: () => done(),
+          end: () => done(),
         },
       ),
     );
@@ -106,7 +106,7 @@ export class CommitThread<Work, Result> {
     this.#worker.postMessage(request, transfer);
   }
 
-  #settle(answer: CommitAnswer<Result>): void {
+  #receive(answer: CommitAnswer<Result>): void {
     const waiter = this.#waiters.get(answer.id);
     this.#waiters.delete(answer.id);
     if (this.#waiters.size === 0) this.#worker.unref();

@@ -4,8 +4,8 @@ import { BackendError } from "../port.js";
 import type { PackedBatch } from "./packed-batch.js";
 
 /**
- * The batches of a whole scan. It fails before its end if records are missing, so that what is made
- * of them never looks complete.
+ * Passes on the batches of a full scan, and fails before the end if records are missing. So output
+ * built from an incomplete scan never looks complete.
  * @throws (while iterating) BackendError "CORRUPT"
  */
 export async function* countedScan(

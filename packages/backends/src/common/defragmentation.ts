@@ -2,14 +2,14 @@ import { nodeClock } from "@kvorum/base/node";
 import { BackendError } from "../port.js";
 
 /**
- * The defragmentations of a store: one at a time, in steps that each leave the store whole. Closing
- * the store ends the one under way at its next step.
+ * Runs a store's defragmentations one at a time, in steps that each leave the store consistent.
+ * Closing the store ends the running one at its next step.
  */
 export class Defragmentation {
   readonly #path: string;
   #isEnded = false;
-  #endRest = () => {};
-  #underWay: Promise<void> | undefined;
+  #wake = () => {};
+  #inFlight: Promise<void> | undefined;
 
   /** @param path what to name in the "CLOSED" error */
   constructor(path: string) {
@@ -17,16 +17,16 @@ export class Defragmentation {
   }
 
   get isUnderWay(): boolean {
-    return this.#underWay !== undefined;
+    return this.#inFlight !== undefined;
   }
 
-  /** Runs `work`, or joins the one under way: a second one would gain nothing more. */
+  /** Runs `work`, or joins the running defragmentation: a second one would gain nothing. */
   async run(work: () => Promise<void>): Promise<void> {
     this.check();
-    this.#underWay ??= work().finally(() => {
-      this.#underWay = undefined;
+    this.#inFlight ??= work().finally(() => {
+      this.#inFlight = undefined;
     });
-    await this.#underWay;
+    await this.#inFlight;
   }
 
   /**
@@ -39,22 +39,22 @@ export class Defragmentation {
     throw new BackendError("CLOSED", `${this.#path}: ${text}`);
   }
 
-  /** Leaves disk and processor to others for a while; ends early when the store is closed. */
+  /** Sleeps to leave disk and CPU to requests; wakes early if the store is closed. */
   async rest(durationMs: number): Promise<void> {
     if (this.#isEnded) return;
     await new Promise<void>((resolve) => {
       const timer = nodeClock.after(durationMs, resolve);
-      this.#endRest = () => {
+      this.#wake = () => {
         timer.clear();
         resolve();
       };
     });
   }
 
-  /** Allows no more steps; resolves when none is under way. */
+  /** Allows no more steps; resolves when the running one has ended. */
   async end(): Promise<void> {
     this.#isEnded = true;
-    this.#endRest();
-    await this.#underWay?.catch(() => {});
+    this.#wake();
+    await this.#inFlight?.catch(() => {});
   }
 }

@@ -7,7 +7,7 @@ import { freeBytesAt } from "@kvorum/base/node";
 export async function prepareDirectory(directory: string): Promise<void> {
   const created = await mkdir(directory, { recursive: true, mode: 0o700 });
   if (created === undefined) return;
-  // Every directory that was made is a name in its parent.
+  // Each new directory is an entry in its parent, which must be synced.
   const last = dirname(resolve(created));
   for (let path = resolve(directory); path !== last; path = dirname(path)) {
     await syncDirectory(dirname(path));

@@ -2,13 +2,13 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { MEASURE_BYTES } from "../limits.js";
 
-/** The estimate may be wrong by one such part of the store. */
+/** The estimate may be off by the store's size divided by this. */
 const MEASURE_PARTS = 32;
 
 export interface Measurement {
-  /** Looks at the files. */
+  /** Measures the files. */
   measure(): Promise<number>;
-  /** Called when nothing is measured any more. */
+  /** Called after the last measurement. */
   close?(): void;
 }
 
@@ -31,10 +31,10 @@ export class EstimatedSize {
     return this.#measuredBytes + this.#grownBytes;
   }
 
-  /** Counts a commit and starts a measurement when enough has come together. */
+  /** Counts a commit, and starts a measurement once enough bytes have accumulated. */
   grow(bytes: number): void {
     this.#grownBytes += bytes;
-    // A measurement looks at every file, so a large store, where it matters less, has fewer.
+    // A measurement stats every file, so a large store, where it matters less, has fewer.
     const enough = Math.max(MEASURE_BYTES, this.#measuredBytes / MEASURE_PARTS);
     if (this.#grownBytes < enough || this.#measuring !== undefined) return;
     // A failure leaves the estimate; the next commit tries again.
@@ -48,7 +48,7 @@ export class EstimatedSize {
     return this.#measuring;
   }
 
-  /** Resolves when no measurement is under way. */
+  /** Resolves when no measurement is in flight. */
   async settled(): Promise<void> {
     await this.#measuring?.catch(() => {});
   }
@@ -66,7 +66,7 @@ export class EstimatedSize {
   }
 }
 
-/** What the files of a directory occupy, but for those whose names match `except`. */
+/** The total size of a directory's files, except those whose names match `except`. */
 export async function filesBytes(directory: string, except?: RegExp): Promise<number> {
   let total = 0;
   for (const name of await readdir(directory)) {
@@ -76,7 +76,7 @@ export async function filesBytes(directory: string, except?: RegExp): Promise<nu
   return total;
 }
 
-/** The same with all directories below it, but for those whose names begin with `except`. */
+/** Like `filesBytes`, recursively. Skips directories whose names begin with `except`. */
 export async function treeBytes(directory: string, except: string): Promise<number> {
   let total = await filesBytes(directory);
   for (const entry of await readdir(directory, { withFileTypes: true })) {

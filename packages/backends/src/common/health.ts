@@ -1,13 +1,13 @@
 import { BackendError } from "../port.js";
 
 /**
- * Whether a store may be used. It goes one way:
+ * Whether a store is usable. The state only moves forward:
  *
  *     open --fail--> failed --close--> closed
  *       \-------------close------------/
  *
- * A failed store answers every call with its first error until it is closed and opened again: after
- * a commit that failed nothing is known about what the engine holds in memory.
+ * A failed store answers every call with its first error until it is reopened, because the engine's
+ * in-memory state is unknown after a failed commit.
  */
 export class Health {
   readonly #path: string;

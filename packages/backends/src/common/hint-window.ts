@@ -11,7 +11,7 @@ import {
 /** Returns once the page at this position is in the system's cache. */
 export type AwaitPage = (descriptor: number, position: number) => void;
 
-/** A part of a file that is to be read ahead; both numbers are bytes. */
+/** A byte range of a file to prefetch. */
 export interface Hint {
   readonly position: number;
   readonly bytes: number;
@@ -19,12 +19,12 @@ export interface Hint {
 
 export interface HintWindowOptions {
   readonly clock: Pick<Clock, "nowMs">;
-  /** For tests: in place of a read. */
+  /** For tests: replaces the read. */
   readonly awaitPage?: AwaitPage;
 }
 
 /**
- * Keeps the disk queue short while background work reads ahead, since the log's next write waits
+ * Keeps the disk queue short while background work prefetches, since the next WAL write waits
  * behind everything in it. At most two groups of hints are in flight. Groups grow as long as each
  * takes at most `HINT_QUEUE_MS` longer than the fastest one did. So they stay small on a disk with
  * few IOPS, and grow large on a remote disk that serves many reads in parallel.
@@ -33,9 +33,9 @@ export class HintWindow {
   readonly #clock: HintWindowOptions["clock"];
   readonly #awaitPage: AwaitPage;
   #groupSize = HINT_GROUP_MIN;
-  /** Of the groups that came from the disk. */
+  /** The shortest latency of a group that came from the disk. */
   #quickestMs = Number.POSITIVE_INFINITY;
-  /** Groups in a row that were late, though of the smallest size. */
+  /** Consecutive groups that were late even at the smallest size. */
   #lateGroups = 0;
 
   constructor({ clock, awaitPage = readByte }: HintWindowOptions) {
@@ -44,9 +44,9 @@ export class HintWindow {
   }
 
   /**
-   * Yields each when there is room for it, and blocks the thread until then; the caller gives it at once.
-   * The last two groups are not waited for.
-   * @throws errors of reading the file, which stays the caller's
+   * Yields each hint when the window allows it, blocking the thread until then. The caller must
+   * issue it at once. Does not wait for the last two groups.
+   * @throws errors of reading the file, which the caller still owns
    */
   *paced(descriptor: number, hints: readonly Hint[]): Generator<Hint, void> {
     let before: Group | undefined;
@@ -65,8 +65,8 @@ export class HintWindow {
   }
 
   /**
-   * The quickest group may have been a chance, such as a cached read that was preempted. The queue
-   * runs empty first, so that the next group shows the disk's own time.
+   * Resets the baseline, which may have been a fluke such as a preempted cached read. Drains the
+   * queue first, so that the next group shows the disk's own latency.
    */
   #measureAnew(descriptor: number, last: Group): void {
     this.#awaitPage(descriptor, last.position);
@@ -89,7 +89,7 @@ export class HintWindow {
   }
 }
 
-/** By its last hint. */
+/** A group, represented by its last hint. */
 interface Group {
   readonly position: number;
   readonly givenMs: number;

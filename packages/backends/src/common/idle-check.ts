@@ -2,7 +2,7 @@ import type { Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { IDLE_CHECK_MS } from "../limits.js";
 
-/** Tells a store that nothing has been asked of it for a while, again and again as long as that lasts. */
+/** Calls `onIdle` periodically for as long as a store receives no requests. */
 export class IdleCheck {
   readonly #timer: Timer;
   #isUsed = true;
@@ -14,7 +14,7 @@ export class IdleCheck {
     });
   }
 
-  /** Something was asked. */
+  /** Records a request. */
   used(): void {
     this.#isUsed = true;
   }

@@ -22,7 +22,7 @@ const require = createRequire(import.meta.url);
  * @throws BackendError "ENGINE"
  */
 export function loadTryLock(): TryLock {
-  // The library would end the process there, for want of a function of libuv.
+  // The library would crash Deno, which lacks a libuv function that it calls.
   if (process.versions.deno !== undefined)
     throw new BackendError("ENGINE", "Deno can't lock a data directory: run Kvorum in Node.js");
   try {
@@ -42,7 +42,7 @@ function fromLibrary(): TryLock {
   }
 }
 
-/** On Alpine the library looks for a binary for musl, and has none. That for glibc works there, too. */
+/** On Alpine the library looks for a musl binary and has none. The glibc one works there too. */
 function fromBinary(): TryLock {
   const name = "fs-native-extensions";
   const path = [name, "prebuilds", `linux-${process.arch}`, `${name}.node`].join("/");

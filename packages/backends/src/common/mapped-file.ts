@@ -11,14 +11,14 @@ const FS_IOC_SETFLAGS = 0x40086602;
 const FS_NOCOW_FL = 0x800000;
 
 /**
- * Creates a file of locks that a library will write through a memory map, so that such a write needs
- * no space. Where one finds no space, Linux ends the process with SIGBUS. The file gets its blocks at
- * once, and btrfs is told to change them in place.
+ * Creates a lock file that a library will write through a memory map. Such a write must need no
+ * disk space: on a full disk, Linux kills the process with SIGBUS. So the file's blocks are
+ * allocated at once, and copy-on-write is turned off on btrfs.
  *
- * An existing file is not even opened: closing it would take the library's locks from the process.
+ * An existing file is not even opened: closing it would drop the library's locks in this process.
  * Not for data, since btrfs keeps no checksums of such a file and can't repair it from a mirror.
  * @param sizeBytes 0 if the library writes each page before it maps it
- * @throws Node's error; no file is left then
+ * @throws Node's error, after removing the file
  */
 export function createMappedFile(path: string, sizeBytes: number): void {
   const isOnBtrfs = isBtrfs(dirname(path));
@@ -45,7 +45,7 @@ function isBtrfs(directory: string): boolean {
   try {
     return statfsSync(directory).type === BTRFS;
   } catch {
-    // Some file systems don't tell, but btrfs does. Any other cause shows when the file is opened.
+    // Some file systems fail statfs, but not btrfs. Any other cause shows when the file is opened.
     return false;
   }
 }

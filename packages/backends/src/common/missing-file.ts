@@ -2,8 +2,8 @@ import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
 /**
- * The error for a store that lacks a file, as a copy that was cut short does. It comes before the
- * library opens the store, which would take the other files for leftovers and remove them.
+ * The error for a store that lacks a file, as after an interrupted copy. Throw it before the
+ * library opens the store: the library would treat the other files as leftovers and remove them.
  */
 export function missingFile(path: string): BackendError {
   return new BackendError(

@@ -41,13 +41,13 @@ function reasonOf(error: unknown): string {
     : message.split("\n", 1)[0]!;
 }
 
-/** Whether a binary is there, and the system or Node refuses it. */
+/** Whether the binary exists but the system or Node refuses to load it. */
 export function isDlopenError(error: unknown): boolean {
   return isError(error) && (error as NodeJS.ErrnoException).code === "ERR_DLOPEN_FAILED";
 }
 
 function remedyOf(name: string, reason: string): string {
-  // It makes an URL of its path without escaping it.
+  // lmdb builds a URL from its path without escaping it.
   if (name === "lmdb" && /[%#?]/.test(fileURLToPath(import.meta.url))) {
     return "It does not find its binary in a path with %, # or ?: install Kvorum elsewhere, or give another --backend";
   }

@@ -1,13 +1,13 @@
 import { type Backend, BackendError, type Engine, type OpenOptions } from "../port.js";
 
 export interface KnownForm {
-  /** @throws BackendError "ENGINE" when the files are not in the form that is known */
+  /** @throws BackendError "ENGINE" if the files are not in the known format */
   open(options: OpenOptions): Promise<Backend>;
-  /** The same stores, through the calls of the library alone; loaded when it is needed. */
+  /** Lazily loads the fallback engine, which opens the same stores through the library's API. */
   byLibrary(): Promise<{ readonly engine: Engine }>;
-  /** What to call the library. */
+  /** The library's name, for the warning. */
   readonly library: string;
-  /** What followed the engine's name; the other engine gets it, too. */
+  /** The engine's settings, which the fallback gets too. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
@@ -17,18 +17,18 @@ export interface KnownForm {
  * library does the reading, and this is logged.
  * @throws BackendError "ENGINE" with the remedy, when the library can't read them either
  */
-export async function openByForm(options: OpenOptions, form: KnownForm): Promise<Backend> {
+export async function openByForm(options: OpenOptions, format: KnownForm): Promise<Backend> {
   const { directory, warn } = options;
   try {
-    return await form.open(options);
+    return await format.open(options);
   } catch (error) {
     if (!(error instanceof BackendError && error.code === "ENGINE")) throw error;
-    const { engine } = await form.byLibrary();
-    const configured = engine.configure?.(form.settings ?? {}) ?? engine;
+    const { engine } = await format.byLibrary();
+    const configured = engine.configure?.(format.settings ?? {}) ?? engine;
     const store = await configured.open(options).catch(() => undefined);
     if (store === undefined) throw error;
     warn?.(
-      `${directory} is not in the form that Kvorum reads by itself, so ${form.library} does it, ` +
+      `${directory} is not in the form that Kvorum reads by itself, so ${format.library} does it, ` +
         "which takes longer; a member that takes its place, in a new directory, may have that form",
     );
     return store;

@@ -3,7 +3,7 @@ import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
 import type { PackedRecords } from "../packed-forms.js";
 import { BatchMemory } from "./batch-memory.js";
 
-/** A batch that stands in one piece of memory; the arrays of views are made when asked for. */
+/** A batch in one buffer. The `keys` and `values` arrays are built on first access. */
 export class PackedBatch implements FastBatch {
   readonly packed: PackedRecords;
   #keys: Uint8Array[] | undefined;
@@ -36,7 +36,7 @@ export class PackedBatch implements FastBatch {
   }
 }
 
-/** The records of any batch in one piece of memory: what it has, or a copy. */
+/** Any batch's records in one buffer: its own `packed`, or a copy. */
 export function packedOf(batch: FastBatch): PackedRecords {
   if (batch.packed !== undefined) return batch.packed;
   const builder = new PackedBuilder();
@@ -45,7 +45,7 @@ export function packedOf(batch: FastBatch): PackedRecords {
   return builder.take();
 }
 
-/** A record as it lies in a store: the key is the first `keyLength` bytes of `key`. */
+/** A record as it is stored: the key is the first `keyLength` bytes of `key`. */
 export interface StoredParts {
   readonly key: Buffer;
   readonly keyLength: number;
@@ -102,7 +102,7 @@ export class PackedBuilder {
   /** Adds a record whose value stands behind its key in `source`. */
   addJoined(source: Uint8Array, keyStart: number, valueStart: number, valueEnd: number): void {
     const bytes = valueEnd - keyStart;
-    const start = this.#room(bytes);
+    const start = this.#reserve(bytes);
     if (source === this.#window) {
       const at = this.#capacity;
       this.#bytes.copyWithin(start, at + keyStart, at + valueEnd);
@@ -114,7 +114,7 @@ export class PackedBuilder {
 
   /** Adds a record whose parts stand apart. */
   addParts(key: Uint8Array, value: Uint8Array): void {
-    const start = this.#room(key.length + value.length);
+    const start = this.#reserve(key.length + value.length);
     this.#bytes.set(key, start);
     this.#bytes.set(value, start + key.length);
     this.#bound(start, start + key.length, start + key.length + value.length);
@@ -122,7 +122,7 @@ export class PackedBuilder {
 
   /** Adds a record whose value the caller writes at once, into the bytes that are returned. */
   addUnwritten(key: Uint8Array, valueBytes: number): Buffer {
-    const start = this.#room(key.length + valueBytes);
+    const start = this.#reserve(key.length + valueBytes);
     const valueStart = start + key.length;
     this.#bytes.set(key, start);
     this.#bound(start, valueStart, valueStart + valueBytes);
@@ -137,7 +137,7 @@ export class PackedBuilder {
     const { key, keyLength, values, valueStart } = record;
     const valueEnd = Math.max(valueStart, record.valueEnd - trailerBytes);
     const end = keyLength - 1 + valueEnd - valueStart;
-    const start = this.#room(end);
+    const start = this.#reserve(end);
     const bytes = this.#bytes;
     let to = start;
     // Keys are short, for which a loop is faster than a call.
@@ -167,7 +167,7 @@ export class PackedBuilder {
     return packed;
   }
 
-  /** Asking for the memory behind bytes costs as much as a copy, so it is kept. */
+  /** Caches `source.buffer`, since reading that property costs as much as a copy. */
   #partOf(source: Uint8Array, start: number, end: number): Uint8Array {
     if (source !== this.#source) {
       this.#source = source;
@@ -177,7 +177,7 @@ export class PackedBuilder {
     return new Uint8Array(this.#sourceMemory, this.#sourceOffset + start, end - start);
   }
 
-  #room(bytes: number): number {
+  #reserve(bytes: number): number {
     const start = this.#length;
     if (start + bytes > this.#capacity) {
       const capacity = Math.max(start + bytes, 4 * this.#capacity);

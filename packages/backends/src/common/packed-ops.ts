@@ -5,20 +5,20 @@ import { CHECKSUM_BYTES, checksumOf, compressSealed } from "./record-checksum.js
 import type { SpareMemory } from "./spare-memory.js";
 
 /**
- * The operations of one commit in one piece of memory, which moves to the worker without a copy:
+ * The operations of one commit in one buffer, which is transferred to the worker without a copy:
  *
  *     bucket id (1) | kind (1) | key length (4, LE) | value length (4, LE)
- *     | key | value | room for the checksum (4), in a put
+ *     | key | value | space for the checksum (4), in a put
  *
- * The worker fills in the checksum, so that this thread doesn't spend the time. A compressed
- * put has a frame in the place of its value, and brings the checksum along.
+ * The worker fills in the checksum, to save this thread the time. A compressed put has a frame
+ * instead of its value, and already has its checksum.
  */
 const HEADER_BYTES = 10;
 const DELETE = 0;
 const PUT = 1;
 const COMPRESSED_PUT = 2;
 
-/** The first `length` bytes of `memory`, whose ArrayBuffer is its own. */
+/** The first `length` bytes of `memory`, which has its own ArrayBuffer. */
 export interface PackedOps extends OpTotals {
   readonly memory: Buffer;
   readonly length: number;
@@ -31,7 +31,7 @@ export interface OpTotals {
   readonly bytes: number;
 }
 
-/** The operations of one commit in either form. */
+/** The operations of one commit, as objects or packed. */
 export type AnyOps = readonly CompressedOp[] | PackedOps;
 
 export function packOps(ops: AnyOps, spare: SpareMemory): PackedOps {
@@ -62,7 +62,7 @@ export function packedLength({ count, deletions, bytes }: OpTotals): number {
   return bytes + count * HEADER_BYTES + (count - deletions) * CHECKSUM_BYTES;
 }
 
-/** `packed` has room for them from `start` on. */
+/** Packs `ops` at `start`. `packed` must be large enough. */
 export function packOpsAt(ops: readonly CompressedOp[], packed: Buffer, start: number): void {
   let at = start;
   for (const op of ops) {

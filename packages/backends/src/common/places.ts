@@ -1,4 +1,4 @@
-/** A number of places; whoever finds none waits for one, first come, first served. */
+/** A FIFO semaphore. */
 export class Places {
   #free: number;
   readonly #waiting: (() => void)[] = [];

@@ -17,43 +17,43 @@ export interface HintedFile {
   readonly pageBytes: number;
 }
 
-/** A B-tree in such a file, as far as the way to a key goes. */
+/** A B-tree in such a file, with just enough to follow the path to a key. */
 export interface PagedTree<Key> extends HintedFile {
   readonly root: number;
   /**
-   * The pages that `page` leads to for `key`: first the one on its way, then others that will be read
-   * with it. None at the end. The page may hold any bytes, and this must not throw for them.
+   * The pages that `page` points to for `key`: first the next on the path, then others that will be
+   * read with it. Empty at the end of the path. Must not throw, whatever bytes the page holds.
    */
   next(page: Buffer, key: Key): readonly number[];
-  /** Whether the ways end with the pages that this one leads to. */
+  /** Whether paths end at the pages that this one points to. */
   isLeaf(page: Buffer): boolean;
 }
 
-/** Has the system begin to read a part of a file into its cache, and returns at once. */
+/** Asks the OS to prefetch a byte range of a file, and returns at once. */
 export type Advise = (descriptor: number, position: number, bytes: number) => void;
 
 type Warn = ((message: string) => void) | undefined;
 
 export interface ReadAheadOptions {
-  /** Told once where the system could do it, and the library for it is missing. */
+  /** Called once if the OS supports prefetching but the library for it is missing. */
   readonly warn: Warn;
-  /** Requests wait for these pages, so all are asked for at once. */
+  /** Requests are waiting for these pages, so all hints are issued at once. */
   readonly isUrgent?: boolean;
-  /** For tests: in place of the system's. */
+  /** For tests: replaces the system call. */
   readonly advise?: Advise;
-  /** For tests: in place of the count of blocks that the process has read from disks. */
+  /** For tests: replaces the count of blocks that the process has read from disks. */
   readonly diskReads?: () => number;
-  /** For tests: in place of one on the system's clock and files. */
+  /** For tests: replaces the window that uses the real clock and files. */
   readonly window?: HintWindow;
 }
 
 /**
  * Prefetches the pages on the paths to many keys into the OS cache, one tree level at a time. LMDB
- * and SQLite read one page after another and wait for the disk each time. On one disk that took
- * 60 us per page, and prefetching took 10. With 16 reads in Node's thread pool it took 20, at three
+ * and SQLite read one page after another and wait for the disk each time. On one disk that took 60
+ * us per page, and prefetching took 10. With 16 reads in Node's thread pool it took 20, at three
  * times the CPU time.
  *
- * It only gives hints: no result depends on the pages it reads, so they may be stale or damaged.
+ * It only gives hints: no result depends on the pages it reads, so they may be stale or corrupt.
  */
 export class ReadAhead {
   readonly #options: ReadAheadOptions;
@@ -67,7 +67,9 @@ export class ReadAhead {
     this.#advise = options.advise;
   }
 
-  /** Whether it pays for so many keys: a store that is in memory would lose some microseconds a key. */
+  /**
+   * Whether prefetching pays for this many keys. A cached store would lose microseconds per key.
+   */
   pays(keys: number): boolean {
     return keys >= READ_AHEAD_KEYS_MIN && this.isReadingDisk();
   }
@@ -91,18 +93,18 @@ export class ReadAhead {
   }
 
   /**
-   * Returns when the leaves are in the cache, and the pages behind them on their way. Of very many keys
-   * it takes the first. Needs `isPossible`.
+   * Prefetches for `keys`; of very many, only the first. Returns when the leaves are cached and the
+   * pages that they point to are in flight. Needs `isPossible`.
    */
   walk<Key>(tree: PagedTree<Key>, keys: readonly Key[]): void {
     const { descriptor, pageBytes } = tree;
     const page = Buffer.allocUnsafe(pageBytes);
     const gapBytes = this.#options.isUrgent ? 0 : READ_AHEAD_GAP.bytes;
-    let ways = new Map([[tree.root, keys.slice(0, READ_AHEAD_KEYS_MAX)]]);
-    for (let level = 0; level < READ_AHEAD_LEVELS_MAX && ways.size > 0; level++) {
+    let paths = new Map([[tree.root, keys.slice(0, READ_AHEAD_KEYS_MAX)]]);
+    for (let level = 0; level < READ_AHEAD_LEVELS_MAX && paths.size > 0; level++) {
       const below = new Map<number, Key[]>();
       const advised = new Set<number>();
-      for (const [number, passing] of ways) {
+      for (const [number, passing] of paths) {
         if (advised.size >= READ_AHEAD_PAGES_MAX) break;
         if (readSync(descriptor, page, 0, pageBytes, number * pageBytes) < pageBytes) continue;
         for (const key of passing) {
@@ -115,19 +117,19 @@ export class ReadAhead {
         }
       }
       this.advisePages(tree, Float64Array.from(advised).sort(), gapBytes);
-      ways = below;
+      paths = below;
     }
   }
 
-  /** A hint of the caller's own. Needs `isPossible`. */
+  /** Issues one hint. Needs `isPossible`. */
   advise(descriptor: number, position: number, bytes: number): void {
     (this.#advise as Advise)(descriptor, position, bytes);
   }
 
   /**
-   * In their order; neighbours with one hint, which is one request of the disk. Unless it is urgent, it
-   * waits for the disk in between. Needs `isPossible`.
-   * @param gapBytes pages with no more between them count as neighbours
+   * Prefetches pages in the given order. Adjacent pages share one hint, which is one disk request.
+   * Unless `isUrgent`, waits for the disk in between. Needs `isPossible`.
+   * @param gapBytes pages at most this far apart count as adjacent
    */
   advisePages({ descriptor, pageBytes }: HintedFile, pages: ArrayLike<number>, gapBytes = 0): void {
     const hints = hintsFor(pages, { pageBytes, gapBytes });
@@ -136,10 +138,12 @@ export class ReadAhead {
   }
 }
 
-/** What a record is about to undergo: a deletion needs few pages of a large value, a read all. */
+/** Why a record is prefetched: a deletion needs few pages of a large value, a read needs all. */
 export type Purpose = "delete" | "read";
 
-/** A descriptor for `PagedTree`; undefined while clients have taken all, which must not end a store. */
+/**
+ * Opens a file for `PagedTree`. Undefined if descriptors have run out, which must not fail a store.
+ */
 export function openForHints(path: string): number | undefined {
   try {
     return openSync(path, "r");
@@ -150,7 +154,7 @@ export function openForHints(path: string): number | undefined {
   }
 }
 
-/** So many pages from `first` on, as far as `ReadAhead` would take them. */
+/** `count` consecutive page numbers from `first`, capped at what `ReadAhead` would take. */
 export function pagesFrom(first: number, count: number): number[] {
   return Array.from({ length: Math.min(count, READ_AHEAD_PAGES_MAX) }, (_, i) => first + i);
 }

@@ -10,9 +10,9 @@ import { BUCKET_IDS } from "./bucket-id.js";
  *
  *     value (n bytes) | CRC-32C of bucket id, key and value (4 bytes, little-endian)
  *
- * So a damaged record, and one that stands under a wrong key or bucket, is found when it is read,
- * whatever the engine itself checks (LMDB and SQLite check nothing, LevelDB only on compaction).
- * In the place of the value there may be a frame: see `compression/compressed-value.ts`.
+ * So a read detects a corrupt record, or one under the wrong key or bucket, whatever the engine
+ * itself checks (LMDB and SQLite check nothing, LevelDB only on compaction). A compressed frame may
+ * replace the value: see `compression/compressed-value.ts`.
  */
 export const CHECKSUM_BYTES = 4;
 
@@ -32,10 +32,7 @@ export function checksumOf(bucketId: number, key: Uint8Array, value: Uint8Array)
   return extend(head, value);
 }
 
-/**
- * The checksums of many records of one bucket, where key and value stand one after the other: one
- * native call a record.
- */
+/** Checksums many records of one bucket. A contiguous key and value take one native call. */
 export class RunChecksum {
   readonly #head: number;
 
@@ -53,7 +50,7 @@ export class RunChecksum {
   }
 }
 
-/** Writes value and checksum at `offset` of `target` and returns the position behind them. */
+/** Writes value and checksum at `offset` of `target`, and returns the end offset. */
 export function writeSealed(
   target: Buffer,
   offset: number,
@@ -65,8 +62,8 @@ export function writeSealed(
 }
 
 /**
- * Compresses a value with its checksum in place, if it is a revision and that pays.
- * @returns the beginning of `sealed` that is to be stored
+ * Compresses a checksummed value in place, if it is a revision and shrinks enough.
+ * @returns the prefix of `sealed` to store
  * @throws BackendError as `compressedValue`
  */
 export function compressSealed(bucketId: number, key: Uint8Array, sealed: Buffer): Buffer {
@@ -74,13 +71,13 @@ export function compressSealed(bucketId: number, key: Uint8Array, sealed: Buffer
   const value = sealed.subarray(0, sealed.length - CHECKSUM_BYTES);
   const checksum = readUint32(sealed, value.length);
   const frame = compressedValue({ key, value });
-  // Once in 2^32 the checksum fits the frame, too, which a reader would then take for the value.
+  // Once in 2^32 the checksum also matches the frame, which a reader would mistake for the value.
   if (frame === undefined || checksumOf(bucketId, key, frame) === checksum) return sealed;
   sealed.set(frame);
   return sealed.subarray(0, sealed.writeUInt32LE(checksum, frame.length));
 }
 
-/** A record as it is stored, and the file to name when it is damaged. */
+/** A record as it is stored, and the file to name if it is corrupt. */
 export interface StoredRecord {
   readonly bucket: Bucket;
   readonly key: Uint8Array;
@@ -97,9 +94,7 @@ export function unseal(record: StoredRecord): Uint8Array {
   return plainValue(record) ?? decompressed(record);
 }
 
-/**
- * As `unseal`, but a copy: for memory that the engine uses again. A small one is cut from Node's pool.
- */
+/** Like `unseal`, but copies: for memory that the engine reuses. Small copies use Node's pool. */
 export function unsealCopy(record: StoredRecord): Uint8Array {
   const value = plainValue(record);
   if (value === undefined) return decompressed(record);
@@ -117,15 +112,15 @@ function plainValue({ bucket, key, stored }: StoredRecord): Uint8Array | undefin
 }
 
 function decompressed({ bucket, key, stored, file }: StoredRecord): Uint8Array {
-  // Not from the end: lmdb-js lends a longer buffer whose `length` it has overwritten.
+  // No negative index: lmdb-js lends a longer buffer whose `length` it has overwritten.
   const frame = stored.subarray(0, Math.max(0, stored.length - CHECKSUM_BYTES));
   const length = plainLengthOf(frame);
   if (length !== undefined) {
     const value = Buffer.allocUnsafe(length);
-    const isWhole =
+    const isIntact =
       loadZstd().decompress({ frame, value }) &&
       recordChecksum(bucket, key, value) === readUint32(stored, frame.length);
-    if (isWhole) return value;
+    if (isIntact) return value;
   }
   throw damagedRecord(file, bucket, key);
 }

@@ -33,7 +33,7 @@ export class ScanBatchBuilder {
   }
 }
 
-/** Lets the events at hand run: a scan that reads synchronously yields between two batches. */
+/** Yields to the event loop. A scan that reads synchronously calls it between batches. */
 export function yieldToEvents(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -10,7 +10,7 @@ export type StreamForm =
 
 /** What a store asks of its scanning thread. */
 export type ScanRequest =
-  /** Opens a view; `parameters` is what the engine's own script understands. Answered. */
+  /** Opens a view; `parameters` is engine-specific. Answered. */
   | { readonly kind: "view"; readonly view: number; readonly parameters: unknown }
   /** Ends a view and its scans. Answered. */
   | { readonly kind: "close"; readonly view: number }
@@ -32,16 +32,16 @@ export type ScanRequest =
       readonly rootPage: number | undefined;
       readonly expected: Expected;
     }
-  /** Begins to make blocks of a record stream, or pieces of a file stream, likewise. */
+  /** Begins a scan whose batches are chunks of a record stream or a file stream. */
   | (StreamForm & { readonly scan: number; readonly view: number })
   | {
       readonly kind: "more";
       readonly scan: number;
       readonly batches: number;
-      /** Of batches that the reader has done with. */
+      /** Buffers of batches that the reader is done with. */
       readonly memory: readonly ArrayBuffer[];
     }
-  /** The reader has left. */
+  /** The reader has abandoned the scan. */
   | { readonly kind: "stop"; readonly scan: number };
 
 /** An error as it crosses threads. */
@@ -70,6 +70,6 @@ export type ScanAnswer =
       readonly kind: "end";
       readonly scan: number;
       readonly error?: SentError | undefined;
-      /** Of pages. */
+      /** Set for a scan of pages. */
       readonly layout?: PagesLayout | undefined;
     };

@@ -12,9 +12,9 @@ export interface ScanThreadOptions {
   /** The built script, which calls `serveScans`. */
   readonly script: URL;
   readonly workerData: unknown;
-  /** What to name in errors. */
+  /** The path to name in errors. */
   readonly file: string;
-  /** The script makes batches in memory that comes back; else it is left to the collector here. */
+  /** The script reuses the batch buffers that are sent back; otherwise the GC frees them here. */
   readonly reusesMemory?: boolean;
   /** Receives messages of the script that don't belong to scans. */
   readonly onOther?: (message: unknown) => void;
@@ -23,17 +23,17 @@ export interface ScanThreadOptions {
 }
 
 /**
- * Scans in a thread: it reads, checks and packs the records, and this thread receives whole batches
- * as memory that moves without a copy. So a scan of a million records leaves the event loop free,
- * and its consumer works at the same time as the reader.
+ * Runs scans in a worker thread, which reads, verifies and packs the records. Batches are
+ * transferred to this thread without a copy. So a scan of a million records leaves the event loop
+ * free, and the consumer works in parallel with the reading.
  */
 export class ScanThread {
   readonly #options: ScanThreadOptions;
   readonly #worker: Worker;
   readonly #views = new Map<number, (error: SentError | undefined) => void>();
   readonly #scans = new Map<number, RunningScan<unknown>>();
-  /** The last scan, if its reader left it: memory that still comes back goes to the next one. */
-  #left: RunningScan<unknown> | undefined;
+  /** The last scan, if it was abandoned. Buffers that it still gets back go to the next scan. */
+  #abandoned: RunningScan<unknown> | undefined;
   #nextId = 1;
   #gone: BackendError | undefined;
   #references = 0;
@@ -45,16 +45,16 @@ export class ScanThread {
     onThreadMessage(this.#worker, (answer: ScanAnswer) => this.#receive(answer));
     this.#worker.on("error", (error) => this.#end(error));
     this.#worker.on("exit", () => this.#end(undefined));
-    // Only work under way keeps the process alive.
+    // Only work in flight keeps the process alive.
     this.#worker.unref();
   }
 
-  /** Nothing is under way; views may be open. */
+  /** Nothing is in flight; views may be open. */
   get isIdle(): boolean {
     return this.#references === 0;
   }
 
-  /** It has failed, as for want of a descriptor, or was closed; another one may serve. */
+  /** The thread was closed, or failed (say, for lack of descriptors); a new one may work. */
   get isGone(): boolean {
     return this.#gone !== undefined;
   }
@@ -84,8 +84,8 @@ export class ScanThread {
   }
 
   /**
-   * Batches are made ahead of a reader that has come for a second one: who takes only the first
-   * would pay for three more.
+   * Prefetches batches only once the reader asks for a second one. Otherwise a reader that wants
+   * just the first would pay for three more.
    */
   async *scan(view: number, bucket: Bucket, range: ScanRange): AsyncGenerator<FastBatch> {
     if (this.#gone !== undefined) throw this.#gone;
@@ -96,12 +96,12 @@ export class ScanThread {
     try {
       yield* this.#run(scan, running);
     } finally {
-      // Those that have waited for a slow reader would be freed only by a full collection.
+      // Batches that waited for a slow reader would otherwise be freed only by a full GC.
       for (const unread of running.takeUnread()) unread.packed.recycle?.();
     }
   }
 
-  /** Makes pages in the thread, ahead of their reader as batches are. */
+  /** Builds pages in the thread, prefetched like batches. */
   async *pages(
     view: number,
     { pageSize, rootPage, memory, expected }: PagesRequest,
@@ -114,11 +114,15 @@ export class ScanThread {
     return running.layout!;
   }
 
-  /** Makes blocks of a record stream or pieces of a file stream in the thread, likewise. */
-  async *stream(view: number, form: StreamForm, memory: PagesMemory): AsyncGenerator<Buffer, void> {
+  /** Builds a record stream or a file stream in the thread, prefetched like batches. */
+  async *stream(
+    view: number,
+    format: StreamForm,
+    memory: PagesMemory,
+  ): AsyncGenerator<Buffer, void> {
     if (this.#gone !== undefined) throw this.#gone;
     const scan = this.#nextId++;
-    this.#send({ ...form, scan, view });
+    this.#send({ ...format, scan, view });
     yield* this.#run(scan, new RunningScan<Buffer>(view, memory));
   }
 
@@ -130,13 +134,13 @@ export class ScanThread {
         if (taken === 1) this.#more(scan, running, SCAN_AHEAD_BATCHES);
         const part = await running.next();
         if (part === undefined) return;
-        // Before the consumer works, so that the thread does so at the same time.
+        // Request the next one before yielding, so that thread and consumer work in parallel.
         if (taken > 0) this.#more(scan, running, 1);
         yield part;
       }
     } finally {
       this.#scans.delete(scan);
-      this.#left = running.ended ? undefined : running;
+      this.#abandoned = running.ended ? undefined : running;
       if (!running.ended) this.#send({ kind: "stop", scan });
       this.#release();
     }
@@ -147,7 +151,7 @@ export class ScanThread {
     await this.#worker.terminate();
   }
 
-  /** Sends a message of the engine's own; the answer comes to `onOther`. */
+  /** Sends an engine-specific message; the answer goes to `onOther`. */
   post(message: unknown, transfer: ArrayBuffer[] = []): void {
     if (this.#gone !== undefined) throw this.#gone;
     this.#worker.postMessage(message, transfer);
@@ -163,7 +167,7 @@ export class ScanThread {
 
   #more(scan: number, running: RunningScan<unknown>, batches: number): void {
     if (running.ended) return;
-    const memory = [...running.takeSpare(), ...(this.#left?.takeSpare() ?? [])];
+    const memory = [...running.takeSpare(), ...(this.#abandoned?.takeSpare() ?? [])];
     this.#send({ kind: "more", scan, batches, memory }, memory);
   }
 
@@ -187,9 +191,9 @@ export class ScanThread {
   #receive(answer: ScanAnswer): void {
     switch (answer.kind) {
       case "view": {
-        const settle = this.#views.get(answer.view);
+        const finish = this.#views.get(answer.view);
         this.#views.delete(answer.view);
-        settle?.(answer.error);
+        finish?.(answer.error);
         break;
       }
       case "batch": {
@@ -224,16 +228,16 @@ export class ScanThread {
       this.#options.onGone?.(this.#gone);
     }
     const { code, message } = this.#gone;
-    for (const settle of this.#views.values()) settle({ code, message });
+    for (const finish of this.#views.values()) finish({ code, message });
     this.#views.clear();
     for (const scan of this.#scans.values()) scan.fail({ code, message });
   }
 }
 
-/** The batches or pages that have come and were not taken: at most `SCAN_AHEAD_BATCHES`. */
+/** Queues the batches or pages that await the reader: at most `SCAN_AHEAD_BATCHES`. */
 class RunningScan<Part> {
   readonly view: number;
-  /** What the meta pages have to say, once pages have ended. */
+  /** The layout for the meta pages, set when a scan of pages ends. */
   layout: PagesLayout | undefined;
   readonly #memory: PagesMemory | undefined;
   #ready: Part[] = [];
@@ -242,7 +246,7 @@ class RunningScan<Part> {
   #spare: ArrayBuffer[] = [];
   ended = false;
 
-  /** @param memory what comes back for the thread, if not by `giveBack` */
+  /** @param memory the source of returned buffers, instead of `giveBack` */
   constructor(view: number, memory?: PagesMemory) {
     this.view = view;
     this.#memory = memory;
@@ -254,7 +258,7 @@ class RunningScan<Part> {
     this.#wake?.();
   }
 
-  /** Keeps the memory of a batch for the thread, or frees it if that makes no more batches. */
+  /** Keeps a batch's buffer for the thread, or frees it if the scan has ended. */
   giveBack(memory: ArrayBuffer): void {
     if (this.ended) freeMemory(Buffer.from(memory));
     else this.#spare.push(memory);
@@ -276,7 +280,7 @@ class RunningScan<Part> {
     this.#wake?.();
   }
 
-  /** Ends it at once, with what has come. */
+  /** Fails the scan at once, dropping queued batches. */
   fail(error: SentError): void {
     this.#ready = [];
     this.ended = true;

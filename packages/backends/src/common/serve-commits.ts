@@ -11,7 +11,7 @@ export interface ServedStore<Work, Result> {
   close(): void;
 }
 
-/** Sends lines for the log from the committing thread. */
+/** Returns a function that sends warnings from the commit thread to the server log. */
 export function warnThrough(port: MessagePort): (message: string) => void {
   return (warning) => port.postMessage({ warning } satisfies CommitWarning);
 }

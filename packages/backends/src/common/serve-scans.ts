@@ -16,22 +16,22 @@ import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
 /** A view inside the scanning thread. What it throws reaches the reader of the scan. */
 export interface ServedView {
   /**
-   * The batches; each stands in memory of its own, which is given away.
-   * @param memory what readers have given back of it
+   * The batches. Each has its own buffer, which is transferred to the reader.
+   * @param memory buffers that readers have returned
    */
   scan(bucket: Bucket, range: ScanRange, memory: BatchMemory): Batches;
-  /** Of an engine with a `fileForm`; each is checked before it is handed out. */
+  /** Only for engines with a `fileForm`. Each file is verified before it is handed out. */
   files?(): Iterable<SentFile>;
   close(): void | Promise<void>;
 }
 
 type Batches = Iterator<PackedRecords, void> | AsyncIterator<PackedRecords, void>;
 
-/** What is asked for part by part. */
+/** A scan whose parts are produced on demand. */
 interface ServedScan {
   readonly view: number;
   readonly parts: Batches | AsyncIterator<Buffer, PagesLayout> | AsyncIterator<Buffer, void>;
-  /** Takes memory of parts back. */
+  /** Takes back the buffers of earlier parts. */
   giveBack(memory: readonly ArrayBuffer[]): void;
 }
 
@@ -123,7 +123,7 @@ class ScanServer {
     if (served === undefined) return;
     try {
       const next = await served.parts.next();
-      // The reader has left, or the end was told before.
+      // The reader has abandoned the scan, or its end was already sent.
       if (!this.#scans.has(scan)) return;
       if (next.done) this.#end(scan, undefined, next.value ?? undefined);
       else this.#sendPart(scan, next.value);
@@ -162,7 +162,7 @@ function scanOf(from: ServedView, { view, bucket, start, end }: RequestOf<"scan"
   return { view, parts, giveBack: (spare) => memory.give(spare) };
 }
 
-/** The batches stay in this thread, and so in the cache of its processor. */
+/** Builds chunks from batches that stay in this thread, and so in its CPU's cache. */
 function chunksOf(from: ServedView, request: ChunksRequest): ServedScan {
   const memory = new ChunkMemory();
   return {

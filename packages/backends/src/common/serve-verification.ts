@@ -3,21 +3,21 @@ import { nodeClock } from "@kvorum/base/node";
 import type { SentError } from "./scan-messages.js";
 import { sentError } from "./serve-scans.js";
 
-/** How the check after opening goes on. */
+/** Progress of the background verification that follows opening. */
 export type VerifyMessage =
   | { readonly kind: "verified"; readonly bucket: string }
   | { readonly kind: "damaged"; readonly error: SentError };
 
-/** A check under way in the thread. */
+/** A verification that is running in the thread. */
 export interface ServedVerification {
-  /** Nothing more is checked until `resume` was called as often. */
+  /** Pauses until each call has been matched by a `resume`. */
   pause(): void;
   resume(): void;
 }
 
 export interface VerificationSteps {
   readonly steps: Iterator<string | undefined, void>;
-  /** The rest after each step, as a multiple of the time that it took; none when left out. */
+  /** The sleep after each step, as a multiple of the time that it took. Default: none. */
   readonly restRatio?: number;
 }
 

@@ -1,28 +1,28 @@
 import { SPARE_MEMORY_BYTES_MAX, USUAL_COMMIT_BYTES } from "../limits.js";
 
 /**
- * Keeps the memory of a commit for the next one: fresh memory costs more than what is written into
- * it, because the kernel hands it out page by page.
+ * Reuses a commit's buffer for the next commit. Fresh memory costs more than filling it, because
+ * the kernel faults it in page by page.
  *
- * Buffers have one of a few sizes. Pages that nobody touches take no memory, but each buffer that was
- * outgrown would wait for a full collection.
+ * Buffers come in a few fixed sizes. Untouched pages take no memory, whereas each outgrown buffer
+ * would wait for a full GC.
  */
 export class SpareMemory {
   readonly #spares: (Buffer | undefined)[] = SIZES.map(() => undefined);
 
-  /** At least `bytes`, with anything in it; not from Node's pool, so its ArrayBuffer is its own. */
+  /** At least `bytes`, uninitialized. Not from Node's pool, so it has its own ArrayBuffer. */
   take(bytes: number): Buffer {
-    const place = SIZES.findIndex((size) => bytes <= size);
-    if (place === -1) return Buffer.allocUnsafeSlow(bytes);
-    const spare = this.#spares[place];
-    this.#spares[place] = undefined;
-    return spare ?? Buffer.allocUnsafeSlow(SIZES[place]!);
+    const slot = SIZES.findIndex((size) => bytes <= size);
+    if (slot === -1) return Buffer.allocUnsafeSlow(bytes);
+    const spare = this.#spares[slot];
+    this.#spares[slot] = undefined;
+    return spare ?? Buffer.allocUnsafeSlow(SIZES[slot]!);
   }
 
-  /** Gives memory back when nobody reads it any more. */
+  /** Returns a buffer that is no longer in use. */
   give(memory: Buffer): void {
-    const place = SIZES.indexOf(memory.length);
-    if (place !== -1) this.#spares[place] = memory;
+    const slot = SIZES.indexOf(memory.length);
+    if (slot !== -1) this.#spares[slot] = memory;
   }
 }
 

@@ -19,15 +19,15 @@ export class ThreadView implements FastView {
 
   constructor(options: {
     readonly thread: ScanThread;
-    /** Of the view in the thread. */
+    /** The view's id in the thread. */
     readonly number: number;
     readonly health: Health;
-    /** Of a store that is checked after it was opened. */
+    /** Set if the store is verified in the background after opening. */
     readonly verification?: Verification;
     /** The thread's view has `files`. */
     readonly hasFiles?: boolean;
     readonly onClose?: (view: ThreadView) => void;
-    /** Later than `onClose`: the thread holds nothing of the view any more. */
+    /** Called after `onClose`, once the thread has released the view. */
     readonly onReleased?: () => void;
   }) {
     if (options.hasFiles) this.files = (memory) => this.#files(memory);

@@ -8,11 +8,11 @@ import { totalsOf } from "./packed-ops.js";
 
 export interface UnsyncedFile {
   readonly file: string;
-  /** Commits to the file, and syncs nothing. It belongs to the store. */
+  /** Commits to the file without syncing. The store owns it. */
   readonly thread: Pick<CommitThread<never, unknown>, "commit" | "close">;
   /** Resolves when the thread has created the file. */
   readonly created: Promise<unknown>;
-  /** What the failure of a commit means, where the library's error does not tell. */
+  /** Explains a failed commit when the library's error does not. */
   readonly explain?: (error: unknown, bytes: number) => Promise<BackendError>;
 }
 
@@ -55,7 +55,7 @@ export class UnsyncedStore implements FillingStore {
     }
     await this.#syncing;
     this.#syncing = this.#sync();
-    // The next commit, or closing, meets its failure; until then that must not end the process.
+    // The next commit or `close` reports a failure; until then, avoid an unhandled rejection.
     this.#syncing.catch(() => {});
   }
 

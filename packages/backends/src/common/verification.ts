@@ -2,7 +2,7 @@ import { BackendError, type Bucket } from "../port.js";
 import type { VerifyMessage } from "./serve-verification.js";
 
 export interface VerificationOptions {
-  /** Buckets that are not known to be whole. */
+  /** Buckets that are not yet verified. */
   readonly left: readonly string[];
   /** Checks one of them in this thread. Throws BackendError "CORRUPT". */
   readonly check: (bucket: Bucket) => void;
@@ -16,11 +16,11 @@ export interface VerificationOptions {
  *
  *     get    checks the pages on its way; if it finds nothing, the whole bucket, in this thread
  *     scan   of a whole bucket checks each record, and ends when the bucket is verified
- *            from a key on, as a start makes it, first verifies that part
+ *            from a key on, as a start does, first verifies that part
  *            up to a key begins when the bucket is verified: its reader may leave early
  *
  *     pending --each bucket--> some verified --last one--> done
- *        \-------------------------\------------------> damaged: the store has failed
+ *        \-------------------------\------------------> corrupt: the store has failed
  */
 export class Verification {
   readonly #options: VerificationOptions;
@@ -35,7 +35,7 @@ export class Verification {
     this.#done = this.#left.size === 0;
   }
 
-  /** No bucket is waited for any more. */
+  /** All buckets are verified. */
   get done(): boolean {
     return this.#done;
   }
@@ -46,10 +46,10 @@ export class Verification {
       this.fail(new BackendError(message.error.code, message.error.message));
       return;
     }
-    this.#whole(message.bucket);
+    this.#markVerified(message.bucket);
   }
 
-  /** Ends the check with an error: damage, or the end of the thread or of the store. */
+  /** Ends the verification with an error: corruption, or the end of the thread or the store. */
   fail(error: BackendError): void {
     if (this.#done || this.#error !== undefined) return;
     this.#error = error;
@@ -58,8 +58,7 @@ export class Verification {
   }
 
   /**
-   * Checks a bucket now, if it isn't yet. Blocks for as long as that takes: up to a second or two
-   * for a million records.
+   * Verifies a bucket now, unless that is done. Blocks: up to a second or two per million records.
    * @throws BackendError "CORRUPT"
    */
   ensure(bucket: Bucket): void {
@@ -71,11 +70,11 @@ export class Verification {
       if (error instanceof BackendError) this.fail(error);
       throw error;
     }
-    this.#whole(bucket);
+    this.#markVerified(bucket);
   }
 
   /**
-   * Resolves when a bucket is whole; all of them, when none is given.
+   * Resolves when a bucket is verified; all buckets, if none is given.
    * @throws BackendError "CORRUPT"
    */
   async verified(bucket?: Bucket): Promise<void> {
@@ -88,7 +87,7 @@ export class Verification {
     }
   }
 
-  #whole(bucket: string): void {
+  #markVerified(bucket: string): void {
     this.#left.delete(bucket);
     this.#done = this.#left.size === 0;
     this.#wake();

@@ -3,8 +3,8 @@ import { toBackendError } from "./backend-errors.js";
 import { isFull } from "./directory.js";
 
 /**
- * What a failed write of `bytes` bytes means: LMDB and SQLite report some that a full disk has cut
- * short as a failure of the medium.
+ * Classifies a failed write of `bytes` bytes. LMDB and SQLite report some short writes on a full
+ * disk as plain IO errors.
  */
 export async function explainWrite(
   error: unknown,
@@ -12,7 +12,7 @@ export async function explainWrite(
 ): Promise<BackendError> {
   const reason = toBackendError(error, at.file);
   if (reason.code !== "IO") return reason;
-  // Where the directory can't even be looked at, the write's own error says why.
+  // If even probing the directory fails, keep the write's own error.
   if (!(await isFull(at.directory, at.bytes + SPARE_BYTES).catch(() => false))) return reason;
   return new BackendError("NO_SPACE", `${at.file}: no space is left; free some and start again`, {
     cause: reason,

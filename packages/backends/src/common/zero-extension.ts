@@ -10,7 +10,7 @@
  * practice one or two per record length.
  */
 export class ZeroExtension {
-  /** By place and value of the digit. */
+  /** Indexed by the digit's position and value. */
   readonly #tables: (Int32Array | undefined)[] = [];
 
   /** @param byteCount below 2^32 */

@@ -30,15 +30,15 @@ export interface DefinedBackendOptions {
   readonly directory: string;
   readonly capabilities: Capabilities;
   readonly compactsDuringWrites: boolean;
-  /** For an engine that keeps moments and has a module. */
+  /** Set if the engine has `module` and its store has `view`. */
   readonly viewThread: ViewThread | undefined;
   readonly warn: OpenOptions["warn"];
 }
 
 /**
- * What is the same for every engine, around an author's store: states, the order of commits,
- * checksums, frozen views, errors. Commits, new views and the compaction take turns; `get` and scans
- * come in between.
+ * Wraps an author's store with what every engine needs: states, commit ordering, checksums, frozen
+ * views and errors. Commits, new views and compaction run one at a time; `get` and scans run in
+ * between.
  */
 export class DefinedBackend implements FastBackend {
   readonly capabilities: Capabilities;
@@ -51,17 +51,17 @@ export class DefinedBackend implements FastBackend {
   readonly #defragmentation: Defragmentation;
   readonly #size: EstimatedSize;
   readonly #unused = new UnusedSpace();
-  /** What the store says of its size, if it does. */
+  /** The size that the store reports, if it has `stat`. */
   #stat: BackendStat | undefined;
   readonly #views = new Set<DefinedView>();
-  /** Those that need no old values. */
+  /** Views that need no old values. */
   readonly #otherViews = new Set<View>();
   readonly #warn: OpenOptions["warn"];
   #copies = 0;
-  #compactingByItself: Promise<void> | undefined;
-  /** A defragmentation waits for the end of that, and comes next. */
+  #autoCompaction: Promise<void> | undefined;
+  /** A requested defragmentation is waiting for the automatic compaction, and runs next. */
   #isDefragmentAsked = false;
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  #lastTask: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
   constructor(options: DefinedBackendOptions) {
@@ -92,7 +92,7 @@ export class DefinedBackend implements FastBackend {
 
   commit(ops: readonly Op[]): Promise<void> {
     checkOps(ops);
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#keepOldValues(ops);
       await this.#write(() => this.#writer.write(ops));
       const bytes = ops.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
@@ -107,7 +107,7 @@ export class DefinedBackend implements FastBackend {
   }
 
   view(wishes?: { readonly files: boolean }): Promise<View> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const view = await (this.#viewThread
         ? this.#viewInThread(this.#viewThread)
         : this.#viewHere());
@@ -128,8 +128,8 @@ export class DefinedBackend implements FastBackend {
   async defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {
     this.#health.check();
     this.#isDefragmentAsked = true;
-    // That began before the deletions whose space is asked for now.
-    await this.#compactingByItself;
+    // A running compaction began before the deletions that this call should reclaim.
+    await this.#autoCompaction;
     this.#isDefragmentAsked = false;
     await this.#defragmentation.run(() => this.#defragment({ onProgress }));
     this.#compactWhenDue(0);
@@ -140,7 +140,7 @@ export class DefinedBackend implements FastBackend {
     return this.#closing;
   }
 
-  /** Looks at the directory, if the store does not tell its size. */
+  /** Measures the directory if the store does not report its size. */
   async measure(): Promise<void> {
     if (this.#stat === undefined && this.capabilities.persistent) await this.#size.measure();
   }
@@ -148,7 +148,7 @@ export class DefinedBackend implements FastBackend {
   async #close(): Promise<void> {
     const ended = this.#defragmentation.end();
     if (!this.#compactsDuringWrites) await ended;
-    await this.#lastTurn;
+    await this.#lastTask;
     this.#health.close();
     for (const view of [...this.#views, ...this.#otherViews]) await view.close();
     await this.#viewThread?.close();
@@ -175,7 +175,7 @@ export class DefinedBackend implements FastBackend {
     return view;
   }
 
-  /** Undefined when the store makes none, or can't: its records travel then. */
+  /** Undefined if the store has no `copy` or the copy fails; its records are then sent instead. */
   async #copy(): Promise<StoreCopy | undefined> {
     if (this.#store.copy === undefined) return undefined;
     const directory = this.#directory;
@@ -188,38 +188,38 @@ export class DefinedBackend implements FastBackend {
     }
   }
 
-  /** @param asker absent when it begins by itself */
-  async #defragment(asker?: { onProgress(progress: DefragmentProgress): void }): Promise<void> {
+  /** @param requester absent for an automatic compaction */
+  async #defragment(requester?: { onProgress(progress: DefragmentProgress): void }): Promise<void> {
     this.#unused.compactionBegins();
     const totalBytes = this.stat().sizeBytes;
-    asker?.onProgress({ doneBytes: 0, totalBytes });
-    // Without a `stat` nobody knows what a copy would take.
+    requester?.onProgress({ doneBytes: 0, totalBytes });
+    // Without `stat`, the space that a copy needs is unknown.
     if (this.#stat !== undefined && this.#store.compact && this.capabilities.persistent) {
       await checkRoom(this.#directory, this.#stat.sizeInUseBytes);
     }
     this.#defragmentation.check();
     if (this.#compactsDuringWrites)
-      await this.#compactDuringWrites({ isAsked: asker !== undefined });
-    else await this.#inTurn(() => this.#write(() => this.#writer.compact()));
+      await this.#compactDuringWrites({ isAsked: requester !== undefined });
+    else await this.#enqueue(() => this.#write(() => this.#writer.compact()));
     await this.measure();
-    asker?.onProgress({ doneBytes: totalBytes, totalBytes });
+    requester?.onProgress({ doneBytes: totalBytes, totalBytes });
   }
 
   #compactWhenDue(writtenBytes: number): void {
     if (!this.#compactsDuringWrites || this.#stat === undefined) return;
     if (!this.#unused.isTooMuch(this.#stat, writtenBytes)) return;
     if (this.#defragmentation.isUnderWay || this.#isDefragmentAsked) return;
-    // Without it everything goes on, on more space; what the medium has to say the next write tells.
-    this.#compactingByItself = this.#defragmentation
+    // A failure here only costs space. If the disk has failed, the next write reports it.
+    this.#autoCompaction = this.#defragmentation
       .run(() => this.#defragment())
-      // No commit may follow the deletions that came meanwhile.
+      // Check again: deletions may have come meanwhile, with no commit to follow them.
       .then(() => this.#compactWhenDue(0))
       .catch((error: unknown) => {
         if (this.#closing === undefined) this.#warn?.(`unused space stays: ${messageOf(error)}`);
       });
   }
 
-  /** Of its failure the store knows itself whether it may go on: the next write will tell. */
+  /** An error here does not fail the store: if it is unusable, the next write reports that. */
   async #compactDuringWrites({ isAsked }: { readonly isAsked: boolean }): Promise<void> {
     try {
       await this.#store.compact?.({
@@ -233,17 +233,17 @@ export class DefinedBackend implements FastBackend {
     }
   }
 
-  /** Runs `work` when all that was asked before has settled. */
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const turn = this.#lastTurn.then(() => {
+  /** Runs `work` after all earlier tasks have settled. */
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const task = this.#lastTask.then(() => {
       this.#health.check();
       return work();
     });
-    this.#lastTurn = turn.catch(() => {});
-    return turn;
+    this.#lastTask = task.catch(() => {});
+    return task;
   }
 
-  /** After an error nothing is known of what the engine has in memory, so the store has failed. */
+  /** An error fails the store, since the engine's in-memory state is then unknown. */
   async #write(work: () => Promise<BackendStat | undefined>): Promise<void> {
     try {
       this.#stat = await work();
@@ -252,7 +252,7 @@ export class DefinedBackend implements FastBackend {
     }
   }
 
-  /** Tells the views that are made of the store itself what they are about to lose. */
+  /** Saves the values that `ops` overwrite, for the views that read the live store. */
   async #keepOldValues(ops: readonly Op[]): Promise<void> {
     if (this.#store.view !== undefined) return;
     for (let i = 0; i < ops.length && this.#views.size > 0; i++) {
@@ -261,10 +261,10 @@ export class DefinedBackend implements FastBackend {
       const views = [...this.#views].filter(({ oldValues }) => !oldValues.has(bucket, text));
       const value = views.length === 0 ? undefined : this.get(bucket, key);
       for (const { oldValues } of views) oldValues.keep(bucket, text, value);
-      if (i % KEPT_AT_ONCE === KEPT_AT_ONCE - 1) await yieldToEvents();
+      if (i % OLD_VALUES_PER_YIELD === OLD_VALUES_PER_YIELD - 1) await yieldToEvents();
     }
   }
 }
 
-/** Old values that are read without a pause: some milliseconds. */
-const KEPT_AT_ONCE = 1_000;
+/** Old values read between two yields: a few milliseconds of work. */
+const OLD_VALUES_PER_YIELD = 1_000;

@@ -3,8 +3,8 @@ import { BackendError } from "../port.js";
 import type { Store } from "./definition.js";
 
 /**
- * Refuses the mistakes that JavaScript lets an engine's author make. They would otherwise show as
- * damaged records, as a full quota, or not at all.
+ * Rejects the mistakes that an engine's author can make in plain JavaScript. They would otherwise
+ * show up as corrupt records, as a full quota, or not at all.
  * @throws BackendError "ENGINE"
  */
 export function checkStore(name: string, store: Store): void {

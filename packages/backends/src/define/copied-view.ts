@@ -11,7 +11,7 @@ import type { PagesMemory } from "../packed-forms.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
 import type { Store } from "./definition.js";
 
-/** What the copies are called in the store's directory, where hard links reach its files. */
+/** Name prefix of the copies. They live in the store's directory, so that hard links work. */
 export const COPY_PREFIX = "kvorum-copy-";
 
 /** The files that `Store.copy` has made. */
@@ -23,8 +23,8 @@ export interface StoreCopy {
 }
 
 /**
- * Has a store with `copy` copy itself into `directory`, its own; nothing is left when that fails.
- * @param number another one for each copy that is there at a time
+ * Calls the store's `copy` to make a copy inside the store's `directory`. Cleans up on failure.
+ * @param number unique among the copies that exist at the same time
  */
 export async function makeCopy(
   store: Store,
@@ -45,7 +45,7 @@ export async function makeCopy(
   }
 }
 
-/** The one of this name, or all that a process has left in a store's directory. */
+/** Removes the named copy, or all copies that a process left in a store's directory. */
 export async function removeCopies(directory: string, name?: string): Promise<void> {
   const names = name === undefined ? await readdir(directory) : [name];
   for (const each of names.filter((found) => found.startsWith(COPY_PREFIX))) {
@@ -54,9 +54,10 @@ export async function removeCopies(directory: string, name?: string): Promise<vo
 }
 
 /**
- * A view with a copy of the store's files at the same moment. They are checked while they are sent: the
- * stream doesn't end in order before all is found whole, and a receiver drops one that doesn't. The
- * store checks each file, if it can. Otherwise, and from its first doubt on, a scan of the view decides.
+ * A view plus a copy of the store's files from the same moment. The files are verified while they
+ * are sent. The stream ends cleanly only if all are intact; otherwise the receiver discards it. The
+ * store verifies each file if it has `isWhole`. If not, or once a file is in doubt, a full scan of
+ * the view decides.
  */
 export class CopiedView implements FastView {
   readonly #view: View;
@@ -66,7 +67,7 @@ export class CopiedView implements FastView {
   #fileCheck: Promise<unknown> | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Both become this object's. */
+  /** Takes ownership of `view` and `copy`. */
   constructor(view: View, copy: StoreCopy, onClose: (view: CopiedView) => void) {
     this.#view = view;
     this.#copy = copy;
@@ -79,19 +80,20 @@ export class CopiedView implements FastView {
 
   async *files(memory: PagesMemory): AsyncGenerator<Buffer, void> {
     const chunks = new ChunkMemory();
-    let scan = this.#copy.isWhole === undefined ? beside(this.#scanAll()) : undefined;
+    let scan = this.#copy.isWhole === undefined ? inBackground(this.#scanAll()) : undefined;
     for (const name of this.#copy.names) {
-      // Both read the file at the same time, so that it comes from the disk once.
-      const check = scan === undefined ? beside(this.#isWhole(name)) : undefined;
+      // Verify and send the file concurrently, so that it is read from disk only once.
+      const check = scan === undefined ? inBackground(this.#isWhole(name)) : undefined;
       this.#fileCheck = check?.result;
-      for await (const chunk of this.#piecesOf(name, chunks)) {
+      for await (const chunk of this.#chunksOf(name, chunks)) {
         if (scan?.hasFailed) await scan.result;
         yield chunk;
         for (const spare of memory.takeSpare()) chunks.give(Buffer.from(spare));
       }
-      if (check !== undefined && !(yield* marksUntil(check.result))) scan = beside(this.#scanAll());
+      if (check !== undefined && !(yield* marksUntil(check.result)))
+        scan = inBackground(this.#scanAll());
     }
-    // Of a large store a scan takes minutes longer than the files.
+    // On a large store, the scan takes minutes longer than sending the files.
     if (scan !== undefined) yield* marksUntil(scan.result);
   }
 
@@ -102,7 +104,7 @@ export class CopiedView implements FastView {
 
   async #close(): Promise<void> {
     try {
-      // The store may be closed next.
+      // Wait for the check, since the store may be closed next.
       await Promise.allSettled([this.#fileCheck]);
       await this.#view.close();
     } finally {
@@ -126,7 +128,7 @@ export class CopiedView implements FastView {
     }
   }
 
-  async *#piecesOf(name: string, memory: ChunkMemory): AsyncGenerator<Buffer, void> {
+  async *#chunksOf(name: string, memory: ChunkMemory): AsyncGenerator<Buffer, void> {
     const path = join(this.#copy.directory, name);
     try {
       const file = await open(path, "r");
@@ -144,13 +146,13 @@ export class CopiedView implements FastView {
   }
 }
 
-/** Work whose result is asked for later, or never. */
+/** Background work whose result is awaited later, or never. */
 interface Beside<Result> {
   readonly result: Promise<Result>;
   hasFailed: boolean;
 }
 
-function beside<Result>(result: Promise<Result>): Beside<Result> {
+function inBackground<Result>(result: Promise<Result>): Beside<Result> {
   const work = { result, hasFailed: false };
   result.catch(() => {
     work.hasFailed = true;
@@ -158,7 +160,7 @@ function beside<Result>(result: Promise<Result>): Beside<Result> {
   return work;
 }
 
-/** Keeps the stream from falling silent until the work has its result. */
+/** Yields keep-alive marks until `work` settles, so that the stream does not time out. */
 async function* marksUntil<Result>(work: Promise<Result>): AsyncGenerator<Buffer, Result> {
   while (!(await isDoneWithin(work, WAIT_MARK_MS))) yield waitMark();
   return work;

@@ -16,7 +16,7 @@ import { type Writer, writerHere, writerInThread } from "./writer.js";
 export interface DefinedEngine extends Engine {
   /** The definition's `fileForm`. */
   readonly fileForm?: string;
-  /** For the thread that writes. */
+  /** The worker threads open the store from this. */
   readonly definition: EngineDefinition<SettingsDeclaration>;
 }
 
@@ -94,7 +94,7 @@ async function open(
     if (store.copy !== undefined) await removeCopies(directory);
     const workerData = module && { module, engineName, directory, settings, values, copiesWrites };
     writer = workerData ? await writerInThread(workerData) : writerHere(store, values);
-    // The names of files that were made.
+    // Makes the directory entries of new files durable.
     if (capabilities.persistent) await syncDirectory(directory);
     const { compactsDuringWrites = false } = definition;
     const viewThread = workerData && store.view ? new ViewThread(workerData) : undefined;

@@ -4,7 +4,7 @@ import type { SettingsDeclaration, SettingValues } from "./settings.js";
 /** A record as the engine keeps it: the bytes are those that `write` was given. */
 export type StoredEntry = readonly [key: Uint8Array, value: Uint8Array];
 
-/** Half-open, in byte order; both bounds are always there. */
+/** A half-open range in byte order. Both bounds are always set. */
 export interface StoredRange {
   /** Empty: from the first key. */
   readonly start: Buffer;
@@ -26,7 +26,7 @@ export interface StoredMoment extends Scannable {
   close?(): unknown;
 }
 
-/** For a store that learns only while it compacts how much of it is in use. */
+/** Passed to `compact`, for a store that learns its live size only while it compacts. */
 export interface CompactionRequest {
   /** False if Kvorum started the compaction automatically, because of what `stat` reported. */
   readonly isAsked: boolean;
@@ -41,7 +41,7 @@ export interface CompactionRequest {
  * the directory.
  */
 export interface Store extends Scannable {
-  /** The value as it was written, or nothing. The bytes must stay as they are. */
+  /** The value as it was written, or nothing if absent. The bytes must not change afterwards. */
   get(bucket: Bucket, key: Buffer): Uint8Array | null | undefined;
 
   /**
@@ -51,13 +51,13 @@ export interface Store extends Scannable {
    */
   write(ops: readonly Op[]): void | Promise<void>;
 
-  /** What the store occupies; asked after each write. Default: the size of the directory's files. */
+  /** The store's size; called after each write. Default: the size of the directory's files. */
   stat?(): BackendStat;
 
   /**
-   * Gives unused space back to the medium. Writes wait until it returns or its promise settles,
-   * unless the engine sets `compactsDuringWrites`. If the store has `stat`, this is called only
-   * when the disk has room for a copy of the data in use.
+   * Reclaims unused space. Writes wait until it returns or its promise settles, unless the engine
+   * sets `compactsDuringWrites`. If the store has `stat`, this is called only when the disk has
+   * free space for a copy of the data in use.
    * @param request passed only if the engine sets `compactsDuringWrites`
    */
   compact?(request?: CompactionRequest): unknown;
@@ -76,8 +76,8 @@ export interface Store extends Scannable {
   copy?(directory: string): unknown;
 
   /**
-   * Whether a file made by `copy` is undamaged, according to the engine's own checksums; false when
-   * in doubt. May be called during any other call. If every file passes, Kvorum skips the scan that
+   * Whether a file made by `copy` is intact, according to the engine's own checksums; false when in
+   * doubt. May be called during any other call. If every file passes, Kvorum skips the scan that
    * would check the copy.
    */
   isWhole?(path: string): boolean | Promise<boolean>;
@@ -89,7 +89,7 @@ export interface Store extends Scannable {
 export interface StoreOptions<Settings extends SettingsDeclaration> {
   /** The store's own directory. It already exists. */
   readonly directory: string;
-  /** What was given, else the defaults. */
+  /** The settings given by the user, with defaults for the others. */
   readonly settings: SettingValues<Settings>;
 }
 
@@ -137,6 +137,6 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
    * every record again.
    */
   readonly fileForm?: string;
-  /** Opens the store, or creates it where there is none. */
+  /** Opens the store, creating it if needed. */
   open(options: StoreOptions<Settings>): Store | Promise<Store>;
 }

@@ -7,14 +7,14 @@ import type { Scannable, Store, StoredEntry, StoredRange } from "./definition.js
 const HASH_BYTES = 32;
 
 /**
- * Keys for a library that takes shorter ones than the port. A longer key is stored under its head and
- * a hash, and its full bytes stand before the value:
+ * Encodes keys for a library whose key limit is below the port's. A long key is stored under its
+ * head (a prefix) plus a hash, and the full key goes in front of the value:
  *
  *     up to the length of a head:  key                  -> value
  *     longer:                      head | SHA-256 (32)  -> key length (4, LE) | key | value
  *
- * Order among heads is kept. Keys that share a head stand in the order of their hashes, so a scan
- * sorts such a group in memory.
+ * Heads keep their order. Keys that share a head are stored in hash order, so a scan sorts each
+ * such group in memory.
  */
 class KeyCodec {
   readonly #headBytes: number;
@@ -46,13 +46,13 @@ class KeyCodec {
     return { bucket, key: stored, value: Buffer.concat([length, key, value]) };
   }
 
-  /** What `storedOp` joined; as it is stored, where it can't be that: its checksum will be wrong. */
+  /** Reverses `storedOp`. A malformed entry is returned unchanged, and then fails its checksum. */
   split([key, value]: StoredEntry): StoredEntry {
     const end = value.length < 4 ? value.length + 1 : 4 + asBuffer(value).readUInt32LE(0);
     return end > value.length ? [key, value] : [value.subarray(4, end), value.subarray(end)];
   }
 
-  /** Wider than `range` by the keys that share a head with its bounds, but for a short one. */
+  /** Widens a long bound to cover all keys that share its head. A short bound is unchanged. */
   storedRange({ start, end }: StoredRange): StoredRange {
     return {
       start: this.isLong(start) ? Buffer.concat([this.headOf(start), Buffer.alloc(1)]) : start,
@@ -63,7 +63,7 @@ class KeyCodec {
   }
 }
 
-/** The records of a scan with their full keys, in the order of these. */
+/** Restores the full keys of a scan's records, and sorts the records by them. */
 class OrderedGroups {
   readonly #codec: KeyCodec;
   readonly #range: StoredRange;
@@ -74,7 +74,7 @@ class OrderedGroups {
     this.#range = range;
   }
 
-  /** Takes the next stored record, and gives those that are known to be next. */
+  /** Takes the next stored record, and returns the records whose order is now final. */
   take(entry: StoredEntry): readonly StoredEntry[] {
     if (!this.#codec.isLong(entry[0])) {
       return this.#group.length === 0 ? [entry] : [...this.rest(), entry];
@@ -110,7 +110,7 @@ async function* inOrderLater(
   yield* groups.rest();
 }
 
-/** The same store for keys of any length that the port allows. */
+/** Wraps a store so that it accepts keys of any length that the port allows. */
 export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
   if (keyBytesMax >= KEY_BYTES_MAX) return store;
   const codec = new KeyCodec(keyBytesMax);

@@ -6,12 +6,12 @@ import type { Bucket, ScanBatch } from "../port.js";
 import type { StoredRange } from "./definition.js";
 import type { Part } from "./stored-records.js";
 
-/** A key and its value in the view; undefined when it was not there. */
+/** A key and its value in the view; undefined if the key did not exist. */
 type Change = readonly [key: Buffer, value: Uint8Array | undefined];
 
 /**
- * What a view has lost to later writes: the value of each key before it was first written, undefined
- * when it was not there. With it the records of the store as it is now become those of the view.
+ * A view's undo records: the value of each key before its first later write, or undefined if the
+ * key did not exist. Applying them to the live store's records gives the view's records.
  *
  *     store now   a1    c7 d1        old values  b2, c3, d: none
  *     the view    a1 b2 c3
@@ -33,8 +33,8 @@ export class OldValues {
   }
 
   /**
-   * The view's records where `now` was read, or the first of them, if much has changed.
-   * @param now read from the beginning of the range; each write that it may show was noted here
+   * The view's records for the span that `now` covers; only the first ones if much has changed.
+   * @param now read from the start of the range; every write that it may show was recorded here
    */
   restore(
     bucket: Bucket,
@@ -66,7 +66,7 @@ export class OldValues {
     return { batches, next };
   }
 
-  /** What has changed up to `end`, but no more than a batch; `next` is where the rest begins. */
+  /** The changes before `end`, at most one batch of them; `next` is where to continue. */
   #changes(
     bucket: Bucket,
     { start }: StoredRange,

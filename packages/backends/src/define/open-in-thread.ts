@@ -5,7 +5,7 @@ import type { Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
 import type { WorkerData } from "./worker-data.js";
 
-/** In a thread of the engine, which is given with its module. @throws BackendError */
+/** Imports the engine's module and opens its store in a worker thread. @throws BackendError */
 export async function openInThread(workerData: WorkerData): Promise<Store> {
   const { module, engineName, directory, settings } = workerData;
   const engine = exportedEngine(await import(module)) as Partial<DefinedEngine> | undefined;

@@ -1,6 +1,6 @@
 import { BackendError } from "../port.js";
 
-/** The default, or the texts that can be chosen, the default first. */
+/** The default value, or a list of choices with the default first. */
 type Setting = string | number | boolean | readonly [string, ...string[]];
 
 /** The settings of an engine: their names and defaults. */
@@ -12,7 +12,7 @@ const UNITS = {
 } as const;
 type Unit = keyof typeof UNITS;
 
-/** What the engine gets for a setting, by its default. */
+/** The value type of each setting, derived from its default. */
 export type SettingValues<Settings extends SettingsDeclaration> = {
   readonly [Name in keyof Settings]: Settings[Name] extends readonly (infer Choice)[]
     ? Choice
@@ -36,9 +36,9 @@ const EXPECTED: Readonly<Record<Kind, string>> = {
 const QUANTITY = /^(\d+(?:\.\d+)?) ?([A-Za-z]+)$/;
 
 /**
- * The values of all settings.
- * @param given texts by name
- * @throws BackendError "ENGINE" that names the setting and those that there are
+ * Parses the given settings and fills in the defaults.
+ * @param given the values as strings, by name
+ * @throws BackendError "ENGINE" that names the invalid setting and lists the valid ones
  */
 export function readSettings<Settings extends SettingsDeclaration>(
   declared: Settings,

@@ -5,7 +5,7 @@ import { KEY_BYTES_MAX } from "../limits.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import type { Scannable, StoredEntry, StoredRange } from "./definition.js";
 
-/** A record as the engine gave it: whatever that is, where its data are damaged. */
+/** A record as the engine returned it. With corrupt data, `stored` can be anything. */
 interface Found {
   readonly bucket: Bucket;
   readonly key: Uint8Array;
@@ -30,7 +30,7 @@ function isBytes(value: unknown): value is Uint8Array {
 const FIRST_KEY = Buffer.alloc(0);
 const BEYOND_ALL_KEYS = Buffer.alloc(KEY_BYTES_MAX + 1, 0xff);
 
-/** The same range with both bounds. */
+/** Fills in the missing bounds of a range. */
 export function storedRange({ start, end }: ScanRange): StoredRange {
   return {
     start: start === undefined ? FIRST_KEY : asBuffer(start),
@@ -45,8 +45,8 @@ export interface Part {
 }
 
 /**
- * Reads the first records of a range, as many as a batch may have.
- * @throws BackendError "CORRUPT", also when the keys are not in order or outside the range
+ * Reads the first records of a range, up to one batch.
+ * @throws BackendError "CORRUPT", also if keys are out of order or outside the range
  */
 export async function readPart(
   source: Scannable,
@@ -55,8 +55,8 @@ export async function readPart(
   const builder = new ScanBatchBuilder();
   let last: Uint8Array | undefined;
   const add = ([key, stored]: StoredEntry): boolean => {
-    const isInPlace = isBytes(key) && isAfter(key, last, range.start) && isBefore(key, range.end);
-    if (!isInPlace) throw outOfPlace(file, bucket, key);
+    const isInOrder = isBytes(key) && isAfter(key, last, range.start) && isBefore(key, range.end);
+    if (!isInOrder) throw outOfOrder(file, bucket, key);
     last = key;
     builder.add(key, checkedValue({ bucket, key, stored, file }));
     return builder.full;
@@ -71,7 +71,7 @@ export async function readPart(
   return { batch: builder.take(), next };
 }
 
-/** Behind a key, it is the next possible one. */
+/** Appending this to a key gives the next possible key. */
 const ZERO = Buffer.alloc(1);
 
 function isAfter(key: Uint8Array, last: Uint8Array | undefined, start: Uint8Array): boolean {
@@ -82,7 +82,7 @@ function isBefore(key: Uint8Array, end: Uint8Array): boolean {
   return compareBytes(key, end) < 0;
 }
 
-function outOfPlace(file: string, bucket: Bucket, key: unknown): BackendError {
+function outOfOrder(file: string, bucket: Bucket, key: unknown): BackendError {
   const shown = isBytes(key) ? asBuffer(key).toString("hex", 0, 64) : String(key);
   return new BackendError(
     "CORRUPT",

@@ -3,9 +3,10 @@ import { UNUSED_BYTES_MIN, UNUSED_SHARE_MAX } from "../limits.js";
 import type { BackendStat } from "../port.js";
 
 /**
- * Says when a store should be compacted by itself: a good part of it is not in use, and as much was
- * written since the last time, so that a store which stays as it is isn't compacted again and again.
- * A store may learn late what its deletions free, so it is also due once half of its data were deleted.
+ * Decides when to compact a store automatically: when a large fraction is unused and as many bytes
+ * were written since the last time. The second condition keeps an unchanged store from being
+ * compacted repeatedly. A store may report freed space late, so compaction is also due once half of
+ * its data were deleted.
  */
 export class UnusedSpace {
   #writtenBytes = 0;
@@ -22,7 +23,7 @@ export class UnusedSpace {
     this.#deletedBytes = 0;
   }
 
-  /** @param writtenBytes since it was last asked */
+  /** @param writtenBytes since the previous call */
   isTooMuch({ sizeBytes, sizeInUseBytes }: BackendStat, writtenBytes: number): boolean {
     this.#writtenBytes += writtenBytes;
     const most = Math.max(UNUSED_BYTES_MIN, UNUSED_SHARE_MAX * sizeBytes);

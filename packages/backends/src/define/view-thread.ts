@@ -6,9 +6,8 @@ import type { WorkerData } from "./worker-data.js";
 export type ViewParameters = "view" | "close the store";
 
 /**
- * The views of an engine that is given with its module: a thread opens the store once more, and keeps
- * and reads them there, so that a scan of the whole store holds nothing else up. It begins with the
- * first view.
+ * Runs the views of an engine that has a `module` in a worker thread, so that a full scan blocks
+ * nothing else. The thread starts with the first view, and opens the store again.
  */
 export class ViewThread {
   readonly #workerData: WorkerData;
@@ -18,11 +17,11 @@ export class ViewThread {
     this.#workerData = workerData;
   }
 
-  /** The store as it is now; to be called while nothing is written. */
+  /** A view of the current state. Call it only while no write is in flight. */
   async view(health: Health, onClose: (view: ThreadView) => void): Promise<ThreadView> {
     if (this.#thread?.isGone) this.#thread = undefined;
     this.#thread ??= new ScanThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
+      // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/define/view-worker.js", import.meta.url),
       workerData: this.#workerData,
       file: this.#workerData.directory,
@@ -34,7 +33,7 @@ export class ViewThread {
   }
 
   async close(): Promise<void> {
-    // A thread that has failed told its views, and has nothing left to close.
+    // A failed thread has already notified its views, and has nothing left to close.
     await this.#thread?.openView("close the store" satisfies ViewParameters).catch(() => {});
     await this.#thread?.close();
   }

@@ -11,7 +11,7 @@ import { readPart, storedRange } from "./stored-records.js";
 import type { ViewParameters } from "./view-thread.js";
 import type { WorkerData } from "./worker-data.js";
 
-/** The thread that keeps the views of an engine whose calls are synchronous, and reads them. */
+/** The worker thread that holds and scans the views of a synchronous engine. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
@@ -19,7 +19,7 @@ let store: Promise<Store> | undefined;
 
 serveScans(port, data.directory, async (parameters): Promise<ServedView> => {
   store ??= openInThread(data).catch((error: unknown) => {
-    // The cause may pass, so the next view tries again.
+    // The error may be transient, so the next view retries.
     store = undefined;
     throw error;
   });

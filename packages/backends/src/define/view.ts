@@ -7,17 +7,17 @@ import { OldValues } from "./old-values.js";
 import { type Part, readPart, storedRange } from "./stored-records.js";
 
 export interface DefinedViewOptions {
-  /** The store itself, or a moment of it that the engine keeps. */
+  /** The live store, or the engine's own point-in-time view of it. */
   readonly source: StoredMoment;
   readonly health: Health;
-  /** What to name in errors. */
+  /** The path to name in errors. */
   readonly file: string;
   readonly onClose: (view: DefinedView) => void;
 }
 
-/** A frozen view of a store whose engine may know nothing of such. */
+/** A frozen view, which also works for an engine that has no views of its own. */
 export class DefinedView implements View {
-  /** To be told of each key before it is written, when the source is the store itself. */
+  /** If the source is the live store, each key's value must be saved here before it is written. */
   readonly oldValues = new OldValues();
   readonly #options: DefinedViewOptions;
   readonly #reads = new Set<Promise<Part>>();
@@ -31,8 +31,12 @@ export class DefinedView implements View {
     const { start, end } = storedRange(range);
     let next: Buffer | undefined = start;
     while (next !== undefined) {
-      const rest: StoredRange = { start: next, end };
-      const restored = this.oldValues.restore(bucket, rest, await this.#read(bucket, rest));
+      const remaining: StoredRange = { start: next, end };
+      const restored = this.oldValues.restore(
+        bucket,
+        remaining,
+        await this.#read(bucket, remaining),
+      );
       next = restored.next;
       for (const batch of restored.batches) {
         yield batch;
@@ -50,7 +54,7 @@ export class DefinedView implements View {
 
   async #close(): Promise<void> {
     try {
-      // The engine would free what it is reading.
+      // Wait for reads in flight, or the engine would free what they are reading.
       await Promise.allSettled(this.#reads);
       await this.#options.source.close?.();
     } finally {
@@ -66,7 +70,7 @@ export class DefinedView implements View {
     try {
       return await read;
     } catch (error) {
-      // What was closed meanwhile is the reason for whatever the engine says.
+      // If the view or store was closed meanwhile, report that instead of the engine's error.
       this.#check();
       throw toEngineError(error, file);
     } finally {

@@ -11,23 +11,23 @@ import { openInThread } from "./open-in-thread.js";
 import type { WorkerData } from "./worker-data.js";
 import type { Work } from "./writer.js";
 
-/** The thread that writes for an engine whose calls are synchronous; it opens the store itself. */
+/** The worker thread that writes for a synchronous engine. It opens the store itself. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data: WorkerData = workerData;
 const { directory, values, copiesWrites } = data;
-// Now, since a commit must not fail for want of a descriptor.
+// Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
 
 type Request = CommitRequest<Work>;
 
 let store: Store | undefined;
-/** After the first error everything is refused with it, because it was asked for without knowing. */
+/** After the first error, later requests fail with it too: they were sent before it was known. */
 let failure: BackendError | undefined;
-let turns = Promise.resolve();
+let queue = Promise.resolve();
 
 port.on("message", (request: Request) => {
-  turns = turns.then(() => answer(request));
+  queue = queue.then(() => answer(request));
 });
 
 async function answer(request: Request): Promise<void> {
@@ -60,7 +60,7 @@ function send(message: CommitAnswer<BackendStat | undefined>, transfer: ArrayBuf
   port!.postMessage(message, transfer);
 }
 
-/** Keys and values are parts of `packed`. */
+/** Keys and values are slices of `packed`. */
 function opsOf(packed: Buffer): Op[] {
   const ops: Op[] = [];
   unpackOps(packed, values, {

@@ -8,15 +8,15 @@ import type { BackendStat, Op } from "../port.js";
 import type { Store } from "./definition.js";
 import type { WorkerData } from "./worker-data.js";
 
-/** Where a store is written: here or in a thread. Answers with what the store says of its size. */
+/** Writes to a store, in this thread or a worker. Each call returns the store's `stat`, if any. */
 export interface Writer {
   write(ops: readonly Op[]): Promise<BackendStat | undefined>;
   compact(): Promise<BackendStat | undefined>;
-  /** Waits for what was asked before. */
+  /** Waits for earlier requests. */
   close(): Promise<void>;
 }
 
-/** Of an engine whose `write` is asynchronous by itself. */
+/** The writer for an engine whose `write` is asynchronous. */
 export function writerHere(store: Store, values: ValueForm): Writer {
   return {
     async write(ops) {
@@ -31,7 +31,7 @@ export function writerHere(store: Store, values: ValueForm): Writer {
   };
 }
 
-/** The operation in memory of its own, with the checksum behind the value. */
+/** Copies the operation, and appends the checksum to its value. */
 function sealed({ bucket, key, value }: Op): Op & { readonly value: Buffer | undefined } {
   const ownKey = Buffer.from(key);
   if (value === undefined) return { bucket, key: ownKey, value };
@@ -40,7 +40,7 @@ function sealed({ bucket, key, value }: Op): Op & { readonly value: Buffer | und
   return { bucket, key: ownKey, value: stored };
 }
 
-/** As `sealed`, with pauses. Each value is copied once more, since the engine may keep it. */
+/** Seals and compresses, yielding at times. Copies each value again: the engine may keep it. */
 async function compressed(ops: readonly Op[]): Promise<Op[]> {
   const stored: Op[] = [];
   let bytes = 0;
@@ -58,10 +58,13 @@ async function compressed(ops: readonly Op[]): Promise<Op[]> {
 
 export type Work = "open" | "compact";
 
-/** Of an engine whose `write` is synchronous. Resolves when the store is open there. */
+/**
+ * The writer for an engine whose `write` is synchronous. Resolves once the worker has the store
+ * open.
+ */
 export async function writerInThread(workerData: WorkerData): Promise<Writer> {
   const thread = new CommitThread<Work, BackendStat | undefined>({
-    // The built file from both the sources and the build: a worker can't run TypeScript.
+    // Always the built file, even when run from source: a worker can't run TypeScript.
     script: new URL("../../dist/define/worker.js", import.meta.url),
     workerData,
     file: workerData.directory,
