@@ -20,7 +20,7 @@ export interface EmbedOptions extends ProgramOptions {
    */
   readonly onLogLine?: (line: string) => void;
   /**
-   * Called once if the log or the engine fails, or if this member is removed from its cluster. The
+   * Called once if the WAL or the engine fails, or if this member is removed from its cluster. The
    * member no longer serves and begins to shut down; `stop` waits for the shutdown to finish.
    * Default: the error is thrown as an uncaught exception, which ends the process.
    */
@@ -76,7 +76,7 @@ export async function startEmbedded(
     clock: nodeClock,
     sink: { write: logWriter(onLogLine), close: () => {} },
   });
-  /** A fault that fails the start is thrown there, and not a second time. */
+  /** A fault that fails the start is thrown by the start, and not a second time. */
   const throwOnceStarted = (error: unknown) =>
     void started.then(
       () => throwUncaught(error),
@@ -87,18 +87,19 @@ export async function startEmbedded(
   const onFault = (error: unknown): void => {
     if (hasFailed) return;
     hasFailed = true;
-    // No process ends here, and its timers and clients would run into the fault again and again.
+    // The process keeps running, so stop the member. Otherwise its timers and clients would hit the
+    // fault again and again.
     stop().catch((cause: unknown) => logger.warn("failed to stop", { error: String(cause) }));
     tell(error);
   };
-  /** A start that fails has stopped by itself, and tells its caller. */
+  /** A failed start has already stopped the member, and reports the error to its caller. */
   const stop = (): Promise<void> =>
     started.then(
       (node) => node.stop(),
       () => {},
     );
   const started: Promise<RunningNode> = startNode({
-    config: withFixedFiles(hasDataDir ? withFixedPlaces(config) : config),
+    config: withAbsoluteTlsFiles(hasDataDir ? withAbsoluteDirs(config) : config),
     logger,
     onFault,
     signal,
@@ -114,7 +115,7 @@ export async function startEmbedded(
 
 /**
  * Replaces engine objects by their names, as the configuration holds only text.
- * @throws BackendError "ENGINE" for an object that is no engine
+ * @throws BackendError "ENGINE" for an object that is not an engine
  */
 function splitEngines({ backend, previousBackend, ...rest }: EmbedEngineOptions): {
   readonly named: ProgramOptions;
@@ -142,7 +143,7 @@ function isEngineObject(value: unknown): value is object {
   return typeof value === "object" && value !== null && ("open" in value || "name" in value);
 }
 
-/** The log says the same, but by default nobody reads it. */
+/** The server log has the same warning, but by default it is discarded. */
 function warnOfUnusedTls({ clientTls, listen }: Config): void {
   const wantsTls =
     clientTls.certFile !== undefined || clientTls.autoTls || clientTls.clientCertAuth;
@@ -153,7 +154,10 @@ function warnOfUnusedTls({ clientTls, listen }: Config): void {
   );
 }
 
-/** An error here would break off a start or a stop, and leave a member that nobody can end. */
+/**
+ * Catches the callback's errors. They would interrupt a start or a stop, and leave a member that
+ * can't be stopped.
+ */
 function logWriter(onLogLine: EmbedOptions["onLogLine"]): (line: string) => void {
   let hasThrown = false;
   return (line) => {
@@ -172,15 +176,15 @@ function throwUncaught(error: unknown): void {
   });
 }
 
-/** The program may change its working directory while the member runs. */
-function withFixedPlaces(config: Config): Config {
+/** Makes the directories absolute, since the program may change its working directory later. */
+function withAbsoluteDirs(config: Config): Config {
   const { dataDir, walDir } = config.member;
-  const places = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
-  return { ...config, member: { ...config.member, ...places } };
+  const dirs = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
+  return { ...config, member: { ...config.member, ...dirs } };
 }
 
-/** The same for certificates, which are read again when they change. */
-function withFixedFiles(config: Config): Config {
+/** Makes the certificates' paths absolute too, since they are read again when they change. */
+function withAbsoluteTlsFiles(config: Config): Config {
   return { ...config, clientTls: fixedTls(config.clientTls), peerTls: fixedTls(config.peerTls) };
 }
 
@@ -193,7 +197,10 @@ function fixedTls(tls: TlsConfig): TlsConfig {
   };
 }
 
-/** For a member without a directory. @throws Error when something of it needs one */
+/**
+ * An in-memory disk for a member without a data directory.
+ * @throws Error if the engine or generated certificates need a directory
+ */
 async function memoryDisk(config: Config, given: Engine | undefined): Promise<NodeOptions["disk"]> {
   const { engine } = config.backend;
   const { capabilities } = given ?? (await loadEngine(engine));

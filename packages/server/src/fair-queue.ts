@@ -1,26 +1,28 @@
-/** What waits of one client, oldest first; those before `head` are gone. */
+/** One client's queue, oldest first. The items before `head` have been taken. */
 interface Line<T> {
   items: (T | undefined)[];
   head: number;
-  /** While it sits out: at this length it is cleared of what is given up. */
+  /** While the client is suspended: the length at which abandoned items are next removed. */
   sweepAt?: number;
 }
 
 /**
- * A queue in which clients take turns, whatever each of them has waiting: who asks for one thing is
- * served soon beside one who asks for ten thousand.
+ * A queue that serves clients round-robin, however many items each has queued. A client with one
+ * item is served promptly beside a client with ten thousand.
  */
 export class FairQueue<T, Client extends object = object> {
-  /** In the order of their turns. */
+  /** In round-robin order. */
   readonly #lines = new Map<Client, Line<T>>();
-  /** Those who sit out. What they have waiting is no part of `size`. */
-  readonly #aside = new Map<Client, Line<T>>();
-  /** Stands before the first of them. A new one would walk over the places of all that are gone. */
-  #turns: Iterator<[Client, Line<T>], undefined> | undefined;
+  /** Suspended clients. Their items don't count in `size`. */
+  readonly #suspended = new Map<Client, Line<T>>();
+  /**
+   * Round-robin cursor over `#lines`. Reused, since a new iterator would rescan deleted entries.
+   */
+  #cursor: Iterator<[Client, Line<T>], undefined> | undefined;
   #size = 0;
   readonly #isGivenUp: (item: T) => boolean;
 
-  /** @param isGivenUp such items of a client that sits out are dropped, whenever its line has doubled */
+  /** @param isGivenUp selects a suspended client's items to drop whenever its queue has doubled */
   constructor(isGivenUp: (item: T) => boolean = () => false) {
     this.#isGivenUp = isGivenUp;
   }
@@ -34,10 +36,10 @@ export class FairQueue<T, Client extends object = object> {
   }
 
   add(client: Client, item: T): void {
-    const aside = this.#aside.get(client);
-    if (aside !== undefined) {
-      if (lengthOf(aside) >= (aside.sweepAt ?? 0)) this.#sweep(aside);
-      aside.items.push(item);
+    const suspended = this.#suspended.get(client);
+    if (suspended !== undefined) {
+      if (lengthOf(suspended) >= (suspended.sweepAt ?? 0)) this.#sweep(suspended);
+      suspended.items.push(item);
       return;
     }
     const line = this.#lines.get(client);
@@ -47,16 +49,16 @@ export class FairQueue<T, Client extends object = object> {
   }
 
   /**
-   * The oldest of the client whose turn it is.
-   * @param sitsOut true takes nothing, and gives that client no turn until `rejoin`
+   * Takes the oldest item of the next client.
+   * @param sitsOut if it returns true, nothing is taken and that client is suspended until `rejoin`
    */
   take(sitsOut?: (client: Client) => boolean): T | undefined {
     if (this.#lines.size === 0) return undefined;
-    this.#turns ??= this.#lines.entries();
-    const [client, line] = this.#turns.next().value!;
+    this.#cursor ??= this.#lines.entries();
+    const [client, line] = this.#cursor.next().value!;
     this.#lines.delete(client);
     if (sitsOut?.(client)) {
-      this.#aside.set(client, line);
+      this.#suspended.set(client, line);
       this.#size -= lengthOf(line);
       return undefined;
     }
@@ -65,7 +67,7 @@ export class FairQueue<T, Client extends object = object> {
     return item;
   }
 
-  /** The next item of a client that keeps its turn; its place among the clients stays. */
+  /** Takes a client's next item without changing its position in the round-robin order. */
   takeOf(client: Client): T | undefined {
     const line = this.#lines.get(client);
     if (line === undefined) return undefined;
@@ -74,18 +76,18 @@ export class FairQueue<T, Client extends object = object> {
     return item;
   }
 
-  /** Of a client that sits out. */
+  /** Resumes a suspended client. */
   rejoin(client: Client): void {
-    const line = this.#aside.get(client)!;
-    this.#aside.delete(client);
+    const line = this.#suspended.get(client)!;
+    this.#suspended.delete(client);
     this.#lines.set(client, line);
     this.#size += lengthOf(line);
   }
 
-  /** Takes out what stands first in a client's line as long as `isStale`, and hands it over. */
+  /** Removes stale items from the head of each client's queue, and passes them to `onDropped`. */
   dropStale(isStale: (item: T) => boolean, onDropped: (item: T) => void): void {
     // An idle iterator would keep the map's old tables alive.
-    this.#turns = undefined;
+    this.#cursor = undefined;
     for (const [client, line] of this.#lines) {
       while (line.head < line.items.length && isStale(line.items[line.head]!)) {
         onDropped(this.#shift(line));
@@ -116,5 +118,5 @@ function lengthOf({ items, head }: Line<unknown>): number {
   return items.length - head;
 }
 
-/** Places that are free are given back in pieces of this many at least. */
+/** Empty slots at the head of a queue are reclaimed once there are at least this many. */
 const TRIM_ITEMS = 1_024;

@@ -1,122 +1,130 @@
-/** Limits and periods of the node itself; the API's own stand in `@kvorum/api`. */
+/** The node's own limits and intervals. Those of the API are in `@kvorum/api`. */
 export const serverLimits = {
   /** The gap between committed and applied entries above which proposals are refused. Source: etcd maxGapBetweenApplyAndCommitIndex. */
   applyGapEntriesMax: 5_000,
   /** Base of the request time-out, to which two election time-outs are added. Source: etcd ReqTimeout. */
   requestTimeoutBaseMs: 5_000,
-  /** How often waiting proposals and reads are looked at for a time-out. */
+  /** How often waiting proposals and reads are checked for a time-out. */
   timeoutCheckMs: 100,
-  /** Committed entries applied before other work of the event loop gets a turn. */
+  /** Committed entries that the apply loop applies before it yields to the event loop. */
   applyEntriesPerTurnMax: 5_000,
-  /** The same by time, for entries that each take long. Source: the default interval of heartbeats. */
+  /** The apply loop's time slice, for slow entries. Source: the default heartbeat interval. */
   applyTurnMsMax: 100,
   /**
-   * The same in bytes while anybody watches, so that a watch gets more in a turn than the writes bring.
-   * Source: 1,000 writers of 10 kB led a watch by some 50 revisions; with twice as much, by 500.
+   * Bytes applied per time slice while there are watchers, so that a watch can send more per turn
+   * than the writes add. Source: with 1,000 writers of 10 kB a watch lagged by some 50 revisions;
+   * with twice this limit, by 500.
    */
   watchedTurnBytesMax: 256 * 1024,
-  /** Proposals of this member that are not applied yet; further requests wait for their turn. */
+  /** This member's in-flight proposals (not yet applied). Further requests are queued. */
   proposalsUnderWayMax: 4_096,
-  /** A follower whose proposals under way stand still sends one more this often. Five heartbeats. */
+  /** How often a follower sends one more proposal while those in flight stall. Five heartbeats. */
   proposalProbeMs: 500,
-  /** How long into a log write a follower still forwards proposals. Source: etcd's slow sync. */
+  /** How long into a WAL write a follower still forwards proposals. Source: etcd's slow sync. */
   forwardingMsMax: 1_000,
-  /** Requests waiting for that, or for a leader; more are refused as too many requests. */
+  /** Requests queued behind in-flight proposals or for a leader. More get "too many requests". */
   proposalsWaitingMax: 100_000,
-  /** Changes of members that clients of this member wait for; more are refused as too many requests. */
+  /** Membership changes that this member's clients wait for. More get "too many requests". */
   confChangesWaitingMax: 1_000,
-  /** Bytes of proposals that wait for others before them, at most; see `memorySharesOf`. */
+  /** Limit on the bytes of queued proposals; see `memorySharesOf`. */
   proposalsQueuedBytesMax: 256 * 1024 * 1024,
-  /** Of that bound, the bytes of this member's large proposals that may be under way; more wait. */
+  /**
+   * Budget for this member's large in-flight proposals, as a fraction of the queued bytes limit.
+   */
   proposalsUnderWayShare: 1 / 4,
   /** A longer request counts as large. Source: above most objects of Kubernetes. */
   smallProposalBytesMax: 64 * 1024,
-  /** In multiples of that bound, the uncommitted bytes above which a leader takes no proposal. */
+  /** Uncommitted bytes above which a leader refuses proposals, in multiples of that limit. */
   uncommittedShare: 2,
-  /** Of that bound, what is kept of proposals under way in case that a leader or its hand-over fails. */
+  /** Fraction of that limit for in-flight proposals kept in case a leader or its transfer fails. */
   proposalsKeptShare: 1 / 8,
   /** Source: etcd maxSizePerMsg. */
   raftMessageBytesMax: 1024 * 1024,
   /** Source: etcd maxInflightMsgs. */
   raftInflightMessagesMax: 512,
   /**
-   * Their bytes, which a follower with a slow disk holds in memory. Source: 320 MB/s over a line with
-   * a round trip of 100 ms.
+   * Bytes of in-flight messages, which a follower with a slow disk holds in memory. Source: 320
+   * MB/s over a link with a round trip of 100 ms.
    */
   raftInflightBytesMax: 32 * 1024 * 1024,
   /**
-   * Heartbeat intervals for which a follower waits for entries that later ones have overtaken. Source:
-   * a choice, well below an election time-out.
+   * How many heartbeat intervals a follower waits for entries that later ones have overtaken.
+   * Source: a choice, well below an election time-out.
    */
   earlyAppendTicks: 3,
-  /** Messages that wait for them. Source: etcd streamBufSize, the most that one batch can bring. */
+  /** Out-of-order appends held meanwhile. Source: etcd streamBufSize, the most in one batch. */
   earlyAppendsMax: 4_096,
-  /** Bytes of entries in the apply loop's queue, above which the next ones wait in the log. */
+  /** Bytes of entries in the apply loop's queue. Further entries wait in the Raft log. */
   applyingBytesMax: 16 * 1024 * 1024,
   /**
-   * Data of the log's entries in memory, above which the oldest ones stand on the disk alone.
-   * A leader's own proposals come on top.
+   * Bytes of Raft log entries kept in memory. Above this, the oldest are kept only in the WAL. A
+   * leader's own proposals come on top.
    * Source: half a second of writes at 30 MB/s, which a follower may be behind.
    */
   logMemoryBytesMax: 16 * 1024 * 1024,
-  /** The same in applied entries. */
+  /** The same limit as a number of applied entries. */
   logMemoryEntriesMax: 50_000,
   /**
-   * The same for entries that no member is known to need. They die before the collector has moved
-   * them to the old generation; a new leader reads from its disk what a follower still lacks.
-   * Source: keeping 5,000 entries of 2 kB took 45 MB and a tenth more processor time.
+   * The same limit in bytes for entries that no member is known to need. They are freed before the
+   * garbage collector promotes them to the old generation. A new leader reads what a follower still
+   * lacks from its WAL. Source: keeping 5,000 entries of 2 kB took 45 MB and a tenth more CPU time.
    */
   logTailBytesMax: 64 * 1024,
   /**
-   * What an entry takes beside its data. It counts in flight, in the apply loop's queue and when a
-   * start reads the log. Source: measured as some 170.
+   * An entry's memory overhead beside its data. It counts for messages in flight, in the apply
+   * loop's queue and when a start reads the WAL. Source: measured as some 170.
    */
   entryOverheadBytes: 200,
   /**
-   * Entries are cut from allocations of this size, which die young as well. Source: of those of 1 MiB,
-   * with a tail of 512 KiB, half grew old, and up to 64 MB waited for a full collection.
+   * Entries are allocated from slabs of this size, which also die young. Source: with slabs of 1
+   * MiB and a tail of 512 KiB, half were promoted, and up to 64 MB waited for a full collection.
    */
   proposalSlabBytes: 256 * 1024,
-  /** Pieces of the log that are held after they were read back, each for a follower or two. */
+  /** Chunks read back from the WAL that are cached. Each serves a follower or two. */
   logPiecesMax: 4,
-  /** Data in one such piece at most. Source: half of what may be in flight. */
+  /** Limit on the data in one such chunk. Source: half of what may be in flight. */
   logPieceBytesMax: 16 * 1024 * 1024,
-  /** Its entries at most, which are decoded in one turn. Source: about 1 MiB of the shortest. */
+  /** Limit on a chunk's entries, all decoded in one turn. Source: about 1 MiB of the shortest. */
   logPieceEntriesMax: 30_000,
-  /** Pieces go when none was used for this long, or at most twice that. */
+  /** The chunks are dropped when none was used for this long, or at most twice as long. */
   logPieceIdleMs: 5_000,
-  /** Pieces grow until they have so many times the entries that are appended while one is read. */
+  /** A chunk grows until it holds this multiple of the entries appended while it is read. */
   logPieceLead: 3,
-  /** Entries of the log that are forgotten together, once no member needs them. */
+  /** Entries that no member needs are dropped from the Raft log in batches of this size. */
   logTrimEntries: 500,
   /**
-   * The log is kept for a follower that catches up until it has taken no entry for this long. Source:
-   * etcd releaseDelayAfterSnapshot; a member with a large store starts again in a fraction of it.
+   * The Raft log is kept for a follower that is catching up, until it has accepted no entry for
+   * this long. Source: etcd releaseDelayAfterSnapshot; a member with a large store starts again in
+   * a fraction of it.
    */
   lagStandstillMs: 30_000,
   /**
-   * Or until it is behind by this many times what it was at first, and what the log usually holds.
-   * Source: a choice, which leaves room for a burst of writes and bounds the leader's disk.
+   * The Raft log is also no longer kept once the follower's lag exceeds this multiple of its
+   * initial lag and of the log's usual length. Source: a choice, which allows for a burst of writes
+   * and bounds the leader's disk use.
    */
   lagGrowthMax: 2,
   /**
-   * For any follower it is kept while it is no longer than this share of the store. Source: a choice
-   * that costs the disk little; a follower took entries of 9 kB at half the speed of a store's records.
+   * The Raft log is kept for any follower while the part it lacks is at most this fraction of the
+   * store's size. Source: a choice that costs the disk little; a follower took entries of 9 kB at
+   * half the speed of a store's records.
    */
   lagStoreShare: 0.1,
   /**
-   * The entries that the flags keep for followers take so many segments, or the store's size if that
-   * is more. Source: the 15,000 entries of the defaults, at 34 kB each.
+   * Entries that the flags keep for followers may fill this many WAL segments, or the store's size
+   * if that is more. Source: the 15,000 entries of the defaults, at 34 kB each.
    */
   catchUpSegmentsMin: 8,
-  /** A raised --snapshot-catchup-entries gets more room in proportion. Source: its default, by eight. */
+  /** A higher --snapshot-catchup-entries gets a segment per this many. Source: its default / 8. */
   catchUpEntriesOfSegment: 625,
   /**
-   * Segments of the log after which a snapshot is made, however few entries they hold. Source: a start
-   * read some 200 MB of the log a second.
+   * A snapshot is made after this many WAL segments, however few entries they hold. Source: a start
+   * read some 200 MB of the WAL a second.
    */
   snapshotSegments: 4,
-  /** The same in entries, whatever --snapshot-count says: a start holds an object for each. */
+  /**
+   * The same limit in entries, whatever --snapshot-count says: a start holds an object for each.
+   */
   snapshotEntriesMax: 200_000,
   /** Bytes of committed entries in one Ready. */
   raftCommittedBytesMax: 4 * 1024 * 1024,
@@ -125,7 +133,7 @@ export const serverLimits = {
    * it. Source: the view of a small store took 0.7 s; a request times out 5 s later.
    */
   proposalsHeldTimeouts: 2,
-  /** How often expired leases are looked for. Source: etcd lessor. */
+  /** How often the leader checks for expired leases. Source: etcd lessor. */
   leaseExpiryCheckMs: 500,
   /**
    * Lease revocations proposed and not yet applied. Source: etcd's 1,000 a second, with commits of
@@ -133,72 +141,82 @@ export const serverLimits = {
    */
   leaseRevokesPendingMax: 128,
   /**
-   * No further one is proposed while their leases have this many keys, since every write and
-   * linearizable read waits behind them. Source: four of Kubernetes' leases for events.
+   * No further revocation is proposed while the pending ones' leases have this many keys, since
+   * every write and linearizable read waits behind them. Source: four of Kubernetes' leases for
+   * events.
    */
   leaseRevokeKeysPendingMax: 4_000,
-  /**
-   * Lists of a lease's keys that are under way for one connection. Source: as many as long reads
-   * run at once.
-   */
+  /** In-flight requests for a lease's keys, per connection. Source: the slots for long reads. */
   fetchedRepliesMax: 16,
   /**
-   * Questions about single leases that a follower has under way to the leader, a connection each.
+   * A follower's in-flight requests to the leader about single leases, each on its own connection.
    * After an election all clients wait, and a handshake for each would hold up the new leader.
    */
   leaseQuestionsMax: 64,
   /**
-   * The same once that leader has kept answering, as one of etcd gets every renewal by itself.
-   * Source: the free sockets that Node's agent keeps.
+   * The same limit once that leader has kept answering, since an etcd leader gets each renewal as a
+   * separate request. Source: the free sockets that Node's agent keeps.
    */
   leaseQuestionsGrownMax: 256,
-  /** Requests of one LeaseKeepAlive stream that are not answered yet; further ones are not read. */
+  /** Unanswered requests on one LeaseKeepAlive stream. At this limit the stream is paused. */
   keepAlivesOpenMax: 256,
-  /** Renewals in one request to a leader of Kvorum: half of what a body may have. */
+  /** Renewals in one request to a Kvorum leader: half of what a body may hold. */
   leaseBatchRenewalsMax: 4_096,
-  /** Such requests under way. */
+  /** Limit on such requests in flight. */
   leaseBatchesMax: 16,
-  /** One without an answer is sent a second time after this: half of the shortest default TTL. */
+  /** An unanswered batch is resent once after this time: half of the shortest default TTL. */
   leaseBatchRepeatMs: 1_000,
-  /** How often what remains of a long lease is noted. Source: etcd lessor CheckpointInterval. */
+  /**
+   * How often a long lease's remaining TTL is checkpointed. Source: etcd lessor CheckpointInterval.
+   */
   leaseCheckpointIntervalMs: 300_000,
   /** How often the storage version follows the cluster version. Source: etcd monitorVersionInterval. */
   versionMonitorMs: 4_000,
   /** How often superseded WAL segments and snapshot files are removed. Source: etcd purgeFileInterval. */
   purgeMs: 30_000,
-  /** Connections that the system keeps for a port until they are accepted. */
+  /** The listen backlog: connections that the OS queues for a port until they are accepted. */
   connectionBacklogMax: 1_024,
-  /** File descriptors that clients' connections leave free. Source: etcd reservedInternalFDNum. */
+  /** File descriptors that client connections may not use. Source: etcd reservedInternalFDNum. */
   descriptorsKept: 150,
-  /** Of these, for connections of other members; a member's own are 40 to 70, and 4 for each other one. */
+  /**
+   * How many of these are for other members' connections. A member itself uses 40 to 70
+   * descriptors, and 4 more for each other member.
+   */
   memberConnectionsKept: 40,
-  /** Of these, for connections that wait until another one closes; more are closed at once. */
+  /** How many of these are for connections that wait for a slot. More are closed at once. */
   waitingConnectionsMax: 16,
-  /** Share of the file descriptors that clients get even if fewer than `descriptorsKept` remain. */
+  /**
+   * Fraction of the file descriptors that clients get even if fewer than `descriptorsKept` remain.
+   */
   clientShareMin: 0.25,
-  /** With this many others unused, `leaseQuestionsGrownMax` may apply. Source: four times that. */
+  /** Spare descriptors needed for `leaseQuestionsGrownMax` to apply. Source: four times that. */
   descriptorsPlenty: 1_024,
-  /** Between two lines of the log about connections that were closed for want of a place. */
+  /** Minimum interval between log lines about connections closed for lack of a slot. */
   refusalReportMs: 60_000,
   /**
-   * Silence on a TCP connection after which the system asks whether the far end still stands; 10 s
-   * later a vanished one is closed. Source: etcd's 30 s and eight probes 30 s apart.
+   * Idle time on a TCP connection after which the OS sends keepalive probes. A dead connection is
+   * closed 10 s later. Source: etcd's 30 s and eight probes 30 s apart.
    */
   keepAliveProbeDelayMs: 240_000,
   /** Connections accepted before the member serves; it has joined its cluster by then. */
   earlyConnectionsMax: 512,
   /** A client that says nothing for this long after connecting is dropped. */
   firstBytesTimeoutMs: 10_000,
-  /** A turn of the event loop from which on busy connections wait until new ones are accepted. */
+  /** After an event-loop turn this slow, busy connections pause until new ones are accepted. */
   slowTurnMs: 20,
-  /** They wait for this long after the last one, which has time to ask. */
+  /** The pause lasts this long after the last new connection, so that it can send its request. */
   newcomerMs: 10,
-  /** They wait no longer than such a turn took, within these bounds: both sides get half of the time. */
+  /**
+   * The pause is no longer than the slow turn, within these bounds: each side gets half the time.
+   */
   acceptingMs: { least: 50, most: 2_000 },
-  /** HTTP requests that wait for the answers before theirs on a connection; more end it. */
+  /** Pipelined HTTP requests that may wait on one connection. More close the connection. */
   pipelinedRequestsMax: 1_000,
   /** From the first byte of an HTTP request to the end of its head. Source: Node's default. */
   requestHeadTimeoutMs: 60_000,
-  /** Of that head; a proxy's login cookies may be more than Node's 16 KiB. Source: as over HTTP/2. */
+  /**
+   * Size limit of an HTTP request's head. A proxy's login cookies may exceed Node's 16 KiB. Source:
+   * as over HTTP/2.
+   */
   requestHeadBytesMax: 64 * 1024,
 } as const;

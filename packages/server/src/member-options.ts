@@ -25,7 +25,7 @@ export interface CorruptionChecks {
 /** What a member uses of its transport. Unlike the class, a simulation can implement it. */
 export type MemberTransport = Omit<PeerTransport, "addRemote">;
 
-/** Everything a member is told at its start. Times in milliseconds, sizes in bytes. */
+/** A member's start options. Times are in milliseconds, sizes in bytes. */
 export interface MemberOptions {
   readonly name: string;
   readonly dataDir: string;
@@ -36,7 +36,7 @@ export interface MemberOptions {
   readonly lockDirectory?: (directory: string) => Promise<DirectoryLock>;
 
   /**
-   * Member name -> its peer URLs, of all first members; asked only when the data directory is new.
+   * Member name -> peer URLs, for all initial members. Called only if the data directory is new.
    * @throws Error saying what is wrong with the configuration
    */
   readonly initialCluster: () => InitialCluster | Promise<InitialCluster>;
@@ -55,9 +55,9 @@ export interface MemberOptions {
   readonly nameLookup?: NameLookup;
   /** Carries Raft messages and snapshots; absent: etcd's protocol over HTTP. */
   readonly createTransport?: (options: PeerTransportOptions) => MemberTransport;
-  /** Asks other members. */
+  /** Sends requests to other members. */
   readonly peerClient: PeerClient;
-  /** Whether it may open more connections to them than descriptors are kept for; absent: no. */
+  /** Whether it may open more peer connections than descriptors are reserved for; absent: no. */
   readonly hasSpareDescriptors?: () => boolean;
 
   readonly heartbeatIntervalMs: number;
@@ -68,7 +68,7 @@ export interface MemberOptions {
   readonly learnersMax: number;
   readonly strictReconfigCheck: boolean;
 
-  /** Applied entries between two snapshots of the log. */
+  /** Applied entries between two Raft snapshots. */
   readonly snapshotCountEntries: number;
   readonly snapshotCatchUpEntries: number;
   /** Size at which the WAL begins a new file; absent: etcd's 64 MB. */
@@ -80,26 +80,26 @@ export interface MemberOptions {
 
   /** 0: the default of 2 GiB; below 0: off. */
   readonly quotaBytes: number;
-  /** Unused space of the engine that is given back at the start; 0, absent: never. */
+  /** Defragment at the start if the engine has this much unused space; 0 or absent: never. */
   readonly defragmentAtStartBytes?: number;
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
   readonly commitIntervalMs: number;
-  /** How long a commit may wait while a trickle of writes goes on; absent: one interval. */
+  /** How long a commit may linger while a few writes keep arriving; absent: one interval. */
   readonly commitDelayMsMax?: number;
   readonly commitOpsMax: number;
   readonly valueCacheBytes: number;
-  /** Memory for what the ranges of one transaction list; absent: only its reply is bounded. */
+  /** Memory budget for the ranges of one transaction; absent: only its reply is bounded. */
   readonly txnListsBytesMax?: number;
-  /** Bytes that wait for the engine above which proposals are slowed down; absent: the store's own. */
+  /** Buffered bytes above which the store applies backpressure; absent: the store's default. */
   readonly bufferedBytesPressure?: number;
-  /** Bytes of requests that wait to be proposed above which more are refused; absent: 256 MiB. */
+  /** Bytes of queued requests above which more are refused; absent: 256 MiB. */
   readonly proposalsQueuedBytesMax?: number;
   /** The transport's bounds that differ from its defaults. */
   readonly transportLimits?: Partial<TransportLimits>;
   readonly compactionBatchKeys: number;
   readonly compactionSleepMs: number;
-  /** When the store's index is written down; absent: as the store has it. */
+  /** When the store's index is checkpointed; absent: the store's defaults. */
   readonly indexCheckpoints?: Pick<
     CheckpointOptions,
     "sinceBytesMin" | "stopSinceBytesMin" | "lookIntervalMs"
@@ -108,9 +108,12 @@ export interface MemberOptions {
   readonly autoCompaction?: AutoCompaction;
   /** Comparisons of the members' data; absent: none. */
   readonly corruptionChecks?: CorruptionChecks;
-  /** --downgrade-check-time: how often the leader looks whether a downgrade is done; 0, absent: never. */
+  /**
+   * --downgrade-check-time: how often the leader checks whether a downgrade is done; 0 or absent:
+   * never.
+   */
   readonly downgradeCheckIntervalMs?: number;
-  /** Feature LeaseCheckpoint; absent: the remaining time of leases is never noted. */
+  /** Feature LeaseCheckpoint; absent: the remaining time of leases is never checkpointed. */
   readonly leaseCheckpoints?: {
     readonly intervalMs: number;
     /** Feature LeaseCheckpointPersist: before cluster version 3.6, too. */
@@ -127,25 +130,27 @@ export interface MemberOptions {
     readonly timeoutMs: number;
   };
 
-  /** Absent: etcd's defaults. What counts is whether the store's content has it on. */
+  /** Absent: etcd's defaults. Whether authentication is on is recorded in the store. */
   readonly auth?: {
     /** --auth-token, --auth-token-ttl */
     readonly tokens: TokenSpec;
     readonly bcryptCost: number;
-    /** --client-cert-auth: the common name of a client's certificate says who calls without a token. */
+    /**
+     * --client-cert-auth: a caller without a token is identified by its certificate's common name.
+     */
     readonly takesCommonNames: boolean;
   };
 
   readonly clock: Clock;
   readonly fs: FileSystem;
-  /** Whether `fs` is memory that ends with the member, so that nothing is kept for a next start. */
+  /** True if `fs` is in memory and ends with the member, so nothing is kept for a next start. */
   readonly isEphemeral?: boolean;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** The node can't go on: the log or the engine failed. Called once; the host ends the process. */
+  /** The node can't go on: the WAL or the engine failed. Called once; the host ends the process. */
   readonly onFault: (error: unknown) => void;
-  /** This member was removed from its cluster for good: the host stops it and ends. */
+  /** This member was permanently removed from its cluster: the host stops it and exits. */
   readonly onRemoved: () => void;
   /** Aborts the long steps of opening the member. Ignored once it is open. */
   readonly signal?: AbortSignal | undefined;

@@ -6,7 +6,7 @@ import { type etcdserverpb, limits } from "@kvorum/api";
  * Checked at the API, and again when the entry is applied. Source: etcd server/storage/quota.go.
  */
 export class Quota {
-  /** Effective bound; below 0 when the quota is off, since alerts divide by it. */
+  /** The effective quota. Below 0, not 0, when the quota is off, since alerts divide by it. */
   readonly quotaBytes: number;
   readonly #sizeBytes: () => number;
 
@@ -23,12 +23,12 @@ export class Quota {
   }
 }
 
-/** In bytes, as the quota counts a put. */
+/** A put's cost against the quota, in bytes. */
 export function putCost(request: etcdserverpb.PutRequest): number {
   return plainPutCost(request.key.length + request.value.length);
 }
 
-/** @param bytes of key and value */
+/** @param bytes total length of key and value */
 export function plainPutCost(bytes: number): number {
   return limits.quotaPutOverheadBytes + bytes;
 }

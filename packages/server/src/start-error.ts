@@ -1,4 +1,4 @@
-/** Says why a node didn't start, in the same words as the log. */
+/** Says why a node didn't start, in the same words as the server log. */
 export class StartError extends Error {
   override readonly name = "StartError";
   /** The log line: "listener failed" or "discovery failed" as etcd has them, or one of Kvorum's own. */

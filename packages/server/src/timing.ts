@@ -1,6 +1,6 @@
 import { serverLimits } from "./limits.js";
 
-/** The two flags of consensus that other periods follow from. */
+/** The two Raft flags from which other intervals are derived. */
 export interface RaftTiming {
   /** One tick. */
   readonly heartbeatIntervalMs: number;
@@ -13,7 +13,7 @@ export function electionTicksOf({ heartbeatIntervalMs, electionTimeoutMs }: Raft
 }
 
 /**
- * How long a request may wait for consensus, in ms: a proposal, a linearizable read, a question to
+ * How long a request may wait for consensus, in ms: a proposal, a linearizable read, a request to
  * another member. The base is for queues and disks; within two election time-outs a lost leader is
  * noticed and another elected. Source: etcd ServerConfig.ReqTimeout.
  */

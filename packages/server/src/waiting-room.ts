@@ -1,11 +1,11 @@
 import { Fifo } from "@kvorum/base";
 
-/** Whoever waits; `cancelled` once nobody wants the answer any more. */
+/** A caller that waits. It is `cancelled` once it no longer wants the answer. */
 export interface Waiter {
   readonly cancelled: boolean;
 }
 
-/** A waiter that is cancelled once `signal` aborts; never without one. */
+/** A waiter that is cancelled once `signal` aborts. Without a signal it never is. */
 export function waiterOf(signal: AbortSignal | undefined): Waiter {
   return {
     get cancelled() {
@@ -16,17 +16,18 @@ export function waiterOf(signal: AbortSignal | undefined): Waiter {
 
 interface Waiting {
   readonly waiter: Waiter | undefined;
-  readonly resolve: (hasPlace: boolean) => void;
+  readonly resolve: (hasSlot: boolean) => void;
 }
 
 /**
- * Lets a few jobs run at a time. The others wait, oldest first, until some of them give up while
- * they wait. From then until the room is empty, every second place goes to the newest: the oldest
- * is then about to time out, so clients that retry would otherwise never get an answer in time.
+ * A semaphore that runs a few jobs at a time. The others wait, normally in FIFO order. Once a
+ * waiter is found cancelled, every second slot goes to the newest waiter until the queue is empty.
+ * The oldest is then about to time out, so clients that retry would otherwise never get an answer
+ * in time.
  */
 export class WaitingRoom {
   readonly #waiting = new Fifo<Waiting>();
-  /** May be changed. Jobs that run go on; new places are filled when the next job ends. */
+  /** The number of slots. If changed, running jobs continue, and new slots fill when a job ends. */
   places: number;
   #running = 0;
   #isOverloaded = false;
@@ -40,7 +41,10 @@ export class WaitingRoom {
     return this.#waiting.length;
   }
 
-  /** Runs `job` in its turn. @returns undefined without running it if `waiter` has gone by then */
+  /**
+   * Runs `job` once a slot is free.
+   * @returns undefined, without running it, if `waiter` is cancelled by then
+   */
   async run<Result>(job: () => Promise<Result>, waiter?: Waiter): Promise<Result | undefined> {
     if (waiter?.cancelled) return undefined;
     if (this.#running < this.places && this.size === 0) this.#running++;

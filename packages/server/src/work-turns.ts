@@ -2,10 +2,10 @@ import type { Clock } from "@kvorum/base";
 import type { ConnectionRoom } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
-/** For whom something is done. */
+/** The call for which work is done. */
 export interface Waiter {
   readonly peer: object;
-  /** Nobody waits any more. */
+  /** True once nobody waits for the result. */
   readonly cancelled: boolean;
 }
 
@@ -19,51 +19,52 @@ interface Waiting {
 type Client = Partial<ConnectionRoom>;
 type Lines = FairQueue<Waiting, Client>;
 
-/** Work under way that takes several turns of the event loop, some milliseconds in each. */
-const UNDER_WAY_MAX = 16;
+/** Slots for long work, which takes some milliseconds in each of several event-loop turns. */
+const SLOTS = 16;
 
-/** With more under way or waiting, turns are long anyway, and places must be freed quickly. */
-const CALM_MAX = UNDER_WAY_MAX / 2;
+/** With more work in flight or queued, turns are long anyway, and slots must be freed quickly. */
+const LOW_LOAD_MAX = SLOTS / 2;
 
-/** Work begins for this long in one turn of the event loop. */
+/** The time budget for starting work in one turn of the event loop. */
 const TURN_MS = 10;
 
-/** The longest that a client keeps its turn for short work: one stretch of a long read. */
-const SHARE_MS_MAX = 3;
-/** The share shrinks by this factor from client to client, until a longer piece of work comes. */
-const SHARE_DECAY = 0.8;
+/** The longest quantum that a client gets for short work: one time slice of a long read. */
+const QUANTUM_MS_MAX = 3;
+/** The quantum shrinks by this factor from client to client, until a longer job raises it. */
+const QUANTUM_DECAY = 0.8;
 
-/** Trials get about as much of a turn as the work under way takes, or they would pile up, too. */
+/** Trials get about as much time per turn as the work in flight, or they would pile up too. */
 const TRIALS_MS = 50;
 
 /**
- * Bounds long work for clients: how much of it begins in one turn of the event loop, and how many
- * pieces are under way. The rest waits. Clients take turns, and work for one that gave up is never
- * begun. A client whose connection has no room for replies sits out until it has.
+ * Admission control for clients' long work. It limits how much work starts in one turn of the event
+ * loop, and how many jobs are in flight; other jobs are queued. Clients are served round-robin, and
+ * cancelled work never starts. A client whose send buffer is full is suspended until it has space.
  */
 export class WorkTurns {
   readonly #clock: Clock;
   readonly #waiting: Lines = new FairQueue(({ call }) => call.cancelled);
-  /** Work that may be short, and waits only for time in a turn. */
+  /** Work that may be short. It waits only for time in a turn, not for a slot. */
   readonly #untried: Lines = new FairQueue(({ call }) => call.cancelled);
-  #underWay = 0;
+  #inFlight = 0;
   #spentMs = 0;
-  #shareMs = 0;
+  #quantumMs = 0;
   #isScheduled = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** There is so little work that even a short piece may take a place, and several turns. */
+  /** True if the load is so low that even a short job may take a slot and several turns. */
   get isCalm(): boolean {
-    return this.#underWay + this.#waiting.size + this.#untried.size < CALM_MAX;
+    return this.#inFlight + this.#waiting.size + this.#untried.size < LOW_LOAD_MAX;
   }
 
   /**
-   * @param work what it throws is thrown here, or rejects the promise; it should queue its reply, too,
-   *   so that the next one sees what room is left
-   * @param room where that reply goes
+   * Runs `work` once there is a slot, time in the turn, and space in the send buffer.
+   * @param work its error is thrown here or rejects the promise. It should also queue its reply, so
+   * that the next job sees how much buffer space is left.
+   * @param room the send buffer that takes the reply
    */
   run<T>(call: Waiter, work: () => T | Promise<T>, room?: ConnectionRoom): T | Promise<T> {
     if (room?.isShort) this.#schedule();
@@ -83,9 +84,9 @@ export class WorkTurns {
   }
 
   /**
-   * Like `run`, but work that turns out to be short does not wait for the long work under way.
+   * Like `run`, but work that turns out to be short does not wait for the long work in flight.
    * @param work with `isTrial` it must finish at once, or else drop what it began and return a
-   *   promise; it is then called again when there is a place
+   *   promise; it is then called again when a slot is free
    */
   runShortFirst(
     call: Waiter,
@@ -115,26 +116,26 @@ export class WorkTurns {
   #try(work: (isTrial: boolean) => void | Promise<void>): boolean {
     const dropped = this.#timed(() => work(true));
     if (!(dropped instanceof Promise)) return true;
-    // The next try meets the same error, and tells the client.
+    // The full run will hit the same error, and report it to the client.
     dropped.catch(() => {});
     return false;
   }
 
   get #mayBegin(): boolean {
-    return this.#underWay < UNDER_WAY_MAX && this.#spentMs < TURN_MS;
+    return this.#inFlight < SLOTS && this.#spentMs < TURN_MS;
   }
 
   #begin<T>(work: () => T | Promise<T>): T | Promise<T> {
     const found = this.#timed(work);
     if (!(found instanceof Promise)) return found;
-    this.#underWay++;
+    this.#inFlight++;
     return found.finally(() => {
-      this.#underWay--;
+      this.#inFlight--;
       this.#schedule();
     });
   }
 
-  /** Work that ends in a refusal has taken its time, too. */
+  /** Runs `work` and charges its time to this turn, even if it throws. */
   #timed<T>(work: () => T): T {
     const startMs = this.#clock.nowMs();
     this.#schedule();
@@ -163,19 +164,22 @@ export class WorkTurns {
   }
 
   /**
-   * A client keeps its turn for as long as one piece of work of those before it took. If they took
-   * turns by count, each short read would wait for a longer one of every other client.
+   * Runs the next client's jobs for one quantum: as long as one job of the previous clients took.
+   * With round-robin by count, each short read would wait for a longer one of every other client.
    */
-  #beginShare(): void {
+  #runQuantum(): void {
     const startMs = this.#spentMs;
-    const shareMs = this.#shareMs;
-    const underWay = this.#underWay;
-    this.#shareMs *= SHARE_DECAY;
+    const quantumMs = this.#quantumMs;
+    const inFlight = this.#inFlight;
+    this.#quantumMs *= QUANTUM_DECAY;
     for (let next = this.#take(this.#untried); next !== undefined; ) {
       const beforeMs = this.#spentMs;
       next.begin(false);
-      this.#shareMs = Math.min(Math.max(this.#shareMs, this.#spentMs - beforeMs), SHARE_MS_MAX);
-      const hasTime = this.#underWay === underWay && this.#spentMs - startMs < shareMs;
+      this.#quantumMs = Math.min(
+        Math.max(this.#quantumMs, this.#spentMs - beforeMs),
+        QUANTUM_MS_MAX,
+      );
+      const hasTime = this.#inFlight === inFlight && this.#spentMs - startMs < quantumMs;
       if (!hasTime || !this.#mayBegin || next.client.isShort) return;
       next = this.#untried.takeOf(next.client);
     }
@@ -185,16 +189,16 @@ export class WorkTurns {
     this.#isScheduled = false;
     this.#spentMs = 0;
     while (this.#waiting.size > 0 && this.#mayBegin) this.#take(this.#waiting)?.begin(false);
-    while (this.#untried.size > 0 && this.#mayBegin) this.#beginShare();
-    // A trial of long work is wasted, so there are few unless all places are taken.
-    const isFull = this.#underWay >= UNDER_WAY_MAX;
+    while (this.#untried.size > 0 && this.#mayBegin) this.#runQuantum();
+    // A trial of long work is wasted, so run few trials unless all slots are busy.
+    const isFull = this.#inFlight >= SLOTS;
     if (!isFull && this.#waiting.size > 0) this.#take(this.#untried)?.begin(true);
     const trialsEndMs = this.#spentMs + TRIALS_MS;
     while (isFull && this.#untried.size > 0 && this.#spentMs < trialsEndMs) {
       this.#take(this.#untried)?.begin(true);
     }
-    // With too many under way, the end of one of them goes on here.
-    const hasPlace = this.#underWay < UNDER_WAY_MAX;
-    if (this.#untried.size > 0 || (this.#waiting.size > 0 && hasPlace)) this.#schedule();
+    // When all slots are busy, the next job to end schedules a turn.
+    const hasSlot = this.#inFlight < SLOTS;
+    if (this.#untried.size > 0 || (this.#waiting.size > 0 && hasSlot)) this.#schedule();
   };
 }

@@ -22,7 +22,7 @@ export interface LeaderDutiesOptions {
   readonly transfer: LeaderTransfer;
 }
 
-/** What runs from time to time on whichever member leads. */
+/** The periodic jobs that run on whichever member leads. */
 export interface LeaderDuties {
   readonly expirer: LeaseExpirer;
   stop(): void;

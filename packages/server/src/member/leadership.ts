@@ -7,9 +7,9 @@ import type { OpenedStore } from "../state/open-store.js";
 
 export interface LeadershipOptions {
   readonly opened: OpenedStore;
-  /** How long a new leader lets every lease live at least, so that its clients can find it. */
+  /** A new leader extends every lease by this much, so that its clients have time to find it. */
   readonly electionTimeoutMs: number;
-  /** Functions, because all are made after this object. */
+  /** Getters, because all three are created after this object. */
   readonly consensus: () => Consensus;
   readonly membership: () => MembershipParts;
   readonly leases: () => LeaseAuthority;
@@ -42,7 +42,7 @@ export class Leadership {
     consensus().wake();
   }
 
-  /** The first entry of a term was applied: from it on the term's leader owns the leases. */
+  /** Called when a term's first entry is applied. From then on its leader owns the leases. */
   termBegan(term: Term): void {
     const { opened, electionTimeoutMs, consensus, membership } = this.#options;
     consensus().proposer.termBegan(term);

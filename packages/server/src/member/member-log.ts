@@ -10,11 +10,11 @@ interface Standing {
   readonly appliedIndex: LogIndex;
 }
 
-/** The events in a member's life, in etcd's words. */
+/** Logs a member's lifecycle events, in etcd's words. */
 export class MemberLog {
   readonly #options: MemberOptions;
   readonly #ids: { readonly "cluster-id": string; readonly "local-member-id": string };
-  /** Each peer may say so, again and again. */
+  /** Logs the removal once, though every peer may report it repeatedly. */
   #isRemoved = false;
 
   constructor(
@@ -89,7 +89,7 @@ export class MemberLog {
     );
   }
 
-  /** The exit status is 0, so these lines are what tells a removal from a stop. */
+  /** The exit status is 0, so only these lines distinguish a removal from a stop. */
   removed(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
@@ -100,11 +100,11 @@ export class MemberLog {
   }
 
   closing(): void {
-    this.#options.logger.info("closing etcd server", this.#place());
+    this.#options.logger.info("closing etcd server", this.#identity());
   }
 
   closed(): void {
-    this.#options.logger.info("closed etcd server", this.#place());
+    this.#options.logger.info("closed etcd server", this.#identity());
   }
 
   #publication(timeoutMs: number) {
@@ -116,7 +116,7 @@ export class MemberLog {
     };
   }
 
-  #place() {
+  #identity() {
     const { name, dataDir, advertisePeerUrls, advertiseClientUrls } = this.#options;
     return {
       name,

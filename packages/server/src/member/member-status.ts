@@ -21,7 +21,7 @@ export function statusFacts(from: {
   const { node, applyLoop, alarms, cluster, quota, size } = from;
   return {
     version: etcdVersion,
-    // An engine may estimate its sizes, and the message has no place for a fraction.
+    // An engine may estimate its sizes, but the message's fields are integers.
     dbSize: Math.round(size.sizeBytes),
     leader: node.leader,
     raftIndex: node.committedIndex,

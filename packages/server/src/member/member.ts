@@ -76,7 +76,7 @@ export class Member {
   readonly #leadership: Leadership;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
-  /** Says in the log why the member does not serve yet. */
+  /** Periodically logs why the member does not serve yet. */
   #reminder: Timer | undefined;
   #removalWatch: RemovalWatch | undefined;
   #stopping: Promise<void> | undefined;
@@ -172,8 +172,8 @@ export class Member {
   }
 
   /**
-   * Graceful: what is under way is answered or fails with "server stopped"; idempotent.
-   * @param drained the member stays open until then, for requests that its host serves
+   * Stops gracefully: requests in flight are answered or fail with "server stopped". Idempotent.
+   * @param drained the member stays open until this settles, for requests that its host serves
    */
   stop(drained?: Promise<unknown>): Promise<void> {
     this.#stopping ??= this.#stop(drained);
@@ -193,7 +193,7 @@ export class Member {
     });
   }
 
-  /** What its parts have counted since the start. */
+  /** The counters of the member's parts since the start. */
   counts() {
     return {
       leaderChanges: this.#leadership.changes,

@@ -6,7 +6,7 @@ import type { Alarms } from "../state/alarms.js";
 
 const { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } = etcdserverpb;
 
-/** Raises NOSPACE for this member through the log, one proposal at a time. */
+/** Raises NOSPACE for this member through the Raft log, one proposal at a time. */
 export class NoSpaceAlarm {
   readonly #proposer: Proposer;
   readonly #alarms: Alarms;
@@ -34,7 +34,7 @@ export class NoSpaceAlarm {
   }
 
   /**
-   * The quota was found exceeded. The alarm is up once the proposal is applied.
+   * Call when the quota is exceeded. The alarm is raised once the proposal is applied.
    * @param settled called then, or when the proposal has failed
    */
   raise(settled?: () => void): void {

@@ -15,14 +15,14 @@ import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 export interface StoreMaintenanceOptions {
   readonly member: MemberOptions;
   readonly opened: OpenedStore;
-  /** For files that are being made. */
+  /** Holds temporary files. */
   readonly snapDirectory: string;
 }
 
-/** How long after a request a defragmentation still rests. */
+/** A defragmentation is throttled for this long after a client request. */
 const BUSY_MS = 1_000;
 
-/** What is done to the store as a whole: defragmentation, snapshots, its version. */
+/** Operations on the whole store: defragmentation, snapshots and the storage version. */
 export class StoreMaintenance {
   readonly #options: StoreMaintenanceOptions;
   #running: Promise<void> | undefined;
@@ -42,7 +42,7 @@ export class StoreMaintenance {
     return this.#running !== undefined;
   }
 
-  /** Of the defragmentation under way; undefined before the engine has said anything. */
+  /** Progress of the running defragmentation; undefined until the engine first reports it. */
   get defragmentProgress(): DefragmentProgress | undefined {
     return this.#progress;
   }
@@ -77,7 +77,7 @@ export class StoreMaintenance {
       await this.#options.opened.backend.defragment((progress) => {
         this.#refuseWhenStopping();
         this.#progress = progress;
-      }, this.#hurryRule());
+      }, this.#urgencyRule());
     } catch (error) {
       this.#refuseWhenStopping();
       throw error;
@@ -87,8 +87,11 @@ export class StoreMaintenance {
     logger.info("finished defragment", { took: `${tookMs.toFixed(0)}ms` });
   }
 
-  /** Rests help nobody in an unused store, and under NOSPACE they prolong the refusal of writes. */
-  #hurryRule(): () => boolean {
+  /**
+   * When to skip throttling: it helps nobody in an idle store, and under NOSPACE it prolongs the
+   * refusal of writes.
+   */
+  #urgencyRule(): () => boolean {
     const { member, opened } = this.#options;
     const requests = () => this.#requests();
     const isBusy = watchRequests({ clock: member.clock, requests }, BUSY_MS);
@@ -135,11 +138,11 @@ export class StoreMaintenance {
     const view = await checkedView(buffered.sizes, () => buffered.view());
     const bucket = bound();
     const bounded = bucket && { bucket, clock: member.clock };
-    return this.#paced(startMs, await saveSnapshot(view, { fs: member.fs, path }, bounded));
+    return this.#throttled(startMs, await saveSnapshot(view, { fs: member.fs, path }, bounded));
   }
 
-  /** Adds pauses for client requests. Records the duration when the stream ends or is abandoned. */
-  #paced(startMs: number, snapshot: BoltStream): BoltStream {
+  /** Yields to client requests. Records the duration when the stream ends or is abandoned. */
+  #throttled(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
     const requests = () => this.#requests();
     const chunks = endWith(giveWay(snapshot.chunks, { clock, requests }), async () => {

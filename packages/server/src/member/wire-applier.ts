@@ -12,7 +12,7 @@ export interface ApplierWiring {
   readonly onQuotaExceeded: () => void;
 }
 
-/** What applies the requests of a member's entries. */
+/** Creates the applier for a member's entries. */
 export function wireApplier(
   { options, opened, cluster }: MemberParts,
   wiring: ApplierWiring,

@@ -12,7 +12,7 @@ export interface RaftParts {
 
 /**
  * Creates the Raft core and the readers for entries that it no longer holds in memory.
- * @param wake asks the Ready loop for a turn
+ * @param wake schedules the Ready loop
  */
 export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
   const { options, disk, cluster, position } = parts;

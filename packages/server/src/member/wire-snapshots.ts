@@ -24,7 +24,7 @@ export interface SnapshotParts {
   readonly taker: SnapshotTaker;
 }
 
-/** Puts them together; the compactor begins to look for files to remove. */
+/** Creates both parts. The compactor starts its purge timer. */
 export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
   const { parts, consensus, applyLoop, peers, received } = wiring;
   const { options, disk, opened, opening, cluster, position } = parts;

@@ -8,8 +8,8 @@ type AlarmMember = etcdserverpb.AlarmMember;
 const EMPTY = new Uint8Array(0);
 
 /**
- * The alarms that members raised, replicated through the log and kept in the bucket "alarm": the key
- * is the encoded AlarmMember, the value is empty.
+ * The alarms that members raised, replicated through the Raft log and kept in the bucket "alarm":
+ * the key is the encoded AlarmMember, the value is empty.
  */
 export class Alarms {
   #store: BufferedStore | undefined;

@@ -14,27 +14,27 @@ import { StorageError } from "../storage/storage-error.js";
 import { removeStore } from "./remove-store.js";
 
 /**
- * Installing a leader's snapshot as the engine's content. It arrives as records or files if the
- * sender is a Kvorum member and the receiver's engine is persistent; otherwise as an etcd database:
+ * What it takes to install a leader's snapshot as the engine's content. It arrives as records or
+ * files if the sender is a Kvorum member and the receiver's engine is persistent; otherwise as an
+ * etcd database:
  *
  * ```
  *  records, files -------------------> db-<index>/, marked as whole --+
- *  snap/<index>.snap.db --import--> db-<index>/ ----------------------+--engine.json names it--> in use
- * ```
- * The mark, or the received file, is removed last: after a crash before that, the install restarts
- * from it, and after a later crash everything is in place. The log records the snapshot, and the
- * hard state that commits it, before the new engine is used. Otherwise a crash could leave the
- * engine ahead of its log.
+ *  snap/<index>.snap.db --import--> db-<index>/ ----------------------+--engine.json names it--> in
+ * use ``` The mark, or the received file, is removed last: after a crash before that, the install
+ * restarts from it, and after a later crash everything is in place. The WAL records the snapshot,
+ * and the hard state that commits it, before the new engine is used. Otherwise a crash could leave
+ * the engine ahead of its WAL.
  */
 export interface InstallPlace {
   readonly fs: FileSystem;
   readonly engine: Engine;
   readonly dataDir: DataDir;
-  /** Takes the engine's lines for the log, as long as a store is open. */
+  /** Logs the engine's warnings while a store is open. */
   readonly warn: (message: string) => void;
 }
 
-/** That of a member, with its engine's warnings going to its log. */
+/** A member's `InstallPlace`, with the engine's warnings going to the server log. */
 export function installPlace(
   { fs, engine, logger }: Pick<InstallPlace, "fs" | "engine"> & { readonly logger: Logger },
   dataDir: DataDir,
@@ -74,7 +74,7 @@ export async function saveReceivedDatabase(
   try {
     await writeArriving(new GrowingFile(await fs.open(temporary, "create")), bytes, sync);
   } catch (error) {
-    // A leader tries again, perhaps for hours: halves that stayed would fill the disk.
+    // A leader retries, perhaps for hours, so leftover partial files would fill the disk.
     await removeLargeFile(fs, temporary).catch(() => undefined);
     throw error;
   }
@@ -104,17 +104,17 @@ export interface BuiltStore {
   readonly directory: string;
 }
 
-/** Whether a snapshot that has arrived as a whole waits at `index`. */
+/** Whether a completely received snapshot exists for `index`. */
 export async function hasReceived(place: InstallPlace, index: LogIndex): Promise<boolean> {
   if ((await place.fs.stat(receivedDatabasePath(place.dataDir, index))) !== undefined) return true;
   return (await readReceivedMarks(place)).some((mark) => mark.index === index);
 }
 
 /**
- * Opens the store that has arrived, or builds one from the received database, beside that in use.
- * @param stop ends an import, which takes minutes for a large store, with its reason; the database stays
+ * Opens the received store, or builds one from the received database, beside the one in use.
+ * @param stop aborts an import, which takes minutes for a large store; the database is kept
  * @throws StorageError "NOT_FOUND" when neither is there; BackendError "FORMAT" or MvccError
- *   "CORRUPT" when the database is damaged
+ *   "CORRUPT" when the database is corrupt
  */
 export async function buildFromReceived(
   place: InstallPlace,
@@ -154,13 +154,13 @@ export async function buildFromReceived(
 
 /** How a store gets its content. */
 export interface StoreContent {
-  /** That it must stand for. */
+  /** The index that the content must be at. */
   readonly index: LogIndex;
-  /** Makes the store in a directory that isn't there yet. */
+  /** Creates the store in a directory that doesn't exist yet. */
   readonly open: (directory: string) => Promise<Backend>;
 }
 
-/** An engine in a new directory of that name, with that content; nothing is left if it fails. */
+/** Builds a store in a new directory called `name`. Leaves nothing behind if it fails. */
 export async function buildStore(
   { fs, dataDir }: InstallPlace,
   name: string,
@@ -174,14 +174,15 @@ export async function buildStore(
     checkPosition(backend, index);
     return { backend, directory };
   } catch (error) {
-    // Of several errors the first says what is wrong. A half that stayed would fill the disk.
+    // Report the first error, not those of the cleanup. A leftover partial store would fill the
+    // disk.
     await backend?.close().catch(() => {});
     await removeStore({ fs, directory }).catch(() => {});
     throw error;
   }
 }
 
-/** @throws StorageError "CORRUPT" when the content is that of another position */
+/** @throws StorageError "CORRUPT" when the content is at another index */
 function checkPosition(backend: Backend, index: LogIndex): void {
   const found = readPosition((bucket, key) => backend.get(bucket, key));
   if (found.index === index) return;
@@ -228,14 +229,14 @@ export async function removeDatabases(
     const path = join(dataDir.snapDirectory, name);
     if (path === kept) continue;
     await removeLargeFile(fs, path).catch((error: NodeJS.ErrnoException) => {
-      // One that came late is being discarded meanwhile.
+      // A database that arrived late may be discarded concurrently.
       if (error.code !== "ENOENT") throw error;
     });
   }
   await fs.syncDirectory(dataDir.snapDirectory);
 }
 
-/** At a start: removes the stores that have arrived and were not taken into use. */
+/** At a start: removes the stores that were received but never used. */
 export async function removeReceived(place: InstallPlace, inUse: string): Promise<void> {
   for (const { name } of await readReceivedMarks(place)) {
     await removeMark(place, name);
@@ -244,7 +245,7 @@ export async function removeReceived(place: InstallPlace, inUse: string): Promis
   }
 }
 
-/** Not the name of the directory in use: what is open there may outlive its removal. */
+/** Avoids the name of the directory in use, whose open files may outlive its removal. */
 function directoryFor(dataDir: DataDir, index: LogIndex): string {
   const name = `db-${hex16(index)}`;
   return name === basename(dataDir.engineDirectory) ? `${name}0` : name;

@@ -32,7 +32,7 @@ const CLUSTER_VERSION_KEY = utf8("clusterVersion");
  */
 export interface OpenedStore {
   backend: FastBackend;
-  /** Where its files stand; undefined for one that forgets. */
+  /** The engine's directory; undefined for a non-persistent engine. */
   engineDirectory: string | undefined;
   buffered: BufferedBackend;
   store: Store;
@@ -49,7 +49,7 @@ type Content = Pick<OpenedStore, "backend" | "engineDirectory" | "buffered" | "s
 export interface OpenStoreOptions {
   readonly options: MemberOptions;
   readonly backend: Backend;
-  /** Where the engine's files stand; absent for one that forgets. */
+  /** The engine's directory; absent for a non-persistent engine. */
   readonly engineDirectory?: string | undefined;
   /** Nothing was ever committed to the engine. */
   readonly isNew?: boolean;
@@ -71,7 +71,7 @@ export interface OpenStoreOptions {
  */
 export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore> {
   const { options, header, term } = opening;
-  // The hub reads from the store and the store tells the hub: both are bound late.
+  // The hub reads from the store and the store notifies the hub, so both are bound late.
   let hub: WatchHub | undefined;
   const watchSink: WatchSink = {
     get isWatched() {
@@ -117,7 +117,8 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
     header: (revision) => header.encode(revision, term()),
     onError(error) {
       options.logger.warn("failed to read history for watchers", { error: String(error) });
-      // No later try gets past damage: the watchers would hear nothing, on a member that seems well.
+      // No retry gets past corruption. Watchers would get no events from a member that seems
+      // healthy.
       if (isDamage(error)) opened.buffered.fail(error);
     },
   });
@@ -128,7 +129,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
 
 /**
  * Replaces the current content with another engine's, for a snapshot from the leader. Range
- * requests under way finish on the old content. It is then closed, which aborts its hashes,
+ * requests in flight finish on the old content. It is then closed, which aborts its hashes,
  * snapshots and defragmentation. Watchers catch up from the new content.
  * @param signal aborts the opening of the new content, which is closed; the old one stays in place
  */
@@ -153,7 +154,7 @@ export async function replaceContent(
   const takeAuth = await auth.prepare(content.buffered);
   Object.assign(opened, content);
   takeAuth();
-  // In the same turn: the revision has jumped, and watchers don't have what lies between yet.
+  // Reset in the same turn: the revision has jumped, and watchers lack the events in between.
   watchHub.reset();
   lessor.demote();
   await alarms.load(content.buffered);
@@ -239,7 +240,7 @@ async function openContent(
       counters: counters?.store,
       signal,
       timings: storeTimings(metrics.histograms),
-      // The store tells of a failure by this field.
+      // The store marks a failure with this field.
       log: (message, fields) => logger["error" in fields ? "warn" : "info"](message, fields),
       // Not refused: etcd serves such a store too, and hands it over in its snapshots.
       onGap: ({ first, last }) => logger.error(LOST_REVISIONS, { first, last }),
@@ -253,7 +254,10 @@ async function nextTurn(clock: Clock, signal: AbortSignal | undefined): Promise<
   signal?.throwIfAborted();
 }
 
-/** Beside the engine's files and under their name, as another content has another directory. */
+/**
+ * The checkpoint lies beside the engine's directory and is named after it, so that each content has
+ * its own.
+ */
 function checkpointsOf(
   { fs, onFault, indexCheckpoints }: MemberOptions,
   engineDirectory: string | undefined,
@@ -263,7 +267,7 @@ function checkpointsOf(
   return { fs, path, onDamage: onFault, isDamage, ...indexCheckpoints };
 }
 
-/** What `open` gives; when it fails, the engine is closed first. */
+/** Returns the result of `open`. If that fails, closes the engine before it throws. */
 async function orClosed<Opened>(
   buffered: BufferedBackend,
   open: () => Promise<Opened>,
@@ -271,7 +275,7 @@ async function orClosed<Opened>(
   try {
     return await open();
   } catch (error) {
-    // Of two errors the first says what is wrong.
+    // Report the first error, not that of the cleanup.
     await buffered.close().catch(() => {});
     throw error;
   }

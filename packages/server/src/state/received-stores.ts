@@ -19,22 +19,23 @@ import {
 import { removeStore } from "./remove-store.js";
 
 /**
- * Leaders' snapshots that arrive as records or files: each becomes an engine's directory of its own at
- * once, and stays open until it is taken into use.
+ * Receives leaders' snapshots that arrive as records or files. Each is written straight into its
+ * own engine directory, and stays open until it is installed.
  *
  * ```
  *  receive: content -> directory -> mark, durable --+--> take, adopt
- *                  \-- broken off: removed          +--> discard
- * ```
+ *                  \-- broken off: removed          +--> discard ```
  */
 export class ReceivedStores {
   readonly #place: InstallPlace;
   readonly #complete = new Map<LogIndex, BuiltStore>();
   readonly #arriving = new Map<Promise<void>, StoppableSource>();
   #arrivals = 0;
-  /** Directories of failed arrivals: whatever made them fail may have hindered their removal, too. */
+  /**
+   * Directories of failed transfers. The cause of the failure may have blocked their removal too.
+   */
   readonly #failed: string[] = [];
-  /** Index of the last snapshot that the log recorded; they are recorded and taken one by one. */
+  /** Index of the last snapshot that the WAL recorded. Snapshots are installed one at a time. */
   #claimed: LogIndex | undefined;
   /** A store of this index or a later one is in use. */
   #usedIndex: LogIndex = 0;
@@ -48,9 +49,9 @@ export class ReceivedStores {
   }
 
   /**
-   * Resolves when the store is whole and durable, and a later start finds it. Two leaders, or two
-   * tries of one, may send the same index: the first that is whole counts.
-   * @throws errors of the source and the engine; nothing is left then
+   * Resolves when the store is complete and durable, so that a later start finds it. Two leaders,
+   * or two attempts by one, may send the same index; the first complete store is kept.
+   * @throws errors of the source and the engine; nothing is left behind then
    */
   async receive(index: LogIndex, { form, source }: ArrivingStore): Promise<void> {
     const stoppable = new StoppableSource(source);
@@ -64,19 +65,22 @@ export class ReceivedStores {
     }
   }
 
-  /** The log notes the snapshot: its store will be taken, whatever else of this index arrives. */
+  /**
+   * Call when the WAL records the snapshot. Its store will be installed, whatever else arrives for
+   * this index.
+   */
   claim(index: LogIndex): void {
     this.#claimed = index;
   }
 
-  /** A complete store becomes the caller's. */
+  /** Hands a complete store over to the caller. */
   take(index: LogIndex): BuiltStore | undefined {
     const store = this.#complete.get(index);
     this.#complete.delete(index);
     return store;
   }
 
-  /** The store of this index is in use: what was received up to it is not needed any more. */
+  /** Call when the store of this index is in use. Discards the stores received up to that index. */
   async used(index: LogIndex): Promise<void> {
     this.#usedIndex = Math.max(this.#usedIndex, index);
     for (const received of [...this.#complete.keys()]) {
@@ -84,20 +88,20 @@ export class ReceivedStores {
     }
   }
 
-  /** A start finds the store of this index in place. */
+  /** Call once a start would find the store of this index. */
   adopted(index: LogIndex): void {
     this.#adoptedIndex = index;
   }
 
-  /** Raft has no use for a snapshot that has arrived. */
+  /** Discards a received snapshot that Raft has no use for. */
   async discard(index: LogIndex): Promise<void> {
     const store = index === this.#claimed ? undefined : this.take(index);
     if (store !== undefined) await this.#discard(store);
   }
 
   /**
-   * Removes the db file of a snapshot that the log has passed while it arrived. Files up to the claimed
-   * index are left to its install, while that lasts.
+   * Removes the db file of a snapshot that the Raft log has passed while it arrived. Files up to
+   * the claimed index are left to its install, while that lasts.
    * @throws errors of the file system
    */
   async discardDatabase(index: LogIndex): Promise<void> {
@@ -110,7 +114,7 @@ export class ReceivedStores {
     await removeLargeFile(fs, path);
   }
 
-  /** Gives up what arrives and closes what is complete, which a later start finds. */
+  /** Aborts the transfers in flight and closes the complete stores, which a later start finds. */
   async close(): Promise<void> {
     const arriving = [...this.#arriving];
     for (const [, source] of arriving) source.stop(new StorageError("IO", "the member stops"));
@@ -129,7 +133,7 @@ export class ReceivedStores {
       store = await buildStore(this.#place, name, content);
       await markReceived(this.#place, name);
     } catch (error) {
-      // Of several errors the first says what is wrong.
+      // Report the first error, not those of the cleanup.
       await store?.backend.close().catch(() => {});
       this.#failed.push(name);
       await this.#removeFailed();
@@ -154,7 +158,7 @@ export class ReceivedStores {
     }
   }
 
-  /** Another one than that in use, and than those of other arrivals. */
+  /** A directory name that differs from the one in use and from those of other transfers. */
   #nameFor(index: LogIndex): string {
     const inUse = basename(this.#place.dataDir.engineDirectory);
     let name: string;
@@ -195,7 +199,7 @@ export function openerOfRecords(
   };
 }
 
-/** They bring the leader's checkpoint along. */
+/** Opens a store from received files, which include the leader's index checkpoint. */
 function openerOfFiles(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
   return async (directory) => {
     await saveFiles(source, { fs, directory });

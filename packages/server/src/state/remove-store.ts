@@ -5,17 +5,17 @@ import { hasWal } from "../storage/wal/read-wal.js";
 
 export interface RemoveStoreOptions {
   readonly fs: FileSystem;
-  /** Of an engine that is closed, beside that in use. */
+  /** The directory of a closed engine, beside the one in use. */
   readonly directory: string;
-  /** For the rests between the steps; there are none without it. */
+  /** For sleeping between the steps. Without it the removal is not throttled. */
   readonly clock?: Clock;
-  /** The member starts or stops: what is left may go at once. */
+  /** True while the member starts or stops: the remaining files are then removed at once. */
   readonly isHurried?: () => boolean;
 }
 
 /**
- * Removes the files of an unused engine and its index checkpoint. Large files go in steps, so that
- * the log's writes don't wait. After a crash the next start removes the rest, because engine.json
+ * Removes the files of an unused engine and its index checkpoint. Large files are removed in steps,
+ * so that WAL writes don't wait. After a crash the next start removes the rest, because engine.json
  * names another directory.
  *
  * A directory that is a link or a mount is left alone, since it may hold more than the engine's
@@ -24,7 +24,7 @@ export interface RemoveStoreOptions {
 export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   const { fs, directory } = options;
   const isOwn = (await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory));
-  if (isOwn && !(await holdsLog(fs, directory))) {
+  if (isOwn && !(await holdsWal(fs, directory))) {
     for (const name of await fs.list(directory)) {
       if (options.isHurried?.()) break;
       const isDirectory = (await fs.stat(join(directory, name)))?.isDirectory;
@@ -39,11 +39,11 @@ export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   }
 }
 
-async function holdsLog(fs: FileSystem, directory: string): Promise<boolean> {
+async function holdsWal(fs: FileSystem, directory: string): Promise<boolean> {
   for (const name of await fs.list(directory)) {
     const path = join(directory, name);
     if (!(await fs.stat(path))?.isDirectory || (await fs.isElsewhere?.(path))) continue;
-    if ((await hasWal(fs, path)) || (await holdsLog(fs, path))) return true;
+    if ((await hasWal(fs, path)) || (await holdsWal(fs, path))) return true;
   }
   return false;
 }

@@ -4,18 +4,18 @@ import { READ_CHUNK_BYTES } from "../limits.js";
 const ZEROS = Buffer.alloc(READ_CHUNK_BYTES);
 
 /**
- * Copies a segment to a new file at `path`, synced. Pieces that hold zeros alone stay holes: most of
- * a segment is room that was never written.
+ * Copies a segment to a new file at `path`, and syncs it. Chunks that hold only zeros stay holes,
+ * since most of a segment was never written.
  */
 export async function copySegment(fs: FileSystem, source: File, path: string): Promise<void> {
   const copy = await fs.open(path, "create");
   try {
-    const piece = Buffer.allocUnsafe(READ_CHUNK_BYTES);
+    const chunk = Buffer.allocUnsafe(READ_CHUNK_BYTES);
     let at = 0;
     for (;;) {
-      const count = await source.read(piece, at);
+      const count = await source.read(chunk, at);
       if (count === 0) break;
-      const bytes = piece.subarray(0, count);
+      const bytes = chunk.subarray(0, count);
       if (!bytes.equals(ZEROS.subarray(0, count))) await copy.write(bytes, at);
       at += count;
     }

@@ -10,36 +10,36 @@ import { listSegments } from "./read-wal.js";
 import { decodeRecord, RecordType } from "./records.js";
 import type { SegmentName } from "./segment-name.js";
 
-/** Committed entries that are durable, and whose segments stay. */
+/** The entries to read. They must be committed and durable, in segments that are not purged. */
 export interface WantedEntries {
   readonly first: LogIndex;
   readonly last: LogIndex;
-  /** What a leader has replaced is in the log, too, and is told apart by its term. */
+  /** The WAL also holds entries that a leader has replaced. Their terms tell them apart. */
   readonly termAt: (index: LogIndex) => Term | undefined;
-  /** Of data; at least one entry is read. */
+  /** Limit on the entries' data. At least one entry is read. */
   readonly bytesMax: number;
 }
 
-/** Where reading goes on: behind a frame, whose checksum the next one continues. */
+/** Where a read resumes: the end of a frame, and the checksum that the next frame continues. */
 interface Place {
   readonly segment: SegmentName;
   readonly position: number;
   readonly crc: number;
 }
 
-/** Places that are remembered, each for a follower or two. */
-const PLACES_MAX = 8;
+/** How many cursors are cached. Each serves a follower or two. */
+const CURSORS_MAX = 8;
 
 /**
- * Reads entries back from the log while it is being written, for followers and for an apply loop
- * that need entries no longer in memory. A read that continues an earlier one finds its place at
- * once; any other read scans a segment from its beginning.
+ * Reads entries back from the WAL while it is being written, for followers and for an apply loop
+ * that need entries no longer in memory. A read that continues an earlier one resumes at a cached
+ * cursor; any other read scans a segment from its beginning.
  */
 export class EntryReader {
   readonly #fs: FileSystem;
   readonly #directory: string;
-  /** By the entry that comes next, the one used last at the end. */
-  readonly #places = new Map<LogIndex, Place>();
+  /** Keyed by the index of the next entry, least recently used first. */
+  readonly #cursors = new Map<LogIndex, Place>();
 
   constructor(options: { readonly fs: FileSystem; readonly directory: string }) {
     this.#fs = options.fs;
@@ -50,17 +50,17 @@ export class EntryReader {
   async read(wanted: WantedEntries): Promise<Entry[]> {
     const segments = () => listSegments(this.#fs, this.#directory);
     const { first } = wanted;
-    let place = this.#places.get(first) ?? placeBefore(await segments(), first);
-    this.#places.delete(first);
-    while (place !== undefined) {
-      const { entries, next } = await this.#readSegment(place, wanted);
+    let cursor = this.#cursors.get(first) ?? cursorBefore(await segments(), first);
+    this.#cursors.delete(first);
+    while (cursor !== undefined) {
+      const { entries, next } = await this.#readSegment(cursor, wanted);
       if (entries.length > 0) {
         this.#remember(first + entries.length, next);
         return entries;
       }
-      const { sequence } = place.segment;
+      const { sequence } = cursor.segment;
       const segment = (await segments()).find((candidate) => candidate.sequence === sequence + 1);
-      place = segment && { segment, position: 0, crc: 0 };
+      cursor = segment && { segment, position: 0, crc: 0 };
     }
     const text = `entry ${first} is not in the log any more`;
     throw new StorageError("NOT_FOUND", `${this.#directory}: ${text}`);
@@ -85,22 +85,24 @@ export class EntryReader {
     }
   }
 
-  #remember(next: LogIndex, place: Place): void {
-    this.#places.set(next, place);
-    const [oldest] = this.#places.keys();
-    if (this.#places.size > PLACES_MAX) this.#places.delete(oldest!);
+  #remember(next: LogIndex, cursor: Place): void {
+    this.#cursors.set(next, cursor);
+    const [oldest] = this.#cursors.keys();
+    if (this.#cursors.size > CURSORS_MAX) this.#cursors.delete(oldest!);
   }
 }
 
-/** The last segment that may hold the entry. Newer ones follow, if it was replaced there. */
-function placeBefore(segments: readonly SegmentName[], index: LogIndex): Place | undefined {
+/**
+ * The start of the last segment that may hold the entry. If it was replaced, later ones hold it.
+ */
+function cursorBefore(segments: readonly SegmentName[], index: LogIndex): Place | undefined {
   const segment = segments.findLast((candidate) => candidate.index <= index);
   return segment && { segment, position: 0, crc: 0 };
 }
 
 /**
- * Reads up to the end of the segment, or until there are enough.
- * @param crc what the frame before ends with; 0 at the beginning of a segment
+ * Reads up to the end of the segment, or until there are enough entries.
+ * @param crc the previous frame's checksum; 0 at the beginning of a segment
  * @returns the checksum of the last frame
  */
 async function readEntries(

@@ -2,24 +2,27 @@ import type { File, FileSystem } from "@kvorum/base";
 import { READ_CHUNK_BYTES } from "../limits.js";
 
 /**
- * What stands at the reader's position: a whole frame; the end of the data (a length of zero or the
- * end of the file); a frame that the file is too short for; or "refill", when the answer needs bytes
- * that are not in memory yet.
+ * What is at the reader's position:
+ * - "frame": a whole frame.
+ * - "end": the end of the data (a length of zero, or the end of the file).
+ * - "short": a frame that the file is too short for.
+ * - "refill": unknown until more bytes are read.
  */
 export type FrameStatus = "frame" | "end" | "short" | "refill";
 
 export interface FrameReaderOptions {
   /** Where a frame begins; 0 when absent. */
   readonly position?: number;
-  /** A refill may overwrite the piece before it. */
+  /** If true, a refill may overwrite the previous chunk. */
   readonly reusesMemory?: boolean;
 }
 
 const LENGTH_BYTES = 8;
 
 /**
- * Reads one segment frame by frame, in large pieces, without a promise per frame: call `peek`, and
- * on "refill" await `refill` and peek again. Views of a piece may be kept, unless it `reusesMemory`.
+ * Reads one segment frame by frame, in large chunks, without a promise per frame: call `peek`, and
+ * on "refill" await `refill` and peek again. Views of a chunk may be kept, unless it
+ * `reusesMemory`.
  */
 export class FrameReader {
   readonly path: string;
@@ -27,8 +30,8 @@ export class FrameReader {
   readonly #reusesMemory: boolean;
   #sizeBytes: number;
   #position: number;
-  #piece = Buffer.alloc(0);
-  #pieceStart: number;
+  #chunk = Buffer.alloc(0);
+  #chunkStart: number;
   #recordLength = 0;
   #paddingLength = 0;
 
@@ -39,7 +42,7 @@ export class FrameReader {
     this.#reusesMemory = reusesMemory;
     this.#sizeBytes = sizeBytes;
     this.#position = position;
-    this.#pieceStart = position;
+    this.#chunkStart = position;
   }
 
   static async open(
@@ -69,15 +72,15 @@ export class FrameReader {
     const left = this.#sizeBytes - this.#position;
     if (left === 0) return "end";
     if (left < LENGTH_BYTES) return "short";
-    const at = this.#position - this.#pieceStart;
-    const held = this.#piece.length - at;
+    const at = this.#position - this.#chunkStart;
+    const held = this.#chunk.length - at;
     if (held < LENGTH_BYTES) {
       this.#recordLength = 0;
       this.#paddingLength = 0;
       return "refill";
     }
-    const low = this.#piece.readUInt32LE(at);
-    const high = this.#piece.readUInt32LE(at + 4);
+    const low = this.#chunk.readUInt32LE(at);
+    const high = this.#chunk.readUInt32LE(at + 4);
     if (low === 0 && high === 0) return "end";
     this.#recordLength = low + (high & 0x00ff_ffff) * 2 ** 32;
     this.#paddingLength = high >= 0x8000_0000 ? (high >>> 24) & 7 : 0;
@@ -89,28 +92,28 @@ export class FrameReader {
   async refill(bytesMin = 0): Promise<void> {
     const wanted = Math.max(READ_CHUNK_BYTES, bytesMin, this.#frameLength());
     const length = Math.min(wanted, this.#sizeBytes - this.#position);
-    const { buffer } = this.#piece;
+    const { buffer } = this.#chunk;
     const isReused = this.#reusesMemory && buffer.byteLength >= length;
-    const piece = isReused ? Buffer.from(buffer, 0, length) : Buffer.allocUnsafeSlow(length);
+    const chunk = isReused ? Buffer.from(buffer, 0, length) : Buffer.allocUnsafeSlow(length);
     let done = 0;
     while (done < length) {
-      const count = await this.#file.read(piece.subarray(done), this.#position + done);
+      const count = await this.#file.read(chunk.subarray(done), this.#position + done);
       if (count === 0) break;
       done += count;
     }
     if (done < length) this.#sizeBytes = this.#position + done;
-    this.#piece = piece.subarray(0, done);
-    this.#pieceStart = this.#position;
+    this.#chunk = chunk.subarray(0, done);
+    this.#chunkStart = this.#position;
   }
 
   /** The memory that holds the frame; valid after `peek` said "frame", as are the next three. */
   get bytes(): Buffer {
-    return this.#piece;
+    return this.#chunk;
   }
 
   /** Where the record starts in `bytes`. */
   get recordStart(): number {
-    return this.#position - this.#pieceStart + LENGTH_BYTES;
+    return this.#position - this.#chunkStart + LENGTH_BYTES;
   }
 
   get recordEnd(): number {
@@ -122,7 +125,7 @@ export class FrameReader {
     return this.recordEnd + this.#paddingLength;
   }
 
-  /** Goes to the next frame: the current one is good. */
+  /** Advances to the next frame. Call it once the current one is found valid. */
   advance(): void {
     this.#position += this.#frameLength();
   }

@@ -1,35 +1,35 @@
 import type { LogIndex } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 
-/** Which entries are read without their data: the oldest that are committed, when there are many. */
+/** Bounds the memory of a WAL read: above it, the oldest committed entries lose their data. */
 export interface LoadingBound {
   /** The engine has the entries up to here. */
   readonly applied: LogIndex;
-  /** Of the data that stay. */
+  /** Limit on the bytes of entries that keep their data. */
   readonly bytesMax: number;
-  /** What each of those entries counts beside its data. Default: 0. */
+  /** Bytes counted for each such entry in addition to its data. Default: 0. */
   readonly entryOverheadBytes?: number;
 }
 
-/** The entries of a log that is being read. */
+/** Collects the entries of a WAL as it is read. */
 export class LoadedEntries {
   readonly list: Entry[] = [];
   readonly #bound: LoadingBound | undefined;
-  /** Of the data of the others. */
+  /** Bytes of the entries that are still loaded. */
   #bytes = 0;
-  /** At the beginning of the list; normal ones have no data any more. */
+  /** How many entries at the head of the list are unloaded. The normal ones have no data. */
   #unloaded = 0;
 
   constructor(bound: LoadingBound | undefined) {
     this.#bound = bound;
   }
 
-  /** 0 for none. */
+  /** The index of the last unloaded entry; 0 for none. */
   get unloadedTo(): LogIndex {
     return this.#unloaded === 0 ? 0 : this.list[this.#unloaded - 1]!.index;
   }
 
-  /** @param commit as far as the log has told it before this entry */
+  /** @param commit the commit index that the WAL recorded before this entry */
   add(entry: Entry, commit: LogIndex = 0): void {
     this.list.push(entry);
     this.#bytes += this.#bytesOf(entry);
@@ -39,7 +39,7 @@ export class LoadedEntries {
       const oldest = this.list[this.#unloaded]!;
       if (oldest.index > Math.max(applied, commit)) return;
       this.#bytes -= this.#bytesOf(oldest);
-      // The few others say who the members are.
+      // The few other entries keep their data, since they define the membership.
       if (oldest.type === EntryType.Normal) {
         this.list[this.#unloaded] = { ...oldest, data: NO_BYTES };
       }

@@ -7,15 +7,15 @@ import type { SegmentName } from "./segment-name.js";
 import { SegmentPipeline, type SegmentPipelineOptions } from "./segment-pipeline.js";
 
 /**
- * The segment that the log appends to. Its methods are called one at a time, and throw the file
+ * The segment that the WAL appends to. Its methods are called one at a time, and throw the file
  * system's errors; after one, only `close` may follow.
  *
  *     | records ............ | zeros on the disk | never written; reads as zeros |
  *                            ^ end               ^ zeroedEnd
  *
  * A durable write to new blocks also waits for the file system's journal, which takes a short write
- * two to three times as long. So short writes get zeros ahead of them. Long ones don't: they gain
- * little, and the disk would get every byte of the log twice.
+ * two to three times as long. So short writes go into blocks that were zero-filled in advance. Long
+ * ones don't: they gain little, and the disk would get every byte of the WAL twice.
  *
  * Rejected: filling each segment in the background, which cost a quarter of the rate on a volume of
  * 125 MiB/s, and doubled the p99. Also writing zeros and records at once: Linux reports a failed
@@ -52,7 +52,7 @@ export class LogTail {
     return this.#file.writeParts(parts, position);
   }
 
-  /** Whether `writeZeros` would pay now: the writes are short, and the next may reach new blocks. */
+  /** Whether `writeZeros` pays off now: writes are short, and the next may reach new blocks. */
   get wantsZeros(): boolean {
     const { isDurable, segmentBytes } = this.#options;
     if (!isDurable || this.#usualBytes > ZEROS_AHEAD.writeBytesMax) return false;
@@ -60,14 +60,14 @@ export class LogTail {
     return Math.max(this.#end, this.#zeroedEnd) < neededEnd;
   }
 
-  /** One step, behind all records and earlier zeros. Call it only if it `wantsZeros`. */
+  /** Zero-fills one step beyond all records and earlier zeros. Call it only if `wantsZeros`. */
   writeZeros(): Promise<void> {
     const start = Math.max(this.#end, this.#zeroedEnd);
     this.#zeroedEnd = Math.min(this.#options.segmentBytes, start + ZEROS_AHEAD.stepBytes);
     return fillWithZeros(this.#file, start, this.#zeroedEnd);
   }
 
-  /** Goes over to a new segment, which gets its name only when its head is on the disk. */
+  /** Switches to a new segment, which gets its name only once its head is on disk. */
   async cut(opens: SegmentName, head: readonly Uint8Array[]): Promise<void> {
     const { fs, directory, isDurable } = this.#options;
     const old = this.#file;

@@ -32,34 +32,34 @@ export interface WalOptions {
   readonly isDurable?: boolean;
   /** For tests; `SEGMENT_BYTES` when absent. */
   readonly segmentBytes?: number;
-  /** Told after every durable write how long it took, and the bytes of its records, for the metrics. */
+  /** Called after every durable write with its duration and its records' bytes, for the metrics. */
   readonly onWritten?: (durationMs: number, bytes: number) => void;
-  /** Needed when `onWritten` is given, and for the rests between the steps of a removal. */
+  /** Needed when `onWritten` is given, and for sleeping between the steps of a removal. */
   readonly clock?: Clock;
 }
 
 export interface CreateWalOptions extends WalOptions {
   readonly metadata: WalMetadata;
   /**
-   * Entries from 1 on and the state that the log begins with, in the same step as its creation: a
-   * start that finds a log finds these too. None when absent.
+   * The initial entries, from index 1, and hard state. They are written as part of the creation, so
+   * a start that finds a WAL finds them too. None when absent.
    */
   readonly initial?: { readonly hardState: HardState; readonly entries: readonly Entry[] };
 }
 
 export interface OpenWalOptions extends WalOptions {
   readonly snapshot: WalStart;
-  /** The data of all entries when absent. */
+  /** When absent, the data of all entries is loaded. */
   readonly loading?: LoadingBound;
 }
 
-/** Where appending goes on. */
+/** The end of the WAL, where appending continues. */
 export interface LogEnd {
   readonly metadataBytes: Uint8Array;
   readonly segments: readonly SegmentName[];
   readonly tail: File;
   readonly position: number;
-  /** Up to where zeros were written into the tail. */
+  /** The end of the zero-filled part of the tail. */
   readonly zeroedEnd: number;
   readonly crc: number;
   readonly lastIndex: LogIndex;
@@ -67,8 +67,8 @@ export interface LogEnd {
 }
 
 /**
- * Writes the first segment under a temporary name and renames it, so that a log is there whole or not
- * at all. The directory itself is never replaced: it may be a link or a mount.
+ * Writes the first segment under a temporary name and renames it, so that a WAL is there whole or
+ * not at all. The directory itself is never replaced: it may be a link or a mount.
  */
 export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
   const { fs, directory } = options;
@@ -80,7 +80,7 @@ export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
   }
 }
 
-/** Whether a file may be in a directory that gets a new log. A fresh volume has lost+found. */
+/** Whether a file may be in a directory that gets a new WAL. A fresh volume has lost+found. */
 export function isNoLogData(name: string): boolean {
   return /^(lock|lost\+found)$|\.(tmp|broken)$/.test(name);
 }
@@ -138,7 +138,7 @@ export interface OpenedLog {
   readonly repair: Repair | undefined;
 }
 
-/** Reads the log, repairs a torn tail once, and makes the last segment ready for appending. */
+/** Reads the WAL, repairs a torn tail once, and makes the last segment ready for appending. */
 export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
   const { fs, directory } = options;
   let repair: Repair | undefined;
@@ -177,8 +177,8 @@ export async function openLog(options: OpenWalOptions): Promise<OpenedLog> {
 }
 
 /**
- * Refuses a log that ends before the engine's applied index, since all applied entries were once
- * durable in the log. A zeroed sector looks like the log's end or a torn tail, and everything after
+ * Refuses a WAL that ends before the engine's applied index, since all applied entries were once
+ * durable in the WAL. A zeroed sector looks like the WAL's end or a torn tail, and everything after
  * it would be wiped.
  */
 function requireApplied(
@@ -191,7 +191,7 @@ function requireApplied(
   throw damagedLog(what, { path, offsetBytes: end.offsetBytes });
 }
 
-/** Segments that were being prepared when the process ended. */
+/** Removes segments that were being prepared when the process ended. */
 async function removeLeftovers(fs: FileSystem, directory: string): Promise<void> {
   for (const name of await fs.list(directory)) {
     if (/^[01]\.tmp$/.test(name)) await fs.remove(join(directory, name));

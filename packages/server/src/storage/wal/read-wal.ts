@@ -17,7 +17,7 @@ import {
 import { type ScanEnd, scanSegments } from "./scan.js";
 import { type SegmentName, segmentsAmong } from "./segment-name.js";
 
-/** Where reading starts: a snapshot that was saved, or index 0 and term 0 for the whole log. */
+/** Where reading starts: a snapshot that was saved, or index 0 and term 0 for the whole WAL. */
 export interface WalStart {
   readonly index: LogIndex;
   readonly term: Term;
@@ -43,9 +43,10 @@ export interface ReadWalOptions {
 }
 
 /**
- * Reads a log without changing it, for tools; a torn tail is left out. The process that writes the
- * log may run meanwhile.
- * @throws StorageError "NOT_FOUND" when the log doesn't know the snapshot, and what `collectWal` throws
+ * Reads a WAL without changing it, for tools; a torn tail is left out. The process that writes the
+ * WAL may run meanwhile.
+ * @throws StorageError "NOT_FOUND" when the WAL doesn't know the snapshot, and what `collectWal`
+ * throws
  */
 export async function readWal(options: ReadWalOptions): Promise<WalContent> {
   const { content, knowsSnapshot } = await collectWal(options);
@@ -60,8 +61,8 @@ export async function readWal(options: ReadWalOptions): Promise<WalContent> {
 /**
  * The snapshot records whose index is committed, oldest first: those that a start may begin from.
  * Segments are read from the newest back, until the newest record at or below `index` is among
- * them, so that what only waits for its removal costs a start nothing. Without `index` the whole
- * log is read. A torn tail is left out.
+ * them, so that segments that only await their purge cost a start nothing. Without `index` the
+ * whole WAL is read. A torn tail is left out.
  */
 export async function readValidSnapshots(
   fs: FileSystem,
@@ -76,7 +77,8 @@ export async function readValidSnapshots(
   for (let i = segments.length - 1; i >= 0; i--) {
     const { snapshots, hardState, end } = await summarize(fs, directory, segments.slice(i, i + 1));
     const fits = newer === undefined || (end.torn === undefined && end.crc === newer.headCrc);
-    // A segment alone may end early like the last one. Read with the rest, its damage is named.
+    // Read alone, any segment may seem to have a torn tail. Reading it with the later ones reports
+    // the corruption.
     if (!fits) await summarize(fs, directory, segments.slice(i));
     newer = end;
     // Every segment repeats the commit index at its head, so the newest one knows it.
@@ -115,7 +117,7 @@ async function summarize(
 }
 
 /**
- * The index at which the log ends, committed or not; only its last segment is read.
+ * The index at which the WAL ends, committed or not; only its last segment is read.
  * @throws StorageError "CORRUPT" | "NOT_FOUND" | "IO"
  */
 export async function readLastIndex(fs: FileSystem, directory: string): Promise<LogIndex> {
@@ -133,12 +135,12 @@ export async function readLastIndex(fs: FileSystem, directory: string): Promise<
   return last;
 }
 
-/** True when `directory` holds a log. */
+/** True when `directory` holds a WAL. */
 export async function hasWal(fs: FileSystem, directory: string): Promise<boolean> {
   return (await namesIn(fs, directory)).some((name) => name.endsWith(".wal"));
 }
 
-/** Nothing when there is no such directory. */
+/** The directory's entries; none if it doesn't exist. */
 async function namesIn(fs: FileSystem, directory: string): Promise<string[]> {
   try {
     return (await fs.stat(directory))?.isDirectory ? await fs.list(directory) : [];
@@ -150,9 +152,9 @@ async function namesIn(fs: FileSystem, directory: string): Promise<string[]> {
 export interface CollectedWal {
   readonly content: WalContent;
   readonly end: ScanEnd;
-  /** The segments read, the one to append to last. */
+  /** The segments that were read. Appends go to the last one. */
   readonly segments: readonly SegmentName[];
-  /** The index that a segment cut next is named after, less one. */
+  /** The last index. The next segment is named after this index plus one. */
   readonly lastIndex: LogIndex;
   readonly knowsSnapshot: boolean;
 }
@@ -186,7 +188,7 @@ export async function listSegments(fs: FileSystem, directory: string): Promise<S
   return segments;
 }
 
-/** From the last segment that can hold the entry after the snapshot. */
+/** The segments from the last one that can hold the entry after the snapshot. */
 function segmentsFrom(
   segments: readonly SegmentName[],
   index: LogIndex,
@@ -219,7 +221,7 @@ class Collector {
   #metadataBytes: Uint8Array | undefined;
   #hardState = EMPTY_HARD_STATE;
   #lastEntryIndex = 0;
-  /** Term of the entry at the start's index, or of the snapshot that took its place. */
+  /** Term of the entry at the start's index, or of the snapshot that replaced it. */
   #termAtStart: Term | undefined;
   #newestSnapshotIndex: number;
   knowsSnapshot = false;
@@ -304,8 +306,8 @@ class Collector {
         );
       }
       this.knowsSnapshot = true;
-      // A snapshot of the leader took the place of the whole log. What stood behind its index was
-      // never committed; kept, it would pass for newer than the snapshot when votes are asked for.
+      // A leader's snapshot replaced the whole log. The entries after its index were never
+      // committed. If kept, they would make the log seem newer than the snapshot in an election.
       if (this.#termAtStart !== term) this.#entries.cut(0);
       this.#termAtStart = term;
     }

@@ -5,13 +5,13 @@ import { BORROWED_BYTES_MIN } from "../limits.js";
 import { encodeHardState, RecordType } from "./records.js";
 
 const LENGTH_BYTES = 8;
-/** The longest a checksum gets as a varint; 15 of 16 do. */
+/** The longest varint of a checksum; 15 of 16 checksums have this length. */
 const CRC_BYTES_MAX = 5;
-/** More than all that surrounds the data of one record or entry: frame, tags, varints, padding. */
+/** Upper bound on the overhead of one record or entry: frame, tags, varints and padding. */
 const OVERHEAD_BYTES_MAX = 72;
 
 /**
- * Encodes records into a batch buffer and carries the rolling checksum on. This is the hot path of
+ * Encodes records into a batch buffer and updates the rolling checksum. This is the hot path of
  * every write: an entry's bytes are read twice (checksum, copy) and nothing is allocated. Long data
  * is borrowed instead of copied, see `parts`.
  */
@@ -20,11 +20,11 @@ export class RecordEncoder {
   #buffer: Buffer;
   /** The used part of the buffer. */
   #length = 0;
-  /** Each belongs before that place of the buffer. */
+  /** Borrowed data, each with the buffer offset before which it belongs. */
   #borrowed: { readonly at: number; readonly data: Uint8Array }[] = [];
   #borrowedBytes = 0;
 
-  /** @param crc what the log so far ends with */
+  /** @param crc the checksum at the current end of the WAL */
   constructor(crc: number, buffer: Buffer) {
     this.#crc = crc;
     this.#buffer = buffer;
@@ -34,12 +34,12 @@ export class RecordEncoder {
     return this.#crc;
   }
 
-  /** Of all records of the batch. */
+  /** Total length of the batch's records. */
   get length(): number {
     return this.#length + this.#borrowedBytes;
   }
 
-  /** Goes on in another buffer, from its start. */
+  /** Starts a new batch at the beginning of `buffer`. */
   startBatch(buffer: Buffer): void {
     this.#buffer = buffer;
     this.#length = 0;
@@ -64,7 +64,7 @@ export class RecordEncoder {
     return this.#buffer;
   }
 
-  /** Makes room once for all that follows, so that a batch is copied at most here. */
+  /** Grows the buffer once for all of `entries`, so that no later step has to copy the batch. */
   reserve(entries: readonly Entry[]): void {
     let bytes = 2 * OVERHEAD_BYTES_MAX;
     for (let i = 0; i < entries.length; i++) {
@@ -74,7 +74,7 @@ export class RecordEncoder {
     this.#reserveBytes(bytes);
   }
 
-  /** Needs `reserve` before. */
+  /** Encodes an entry. Call `reserve` first. */
   entry(entry: Entry): void {
     const { data, term, index } = entry;
     const dataLength = data.length;
@@ -82,8 +82,8 @@ export class RecordEncoder {
     const headLength = 4 + varintSize(term) + varintSize(index) + dataHead;
     const length = headLength + dataLength;
 
-    // The checksum stands before the data it covers, and its size depends on its value: the
-    // entry's head is written for the usual size and moved in the few other cases.
+    // The checksum precedes the data it covers, and its size depends on its value. So the entry's
+    // head is written for the usual size, and moved in the few other cases.
     const into = this.#buffer;
     const start = this.#length + LENGTH_BYTES + 3 + CRC_BYTES_MAX + 1 + varintSize(length);
     into[start] = 0x08;
@@ -121,13 +121,13 @@ export class RecordEncoder {
     this.#frame(type, crc, data.length);
   }
 
-  /** The first record of a file: repeats the checksum so far and takes no part in it. */
+  /** Encodes a file's first record. It repeats the checksum so far, and doesn't change it. */
   crcRecord(): void {
     this.#reserveBytes(OVERHEAD_BYTES_MAX);
     this.#frame(RecordType.Crc, this.#crc, 0);
   }
 
-  /** Writes what surrounds the data, which is in its place already, and closes the frame. */
+  /** Writes the framing around data that is already in the buffer, and ends the frame. */
   #frame(type: RecordType, crc: number, dataLength: number, borrowedBytes = 0): void {
     const into = this.#buffer;
     const start = this.#length;

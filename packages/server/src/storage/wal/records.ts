@@ -5,7 +5,7 @@ import { decodeConfState, encodeConfState } from "../conf-state.js";
 import { MessageWriter } from "../message-writer.js";
 
 /**
- * The records of the log. A frame on disk:
+ * The records of the WAL. A frame on disk:
  *
  *     0        8                              8+L            8+L+P
  *     +--------+------------------------------+--------------+
@@ -17,21 +17,21 @@ import { MessageWriter } from "../message-writer.js";
  *
  *     Record:  08 type  10 crc  1a length data      (a crc record has no data)
  *
- * `crc` is the CRC-32C of the data of all records so far, over file borders; a crc record at the
- * head of each file repeats the value that the file before ended with.
+ * `crc` is the CRC-32C of the data of all records so far, across files; a crc record at the head of
+ * each file repeats the value that the file before ended with.
  */
 export const RecordType = { Metadata: 1, Entry: 2, State: 3, Crc: 4, Snapshot: 5 } as const;
 export type RecordType = (typeof RecordType)[keyof typeof RecordType];
 
 export interface WalRecord {
-  /** May be a value that is no RecordType. */
+  /** May be a value that is not a RecordType. */
   readonly type: number;
   readonly crc: number;
   /** A view of the reader's memory. */
   readonly data: Uint8Array;
 }
 
-/** Whose log this is; stands at the head of every segment. */
+/** Identifies the WAL's member and cluster. Written at the head of every segment. */
 export interface WalMetadata {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;

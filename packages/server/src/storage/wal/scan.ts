@@ -9,7 +9,7 @@ import { FrameReader } from "./frame-reader.js";
 import { decodeRecord, RecordType, type WalRecord } from "./records.js";
 import type { SegmentName } from "./segment-name.js";
 
-/** How the last segment breaks off within a write that power loss cut short. */
+/** The end of the last segment, where a power loss cut a write short. */
 export interface TornTail {
   readonly path: string;
   /** The end of the last good record. */
@@ -32,15 +32,15 @@ export interface ScanOptions {
   readonly directory: string;
   /** In order and without a gap. */
   readonly segments: readonly SegmentName[];
-  /** Gets every record but crc records; its data are a view. May throw WireError. */
+  /** Receives every record except crc records. The data is a view. May throw WireError. */
   readonly onRecord: (record: WalRecord) => void;
-  /** True if `onRecord` keeps no such view. Fresh memory takes longer than the read itself. */
+  /** True if `onRecord` keeps no such view. Allocating fresh memory takes longer than the read. */
   readonly reusesMemory?: boolean;
 }
 
 /**
  * Reads segments from start to end and checks frames and the checksum chain.
- * @throws StorageError "CORRUPT" for damage that is no torn tail, "IO"
+ * @throws StorageError "CORRUPT" for corruption other than a torn tail, "IO"
  */
 export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   const { fs, directory, segments, onRecord, reusesMemory = false } = options;
@@ -62,7 +62,7 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   return end;
 }
 
-/** The error "CORRUPT" for a place in a segment, with the remedy. */
+/**  */
 export function damagedLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
@@ -137,7 +137,7 @@ class SegmentScan {
     try {
       this.#onRecord(record);
     } catch (cause) {
-      if (cause instanceof StorageError) throw this.#place(cause);
+      if (cause instanceof StorageError) throw this.#withLocation(cause);
       if (!(cause instanceof WireError)) throw cause;
       throw this.#corrupt(`a record of type ${record.type} with bad content`, cause);
     }
@@ -149,7 +149,7 @@ class SegmentScan {
     throw this.#corrupt(what, cause);
   }
 
-  /** Power loss leaves whole sectors unwritten, and the log is written over zeros. */
+  /** Power loss leaves whole sectors unwritten, and the WAL is written over zeros. */
   #hasZeroSector(): boolean {
     const { bytes, recordStart, paddedEnd, position } = this.#reader;
     const fileOffsetOfBytes = position + 8 - recordStart;
@@ -176,7 +176,7 @@ class SegmentScan {
     return damagedLog(what, { path, offsetBytes: position, cause });
   }
 
-  #place(error: StorageError): StorageError {
+  #withLocation(error: StorageError): StorageError {
     const { path, position } = this.#reader;
     const message = `${path} at offset ${position}: ${error.message}`;
     return new StorageError(error.code, message, { path, offsetBytes: position, cause: error });

@@ -5,20 +5,19 @@ import { copySegment } from "./copy-segment.js";
 import { listSegments } from "./read-wal.js";
 
 /**
- * Makes the log durable before a start reads it. A process that ended during a write, or because a
+ * Makes the WAL durable before a start reads it. A process that ended during a write, or because a
  * write failed, may have left records that exist only in the page cache. Linux marks the pages of a
  * failed write as clean: they read back intact, but no sync writes them, so a power loss destroys
  * them along with all that was acknowledged after them.
  *
  * So the last segment is copied into a new file, which replaces it. This is enough: only one write
- * is under way at a time, a segment is begun only when the previous one is durable, and nothing is
+ * is in flight at a time, a segment is begun only when the previous one is durable, and nothing is
  * written after a failed write. Only the last write can have been lost, and it is in the last
- * segment. The whole segment is copied, so that a log that is refused stays as it was found.
+ * segment. The whole segment is copied, so that a WAL that is refused stays as it was found.
  *
  * ```
  *   segment 1   segment 2   segment 3
- *   | durable | durable   | durable .. last write ? |  --copy--> 0.tmp --rename--> segment 3
- * ```
+ *   | durable | durable   | durable .. last write ? |  --copy--> 0.tmp --rename--> segment 3 ```
  * Rewriting the segment in place could still lose the data: ext4 forgets to mark the blocks of a
  * failed write as written, and reads them as zeros after the power loss.
  *
@@ -40,18 +39,20 @@ export async function secureLog(fs: FileSystem, directory: string): Promise<void
   }
 }
 
-/** A start removes the copy if this one ends before it has its name. */
+/**
+ * Replaces a segment with a copy. After a crash before the rename, the next start removes the copy.
+ */
 async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<void> {
   const path = join(directory, name);
   const temporary = join(directory, "0.tmp");
-  // The disk may be full, and a segment that was made ahead may have the room that is needed.
+  // The disk may be full, and a preallocated segment may hold the space that the copy needs.
   for (const each of [temporary, join(directory, "1.tmp")]) {
     if ((await fs.stat(each)) !== undefined) await fs.remove(each);
   }
   try {
     await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
   } catch (error) {
-    // Of two errors the first says what is wrong.
+    // Report the first error, not that of the cleanup.
     await fs.remove(temporary).catch(() => {});
     throw error;
   }

@@ -6,7 +6,7 @@ export interface NewSegmentOptions {
   readonly segmentBytes: number;
   /** Writes resolve only when they survive power loss. */
   readonly isDurable: boolean;
-  /** Gets space on the disk for the file, which is still empty. */
+  /** Allocates disk space for the file, which is still empty. */
   readonly allocate: (file: File) => Promise<void>;
 }
 

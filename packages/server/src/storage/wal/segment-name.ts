@@ -1,6 +1,6 @@
 import { hex16, type LogIndex } from "@kvorum/base";
 
-/** Segments are counted from 0; `index` is that of the first entry that may stand in the file. */
+/** Segments are counted from 0; `index` is that of the first entry that may be in the file. */
 export interface SegmentName {
   readonly name: string;
   readonly sequence: number;

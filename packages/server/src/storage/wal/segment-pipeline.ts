@@ -16,9 +16,9 @@ export interface PreparedSegment {
 }
 
 /**
- * Prepares the next segment while the current one is written. Its space is reserved where the system
- * can do that, so that the log outlasts a disk that is full for a moment. The two names "0.tmp" and
- * "1.tmp" alternate, so that a file just taken and the next one never meet.
+ * Prepares the next segment while the current one is written. Its space is reserved where the
+ * system can do that, so that the WAL survives a disk that is full for a moment. The two names
+ * "0.tmp" and "1.tmp" alternate, so that a file just taken and the next one never collide.
  */
 export class SegmentPipeline {
   readonly #options: SegmentPipelineOptions;
@@ -53,7 +53,7 @@ export class SegmentPipeline {
     return taken;
   }
 
-  /** Waits for a preparation under way, and removes what was not taken. */
+  /** Waits for a running preparation, and removes a segment that was not taken. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const prepared = await this.#next?.catch(() => undefined);
@@ -68,7 +68,7 @@ export class SegmentPipeline {
     const path = join(directory, `${this.#count % 2}.tmp`);
     if ((await fs.stat(path)) !== undefined) await fs.remove(path);
     const allocate = async (file: File): Promise<void> => {
-      // A part would take the last free space from the engine.
+      // A partial reservation would take the last free space from the engine.
       if ((await fs.reserveSpace?.(path, segmentBytes)) === false) await file.truncate(0);
     };
     const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });

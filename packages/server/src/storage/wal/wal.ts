@@ -21,11 +21,11 @@ import { parseSegmentName, type SegmentName, segmentName } from "./segment-name.
 export interface OpenedWal extends WalContent {
   /** Ready for appending. */
   readonly wal: Wal;
-  /** The torn tail that was cut off, if there was one: worth a line in the log. */
+  /** The torn tail that was cut off, if there was one. The caller should log it. */
   readonly repair: Repair | undefined;
 }
 
-/** Records that one positioned write puts on the disk, and the promise of those who wait for it. */
+/** The records of one positioned write, and the promise that their appenders wait for. */
 interface Batch {
   /** This, `parts` and `length` are set when the batch is sealed. */
   buffer: Buffer;
@@ -40,17 +40,17 @@ interface Batch {
 }
 
 /**
- * The log of a member, in etcd's format. Appends are encoded at the call, in call order, into the
- * batch that is open; one write is under way at a time, and when it ends the open batch follows as
- * the next write. So a lone append is one durable write, and appends that come during a write share
- * the next one (group commit).
+ * A member's write-ahead log, in etcd's format. Appends are encoded at the call, in call order,
+ * into the batch that is open; one write is in flight at a time, and when it ends the open batch
+ * follows as the next write. So a lone append is one durable write, and appends that come during a
+ * write share the next one (group commit).
  *
- *     append -> open batch --(disk idle)--> write under way --> settled
+ *     append -> open batch --(disk idle)--> write in flight --> settled
  *                   ^ segment full: sealed; the next batch opens a new segment with its head
  *
  * Invariants: bytes reach a file in the order of the checksum chain; an append is acknowledged only
  * when it and all before it are durable; after a failed write nothing is written any more, because
- * what is on the disk is unknown until the log is read again.
+ * what is on the disk is unknown until the WAL is read again.
  *
  * A hard state that only moves the commit index need not be durable (Raft learns it anew), and with
  * a durable file every write is a sync. So it is kept in memory and goes with the next batch, where
@@ -68,7 +68,7 @@ export class Wal {
   readonly #tail: LogTail;
   /** Segments that a start may need, oldest first; the last one is (or will next be) written. */
   #held: SegmentName[];
-  /** Where the next record goes, in the segment that is being encoded for. */
+  /** The offset of the next record, in the segment that is being encoded. */
   #position: number;
   #lastIndex: LogIndex;
   #hardState: HardState;
@@ -76,9 +76,9 @@ export class Wal {
   #isStateDeferred = false;
   /** Encoded and not yet written, oldest first. */
   readonly #queue: Batch[] = [];
-  /** The last of the queue, while it takes more records. */
+  /** The last batch of the queue, while it accepts more records. */
   #open: Batch | undefined;
-  /** The batch under way to the disk. */
+  /** The batch that is being written. */
   #inFlight: Batch | undefined;
   #spareBuffer: Buffer | undefined;
   /** Settles when the queue is empty; undefined while the disk is idle. */
@@ -103,7 +103,7 @@ export class Wal {
   }
 
   /**
-   * Creates a log. Its parent directory must be there.
+   * Creates a WAL. Its parent directory must be there.
    * @throws StorageError "EXISTS" | "NO_SPACE" | "IO"
    */
   static async create(options: CreateWalOptions): Promise<Wal> {
@@ -111,9 +111,9 @@ export class Wal {
   }
 
   /**
-   * Reads the log from a snapshot on, cuts off a torn tail, and makes it ready for appending. Call
+   * Reads the WAL from a snapshot on, cuts off a torn tail, and makes it ready for appending. Call
    * `secureLog` first: only then is what the previous process wrote durable. The entries' data are
-   * views of larger buffers. A snapshot that the log doesn't know is not an error here; `readWal`
+   * views of larger buffers. A snapshot that the WAL doesn't know is not an error here; `readWal`
    * reports it.
    * @throws StorageError "CORRUPT" | "NOT_FOUND" | "SNAPSHOT_MISMATCH" | "NO_SPACE" | "IO"
    */
@@ -125,9 +125,9 @@ export class Wal {
   /**
    * Appends `entries`, then `hardState`. Entries must follow the last one without a gap, or replace
    * some of the last ones. With `sync` the promise resolves when everything is durable. With
-   * neither `sync` nor entries, the state is only kept in memory (see above). The entries' data
-   * is borrowed until the promise settles.
-   * @throws StorageError (by rejection) "NO_SPACE" | "IO"; the log must then be opened again, and
+   * neither `sync` nor entries, the state is only kept in memory (see above). The entries' data is
+   * borrowed until the promise settles.
+   * @throws StorageError (by rejection) "NO_SPACE" | "IO"; the WAL must then be opened again, and
    *   what was rejected may or may not be found in it. "CLOSED" after `close`.
    */
   append(
@@ -162,7 +162,7 @@ export class Wal {
     );
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const batch = this.#openBatch();
-    // A start trusts the record only when the commit index in the log has reached it.
+    // A start trusts the record only when the commit index in the WAL has reached it.
     this.#encodeDeferredState();
     this.#encoder.record(RecordType.Snapshot, encodeWalSnapshot(snapshot));
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
@@ -193,7 +193,7 @@ export class Wal {
   }
 
   /**
-   * Gives up the segments that a start from a snapshot at `index` doesn't need: all before the last
+   * Releases the segments that a start from a snapshot at `index` doesn't need: all before the last
    * one whose first index is below `index`. `purge` may then remove them.
    */
   releaseTo(index: LogIndex): void {
@@ -204,8 +204,8 @@ export class Wal {
 
   /**
    * Removes the oldest released segments as long as more than `maxWals` are there; 0 keeps all.
-   * Closing the log stops the purge after the current segment. A purge stops resting once the next
-   * is asked for, so it keeps up with any rate of writes.
+   * Closing the WAL stops the purge after the current segment. A purge is no longer throttled once
+   * the next is requested, so it keeps up with any rate of writes.
    * @returns the names removed
    */
   purge(maxWals: number): Promise<string[]> {
@@ -272,7 +272,7 @@ export class Wal {
     this.#isStateDeferred = false;
   }
 
-  /** The batch that takes records now. */
+  /** Returns the batch that accepts records now, opening one if needed. */
   #openBatch(opens?: SegmentName): Batch {
     if (this.#open !== undefined) return this.#open;
     const buffer = this.#spareBuffer ?? Buffer.allocUnsafeSlow(BATCH_BUFFER_START_BYTES);
@@ -301,7 +301,7 @@ export class Wal {
     this.#writing ??= this.#write();
   }
 
-  /** The open batch takes no more records, and the encoder lets go of its memory. */
+  /** Closes the open batch to further records, and detaches the encoder from its memory. */
   #seal(batch: Batch): void {
     batch.buffer = this.#encoder.buffer;
     batch.parts = this.#encoder.parts();
@@ -336,7 +336,7 @@ export class Wal {
         await this.#writeBatch(batch);
         batch.resolve();
         if (batch.buffer.length <= BATCH_BUFFER_KEPT_BYTES) this.#spareBuffer = batch.buffer;
-        // Behind the batch, so that in a quiet log nobody waits for them.
+        // Zero-fill after the batch has resolved, so that under light load no append waits for it.
         if (this.#tail.wantsZeros) await this.#writeZeros();
       } catch (cause) {
         this.#fail(fromSystemError(cause, "append to", this.#options.directory), batch);
