@@ -32,7 +32,7 @@ test.for(["at once", "after a time without an address"])(
       if (address === undefined) throw new Error("ENOTFOUND");
       return [{ address, family: 4 }];
     }) as never);
-    const first = await serverAt("127.0.0.1:0", 1);
+    const first = await serverAt(await deadEndpoint(), 1);
     const port = first.endpoint.split(":")[1];
     const client = new Client({ endpoints: [`member.test:${port}`], dialTimeoutMs: 20_000 });
     onTestFinished(() => client.close());

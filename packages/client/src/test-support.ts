@@ -1,5 +1,3 @@
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
 import {
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
@@ -11,7 +9,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
-import { onTestFinished } from "vitest";
+import { reservePort } from "@kvorum/base/testing";
 
 /** A server for tests that answers as a test says. */
 export interface FakeServer {
@@ -54,10 +52,8 @@ const SERVICES = [
 ];
 
 /** Starts a server on this machine, by default on a free port. */
-export async function startFakeServer(
-  handlers: FakeHandlers,
-  at = "127.0.0.1:0",
-): Promise<FakeServer> {
+export async function startFakeServer(handlers: FakeHandlers, at?: string): Promise<FakeServer> {
+  const endpoint = at ?? (await deadEndpoint());
   const server = new Server();
   for (const { fullName, methods } of SERVICES) {
     const definition: Record<string, ServiceDefinition[string]> = {};
@@ -79,14 +75,14 @@ export async function startFakeServer(
     }
     if (Object.keys(definition).length > 0) server.addService(definition, implementation);
   }
-  const port = await new Promise<number>((resolve, reject) => {
+  await new Promise<void>((resolve, reject) => {
     const credentials = ServerCredentials.createInsecure();
-    server.bindAsync(at, credentials, (error, bound) => {
+    server.bindAsync(endpoint, credentials, (error) => {
       if (error) reject(error);
-      else resolve(bound);
+      else resolve();
     });
   });
-  return { endpoint: at.replace(/\d+$/, String(port)), stop: () => server.forceShutdown() };
+  return { endpoint, stop: () => server.forceShutdown() };
 }
 
 interface AnyCodec {
@@ -98,19 +94,9 @@ interface AnyMethod {
   readonly responseType: AnyCodec;
 }
 
-/**
- * A port on which nothing listens until the test ends. An idle connection occupies it, so the
- * system does not give it to the server of another test.
- */
+/** An endpoint on which nothing listens, unless the test starts a server there. */
 export async function deadEndpoint(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  const socket = connect(port, "127.0.0.1");
-  await Promise.all([once(server, "connection"), once(socket, "connect")]);
-  server.close();
-  onTestFinished(() => void socket.end());
-  return `127.0.0.1:${port}`;
+  return `127.0.0.1:${await reservePort()}`;
 }
 
 /** A header as a server sends it. */

@@ -1,10 +1,10 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { reservePort } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 
 const SCRIPT = fileURLToPath(new URL("../../server/bin/kvorum.js", import.meta.url));
@@ -22,7 +22,7 @@ export interface TestNode {
  */
 export async function startTestNode(scheme: "http" | "https" = "http"): Promise<TestNode> {
   const directory = await mkdtemp(join(tmpdir(), "kvorum-ctl-"));
-  const [clientPort, peerPort] = [await freePort(), await freePort()];
+  const [clientPort, peerPort] = [await reservePort(), await reservePort()];
   const clientUrl = `${scheme}://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   const flags = {
@@ -72,15 +72,6 @@ async function ended(child: ChildProcess): Promise<void> {
     child.once("exit", () => resolve());
     child.kill("SIGKILL");
   });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  if (address === null || typeof address === "string") throw new Error("no port");
-  return address.port;
 }
 
 /** The version line of the etcdctl on PATH; undefined when there is none. */

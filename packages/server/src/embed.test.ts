@@ -1,13 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { reserveUrl } from "@kvorum/base/testing";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "./embed.js";
 
@@ -108,7 +107,7 @@ test("a server in memory needs no directory and makes none", async () => {
 });
 
 test("a server in memory gives up old entries, and one that joins gets a snapshot", async () => {
-  const [first, second] = [await freeUrl(), await freeUrl()];
+  const [first, second] = [await reserveUrl(), await reserveUrl()];
   const log: string[] = [];
   const start = async (url: string, flags: Record<string, string>) => {
     const server = await startEmbedded({
@@ -131,14 +130,6 @@ test("a server in memory gives up old entries, and one that joins gets a snapsho
   expect(await roundTrip(joined, "next")).toBe("next");
   expect(log.join("")).toContain("applied snapshot");
 });
-
-async function freeUrl(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), "close");
-  return `http://127.0.0.1:${port}`;
-}
 
 test("an engine that keeps files asks for a directory", async () => {
   await expect(startEmbedded({})).rejects.toThrow("dataDir is missing: the engine lmdb is kept");

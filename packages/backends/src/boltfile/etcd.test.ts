@@ -1,11 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { reserveUrl } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { checkBoltFile } from "./check.js";
 import { readBoltFile } from "./read.js";
@@ -41,14 +41,6 @@ function findTools(): { etcd: string; etcdctl: string; restorer: string } | unde
 
 function toolEnvironment(): NodeJS.ProcessEnv {
   return { PATH: process.env.PATH, HOME: process.env.HOME, ETCDCTL_API: "3" };
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === "object" && address !== null ? address.port : 0;
 }
 
 /** Revisions of a few thousand keys: transactions, tombstones, empty and large values. */
@@ -128,8 +120,8 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     const source = sourceOf({ key: history.records });
     writeFileSync(written, await collectBytes(await snapshotStream(source)));
     run(tools!.restorer, ["snapshot", "restore", written, "--data-dir", dataDir]);
-    endpoint = `http://127.0.0.1:${await freePort()}`;
-    const peer = `http://127.0.0.1:${await freePort()}`;
+    endpoint = await reserveUrl();
+    const peer = await reserveUrl();
     const words = ["--data-dir", dataDir, "--listen-peer-urls", peer];
     words.push("--listen-client-urls", endpoint, "--advertise-client-urls", endpoint);
     etcd = spawn(tools!.etcd, words, { env: toolEnvironment(), stdio: "ignore" });

@@ -1,5 +1,6 @@
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
+import { reservePort } from "@kvorum/base/testing";
 import { afterEach, describe, expect, it } from "vitest";
 import { bindAddress, hostsOf } from "./bind-address.js";
 
@@ -34,12 +35,13 @@ async function bindName(
   return { addresses: bound.map(({ address }) => address), port: bound[0]!.port, unserved };
 }
 
-/** Another process on a port of the system's choice. */
+/** Another process that listens on one address of a port. */
 async function occupy(host: string): Promise<number> {
   const server = createServer();
   open.push(server);
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
-  return (server.address() as AddressInfo).port;
+  const port = await reservePort();
+  await new Promise<void>((resolve) => server.listen(port, host, resolve));
+  return port;
 }
 
 function ask(host: string, port: number): Promise<string> {

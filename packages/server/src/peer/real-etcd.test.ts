@@ -1,5 +1,6 @@
 import { hexId } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { reserveUrl } from "@kvorum/base/testing";
 import { type Message, MessageType } from "@kvorum/raft";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { findEtcd } from "../testing/find-etcd.js";
@@ -7,7 +8,7 @@ import { frameMessage } from "./message-stream-codec.js";
 import { PeerClient, type RemoteCluster } from "./peer-client.js";
 import { ask } from "./testing/ask.js";
 import { messageOf } from "./testing/messages.js";
-import { freeUrl, RealEtcd } from "./testing/real-etcd.js";
+import { RealEtcd } from "./testing/real-etcd.js";
 import { TestCluster } from "./testing/test-cluster.js";
 
 const found = findEtcd();
@@ -77,7 +78,7 @@ describe.skipIf(found === undefined)("a real etcd", () => {
   it("sends its log to this transport as to a learner", async () => {
     const real = remote.members[0]!;
     // The id follows from the URL, so the port must be known first.
-    const url = await freeUrl();
+    const url = await reserveUrl();
     const added = (await etcd.call("cluster/member/add", {
       peerURLs: [url],
       isLearner: true,
@@ -121,7 +122,7 @@ it.skipIf(!isCurrent)(
       const { clusterId, members } = await client.getMembers([etcd.peerUrl], timeoutMs);
       const key = Buffer.from("key").toString("base64");
       for (let i = 0; i < 250; i++) await etcd.call("kv/put", { key, value: key });
-      const url = await freeUrl();
+      const url = await reserveUrl();
       const request = { peerURLs: [url], isLearner: true };
       const added = (await etcd.call("cluster/member/add", request)) as { member: { ID: string } };
       const id = BigInt(added.member.ID);

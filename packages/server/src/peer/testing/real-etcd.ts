@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { reserveUrl } from "@kvorum/base/testing";
 import { ask } from "./ask.js";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */
@@ -40,7 +40,7 @@ export class RealEtcd {
     path: string,
     extra: Readonly<Record<string, string>> = {},
   ): Promise<RealEtcd> {
-    const [client, peer] = await Promise.all([freeUrl(), freeUrl()]);
+    const [client, peer] = await Promise.all([reserveUrl(), reserveUrl()]);
     const etcd = new RealEtcd(path, { client: client!, peer: peer! }, extra);
     for (let attempt = 0; ; attempt++) {
       const health = await ask(`${etcd.clientUrl}/health`, {}).catch(() => undefined);
@@ -66,16 +66,4 @@ export class RealEtcd {
     await ended;
     rmSync(this.#directory, { recursive: true });
   }
-}
-
-/** Of a port that was free a moment ago. */
-export function freeUrl(): Promise<string> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.listen(0, "127.0.0.1", () => {
-      const bound = server.address();
-      const port = typeof bound === "object" ? bound?.port : 0;
-      server.close(() => resolve(`http://127.0.0.1:${port}`));
-    });
-  });
 }

@@ -1,5 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { reservePort } from "@kvorum/base/testing";
 import { PeerListener } from "../../listen/peer-listener.js";
 import { testPort } from "../../listen/testing/test-port.js";
 import type { LogFields, Logger } from "../../observe/logger.js";
@@ -45,7 +46,7 @@ export class TestCluster {
   readonly #members: TestMember[] = [];
 
   async start(options: TestMemberOptions): Promise<TestMember> {
-    const { id, clusterId = TEST_CLUSTER_ID, port = 0, serverTls, dialTls, metrics } = options;
+    const { id, clusterId = TEST_CLUSTER_ID, serverTls, dialTls, metrics } = options;
     const { clock = nodeClock } = options;
     const log: LogLine[] = [];
     const write = (message: string, fields?: LogFields) => void log.push({ message, fields });
@@ -56,7 +57,8 @@ export class TestCluster {
       error: write,
       fatal: write,
     };
-    const address = { host: "127.0.0.1", port };
+    // Tests close a listener and expect its port to refuse connections, or listen on it again.
+    const address = { host: "127.0.0.1", port: options.port ?? (await reservePort()) };
     const listener = new PeerListener(testPort({ address, tls: serverTls, logger }));
     await listener.listen();
     const url = `${serverTls === undefined ? "http" : "https"}://${listener.address}`;

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { createServer } from "node:net";
+import { reserveUrl } from "@kvorum/base/testing";
 
 export class RealEtcd {
   readonly #process: ChildProcess;
@@ -22,8 +22,8 @@ export class RealEtcd {
     dataDir: string,
     flags: readonly string[] = [],
   ): Promise<RealEtcd> {
-    const url = `http://127.0.0.1:${await freePort()}`;
-    const peerUrl = `http://127.0.0.1:${await freePort()}`;
+    const url = await reserveUrl();
+    const peerUrl = await reserveUrl();
     const child = spawn(
       command,
       [
@@ -83,12 +83,4 @@ export class RealEtcd {
 
 function base64(text: string): string {
   return Buffer.from(text).toString("base64");
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === "object" && address !== null ? address.port : 0;
 }

@@ -1,0 +1,1 @@
+export { reservePort, reserveUrl } from "./reserve-port.js";

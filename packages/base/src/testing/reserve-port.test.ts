@@ -1,0 +1,34 @@
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { reservePort } from "./reserve-port.js";
+
+const BUILT = new URL("../../dist/testing/reserve-port.js", import.meta.url).href;
+
+test("a reserved port can be bound, and bound again", async () => {
+  const port = await reservePort();
+  for (let starts = 0; starts < 2; starts++) {
+    const server = createServer().listen(port, "127.0.0.1");
+    await once(server, "listening");
+    expect(server.address()).toMatchObject({ port });
+    await once(server.close(), "close");
+  }
+});
+
+test("no process gets a reserved port, although nothing listens on it", async () => {
+  const port = await reservePort();
+  await expect(reservePort([port, port + 1])).rejects.toThrow("reserved or in use");
+  const script = `await (await import("${BUILT}")).reservePort([${port}, ${port + 1}])`;
+  const other = promisify(execFile)(process.execPath, ["--input-type=module", "-e", script]);
+  await expect(other).rejects.toThrow(`all ports from ${port} to ${port} are reserved`);
+});
+
+test("a port on which another program listens is not given out", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  await expect(reservePort([port, port + 1])).rejects.toThrow("reserved or in use");
+});
