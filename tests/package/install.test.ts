@@ -32,10 +32,13 @@ async function run(folder: string, command: string, args: readonly string[]): Pr
   return stdout;
 }
 
+function hasGlibc(): boolean {
+  const { header } = process.report.getReport() as { header: object };
+  return "glibcVersionRuntime" in header;
+}
+
 async function install(name: string, source: string): Promise<string> {
   const folder = join(place, name);
-  // A second try finds what the first has left.
-  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   // Without it npm takes the next folder above that has one.
   writeFileSync(join(folder, "package.json"), '{"type": "module"}');
@@ -124,12 +127,14 @@ describe("the packed package", () => {
     expect(await versionWithout(["crc32-sse42"])).toContain("Version");
   });
 
-  test.each([
+  test.for<[string, string]>([
     ["@node-rs/crc32-linux-x64-gnu", "the library @node-rs/crc32"],
     ["kvorum/dist/commands", "kvorum/dist/commands/"],
-  ])("says in one line that %s is missing", async (part, name) => {
+  ])("says in one line that %s is missing", async ([part, name], { skip }) => {
     const whole = join(folder, "node_modules", part);
-    if (!existsSync(whole)) return console.log(`skipped: ${part} is not for this machine`);
+    const isForHere = process.platform === "linux" && process.arch === "x64" && hasGlibc();
+    skip(part.endsWith("x64-gnu") && !isForHere, `${part} is not for this machine`);
+    expect(existsSync(whole)).toBe(true);
     await expect(versionWithout([part, "crc32-sse42"])).rejects.toMatchObject({
       stderr: expect.stringMatching(new RegExp(`^the package .*${name}.*npm install .*\\n$`)),
     });

@@ -1,5 +1,6 @@
 import {
   copyFileSync,
+  cpSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -11,6 +12,7 @@ import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { serveVerification } from "../common/serve-verification.js";
+import { collectNow } from "../conformance/context.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import type { Op, ScanRange } from "../port.js";
 import { CheckedBlocks } from "./checked-blocks.js";
@@ -31,15 +33,18 @@ const source = join(parent, "source");
 const killed = join(parent, "killed");
 let live: LiveFiles;
 
+const COMMITS = 66;
+const RECORDS_PER_COMMIT = 300;
+
 beforeAll(async () => {
   const store = await engine.open({ directory: source });
   const batch = (commit: number): Op[] =>
-    Array.from({ length: 300 }, (_, sub) => {
+    Array.from({ length: RECORDS_PER_COMMIT }, (_, sub) => {
       return { bucket: "key", key: revisionKey(commit, sub), value: noise(400, commit + sub) };
     });
   for (let commit = 0; commit < 60; commit++) await store.commit(batch(commit));
   await store.defragment(() => {});
-  for (let commit = 60; commit < 66; commit++) await store.commit(batch(commit));
+  for (let commit = 60; commit < COMMITS; commit++) await store.commit(batch(commit));
   await engine.open({ directory: killed }).then((empty) => empty.close());
   for (const name of readdirSync(killed)) rmSync(join(killed, name));
   for (const name of readdirSync(source)) copyFileSync(join(source, name), join(killed, name));
@@ -66,22 +71,40 @@ test("what isn't live may be damaged: the rest of a compaction that was cut shor
   rmSync(old);
 });
 
-test("a log that ends within a record passes: the record was never acknowledged", async () => {
+/** Opens a copy of the killed store, since recovery changes the files, and expects whole commits. */
+async function expectCommits(count: number): Promise<void> {
+  const directory = mkdtempSync(join(parent, "recovered-"));
+  cpSync(killed, directory, { recursive: true });
+  const store = await engine.open({ directory });
+  try {
+    const records = await collectNow(store, "key");
+    expect(records.length).toBe(count * RECORDS_PER_COMMIT);
+    const lastKey = revisionKey(count - 1, RECORDS_PER_COMMIT - 1);
+    expect(records.at(-1)?.[0]).toBe(Buffer.from(lastKey).toString("latin1"));
+  } finally {
+    await store.close();
+  }
+}
+
+test("a log that ends within a record loses that commit, which was never acknowledged", async () => {
   const log = logFile();
   const bytes = readFileSync(log);
+  await expectCommits(COMMITS);
   for (const cut of [1, 100, 50_000]) {
     writeFileSync(log, bytes.subarray(0, bytes.length - cut));
     await verifyLogs(killed, live);
+    await expectCommits(COMMITS - 1);
   }
   writeFileSync(log, bytes);
 });
 
-test("a last record with a sector of zeros passes: power was lost before the sync", async () => {
+test("a last record with a sector of zeros is dropped: power was lost before the sync", async () => {
   const log = logFile();
   const bytes = readFileSync(log);
   const end = bytes.length - (bytes.length % 512);
   writeFileSync(log, Buffer.from(bytes).fill(0, end - 512, end));
   await verifyLogs(killed, live);
+  await expectCommits(COMMITS - 1);
   writeFileSync(log, bytes);
 });
 
