@@ -1,23 +1,24 @@
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { leftOutOf } from "./scripts/test-sample.mjs";
-import { FirstTries } from "./tests/support/first-tries.js";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
+import { filesLeftOut, ISOLATED } from "./tests/support/tiers.js";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 
+const UNITS = ["packages/*/src/**/*.test.ts", "tests/*.test.ts", "tests/sim/**/*.test.ts"];
 const ENGINES = ["packages/{backends,rocksdb}/src/**/*.test.ts"];
+const PROCESSES = ["bench/src/**/*.test.ts", "tests/**/*.test.ts"];
+const AFTER_UNITS = { sequence: { groupOrder: 1 } };
 
-/** Those of the engines that mock modules, or count what the process and native libraries hold. */
-const ALONE = [
-  "packages/backends/src/common/{open-by-form,idle-check,read-ahead,unsynced-store}.test.ts",
-  "packages/backends/src/directory-lock.refusal.test.ts",
-  "packages/backends/src/lmdb/{environment,exit-gate,page-set,start-commits}.test.ts",
-  "packages/backends/src/sqlite/{library,journal,checkpoints}.test.ts",
-  "packages/rocksdb/src/{read-ahead,disk-pace,engine,held-files}.test.ts",
-];
+// The etcd that `npm run test:etcd` has built takes precedence over the one on PATH.
+const builtEtcd = `${here}.kvorum/etcd/etcd`;
+if (existsSync(builtEtcd)) process.env.KVORUM_TEST_ETCD ||= builtEtcd;
 
-/** Tests run against the sources; workers and executables come from the build that precedes them. */
+/**
+ * Tests run against the sources; workers and executables come from the build that precedes them.
+ * No test is retried: a write that is lost once is a fault.
+ */
 export default defineConfig({
   resolve: {
     alias: [
@@ -28,39 +29,27 @@ export default defineConfig({
   },
   test: {
     projects: [
-      {
-        extends: true,
-        test: {
-          name: "processes",
-          include: ["bench/src/**/*.test.ts", "tests/**/*.test.ts"],
-        },
-      },
-      { extends: true, test: { name: "stores", include: ENGINES, exclude: ALONE } },
-      { extends: true, test: { name: "stores alone", include: ALONE, isolate: true } },
-      {
-        extends: true,
-        test: {
-          name: "units",
-          include: ["packages/*/src/**/*.test.ts"],
-          exclude: ENGINES,
-          sequence: { groupOrder: 1 },
-        },
-      },
-    ],
+      { name: "units", include: UNITS, exclude: [...ENGINES, ...ISOLATED] },
+      { name: "stores", include: ENGINES, exclude: ISOLATED, ...AFTER_UNITS },
+      { name: "isolated", include: ISOLATED, isolate: true, ...AFTER_UNITS },
+      { name: "processes", include: PROCESSES, exclude: [...UNITS, ...ISOLATED], ...AFTER_UNITS },
+    ].map((test) => ({ extends: true, test })),
     // Each project adds its own to these.
-    exclude: leftOutOf(process.env.KVORUM_TEST_SAMPLE),
+    exclude: filesLeftOut(process.env),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
     // One more than cores in CI: much of it waits for disks and elections.
     maxWorkers: 3,
-    setupFiles: ["tests/support/require-assertions.ts", "tests/support/end-children.ts"],
+    setupFiles: [
+      "tests/support/record-cost.ts",
+      "tests/support/require-assertions.ts",
+      "tests/support/end-children.ts",
+    ],
     sequence: { sequencer: SlowestFirst },
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    // These only end a test that hangs. One that is starved of CPU must be able to finish.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     // How long an `expect.poll` waits; a second is over soon where many processes share a processor.
     expect: { poll: { timeout: 10_000 } },
-    // Real processes on a shared machine: one that starved is given a second try, and the report says
-    // why. At a desk every failure shows at once.
-    ...(process.env.CI ? { retry: 1, reporters: ["default", new FirstTries()] } : {}),
   },
 });

@@ -2,6 +2,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { CPU_SECONDS } from "./support/test-costs.js";
+import { ALWAYS_SAMPLED, ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
 
 /** The house style as a test: the import graph, sizes, names, and what only adapters may touch. */
 
@@ -345,5 +347,25 @@ describe("files", () => {
         (!isTest && text.includes("@ts-expect-error")),
     );
     expect(wrong.map((source) => source.path)).toEqual([]);
+  });
+});
+
+describe("lists of paths", () => {
+  test.each(Object.entries({ QUICK, ALWAYS_SAMPLED, RUNTIME, ISOLATED }))(
+    "%s in tests/support/tiers.ts names files that exist",
+    (_, paths) => {
+      expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
+    },
+  );
+
+  test("tests/support/test-costs.ts names files that exist", () => {
+    expect(Object.keys(CPU_SECONDS).filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  });
+
+  test("each exception in this file applies to a file that exists", () => {
+    const paths = shipped.map(({ path }) => path);
+    expect(MAY_SET_TIMERS.filter((path) => !paths.includes(path))).toEqual([]);
+    const patterns = [...MAY_TOUCH_THE_WORLD, SUITE];
+    expect(patterns.filter((pattern) => !paths.some((path) => pattern.test(path)))).toEqual([]);
   });
 });

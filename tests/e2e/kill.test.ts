@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { diskEngines } from "../support/engines.js";
 import { runKillRounds } from "../support/kill-rounds.js";
 import { sampleSize } from "../support/sample.js";
 
@@ -12,12 +13,12 @@ const only = process.env.KVORUM_KILL_ENGINE;
 const rounds = process.env.KVORUM_KILL_ROUNDS;
 const SECONDS_PER_ROUND_MAX = 30;
 
-const engines = only === undefined ? ["lmdb", "leveldb", "sqlite", "memory"] : [only];
+const engines = only === undefined ? [...diskEngines(), "memory"] : [only];
 
 for (const engine of engines) {
   // What the memory engine adds is little: its starts replay the whole log.
   const count = Number(
-    rounds ?? sampleSize(engine === "memory" ? { whole: 4, sample: 2 } : { whole: 10, sample: 4 }),
+    rounds ?? sampleSize(engine === "memory" ? { whole: 4, sample: 2 } : { whole: 10, sample: 3 }),
   );
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,

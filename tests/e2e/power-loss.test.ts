@@ -7,6 +7,7 @@ import { createPrng } from "@kvorum/base";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.js";
 import { promoted } from "../support/cluster-faults.js";
+import { diskEngines } from "../support/engines.js";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.js";
 import { scratchDirectory, startKvorum } from "../support/processes.js";
 import { kv, maintenance, put, Rpc } from "../support/rpc.js";
@@ -19,9 +20,7 @@ const canCutPower = fileSystems.length > 0;
 const needsPowerDisk = test.runIf(canCutPower);
 const PUTS = 60;
 const VALUE_BYTES = 100_000;
-/** More engines than the usual ones: KVORUM_POWER_BACKENDS=rocksdb. */
-const ENGINES =
-  process.env.KVORUM_POWER_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"]);
+const ENGINES = process.env.KVORUM_POWER_BACKENDS?.split(",") ?? sampleOf(diskEngines());
 
 function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signal-echo.js";
 import { lastingPort } from "../support/cluster-ports.js";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";
@@ -11,8 +12,7 @@ import { sampleOf } from "../support/sample.js";
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
 
 const PENDING = 200;
-/** A busy machine may miss the half second within which a signal counts as an echo. */
-const WITHIN_ECHO = { retry: 2 };
+const TOO_LATE = "the machine was too busy to send the second signal while it counts as an echo";
 
 let nodes: ServerProcess[] = [];
 afterEach(async () => {
@@ -79,11 +79,11 @@ describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))("on %s", (engin
   });
 });
 
-test.each([
+test.for<[string, string, number, boolean]>([
   ["ends a node at once", "", 0, false],
   ["under npm is ignored at first", "start", 0, true],
   ["under npm counts later", "start", 1_000, false],
-])("a second signal %s", WITHIN_ECHO, async (_, script, delayMs, isGraceful) => {
+])("a second signal %s", async ([, script, delayMs, isGraceful], { skip }) => {
   vi.stubEnv("npm_lifecycle_event", script);
   const node = await start("memory");
   // A request whose end never comes holds up the graceful stop.
@@ -97,13 +97,17 @@ test.each([
   await new Promise((resolve) => request.write(Buffer.from([0]), resolve));
   const rpc = new Rpc(node.endpoint);
   await rpc.call(kv.range, range({ key: Buffer.from("k") }));
+  const firstSentAt = performance.now();
   node.process.kill("SIGTERM");
   while (!node.log().includes("closing etcd server")) {
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
   await new Promise((resolve) => setTimeout(resolve, delayMs));
   node.process.kill("SIGTERM");
-  if (isGraceful) session.destroy();
+  if (isGraceful) {
+    session.destroy();
+    skip(performance.now() - firstSentAt >= SIGNAL_ECHO_MS, TOO_LATE);
+  }
   expect(await node.exited).toBe(null);
   expect(node.process.signalCode).toBe("SIGTERM");
   expect(messages(node).includes("closed etcd server")).toBe(isGraceful);
@@ -111,7 +115,7 @@ test.each([
   rpc.close();
 });
 
-test("kvorumctl releases its lock although npx doubles Ctrl-C", WITHIN_ECHO, async () => {
+test("kvorumctl releases its lock although npx doubles Ctrl-C", async ({ skip }) => {
   vi.stubEnv("npm_lifecycle_event", "npx");
   const node = await start("memory");
   const command = fileURLToPath(new URL("../../dist/bin/kvorumctl.cjs", import.meta.url));
@@ -121,10 +125,12 @@ test("kvorumctl releases its lock although npx doubles Ctrl-C", WITHIN_ECHO, asy
   await once(holder.stdout, "data");
   // Keeps the release from ending before the second signal.
   node.process.kill("SIGSTOP");
+  const firstSentAt = performance.now();
   holder.kill("SIGINT");
   await new Promise((resolve) => setTimeout(resolve, 50));
   holder.kill("SIGINT");
   node.process.kill("SIGCONT");
+  skip(performance.now() - firstSentAt >= SIGNAL_ECHO_MS, TOO_LATE);
   expect(await exited).toEqual([0, null]);
 });
 

@@ -8,6 +8,7 @@ import {
   differencesOf,
 } from "../support/compare-responses.js";
 import { endsEtcd } from "../support/ends-etcd.js";
+import { diskEngines } from "../support/engines.js";
 import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
 import { maintenance, Rpc } from "../support/rpc.js";
@@ -16,9 +17,9 @@ import { testUnless } from "../support/skip.js";
 
 /**
  * The same random requests to a Kvorum node on each engine and to a real etcd: every response and
- * every error must be equal, field by field. In a whole run the engines together answer 50,000.
+ * every error must be equal, field by field. The hashes of the stores must be equal, too.
  */
-const ENGINES = ["lmdb", "leveldb", "sqlite"];
+const ENGINES = diskEngines();
 const OPS = Number(
   process.env.KVORUM_DIFFERENTIAL_OPS ?? sampleSize({ whole: 17_000, sample: 2_000 }),
 );
@@ -84,7 +85,8 @@ needsEtcd(
       }
       await compareAll(reads);
       expect(asked).toBeGreaterThanOrEqual(OPS);
-      if (!version.startsWith("3.4.")) await expectEqualHashes(ours, theirs);
+      if (version.startsWith("3.4.")) console.log("skipped: the hashes, as etcd 3.4 has others");
+      else await expectEqualHashes(ours, theirs);
     } finally {
       for (const rpc of [theirs, ...ours]) rpc.close();
       await Promise.all(servers.map((server) => server.stop()));

@@ -125,7 +125,8 @@ async function launchServer(path: string, options: StartOptions): Promise<Launch
   };
 }
 
-const READY_WITHIN_MS = 30_000;
+/** Generous, since a start that is only starved of CPU must not fail a test. */
+const READY_WITHIN_MS = 120_000;
 
 /** Resolves once a linearizable read is answered; a server that ends first is an error. */
 async function ready(

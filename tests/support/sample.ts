@@ -3,9 +3,8 @@ import { basename } from "node:path";
 import { expect } from "vitest";
 
 /**
- * CI has twenty minutes, so it runs a sample: fewer rounds, one engine where a scenario is repeated for
- * each, and a third of the slow files (scripts/test-sample.mjs). KVORUM_TEST_SAMPLE asks for one: any
- * text, and the same text draws the same sample.
+ * `npm test` and CI run a sample of each test: fewer rounds, and one engine where a scenario is
+ * repeated for each. KVORUM_TEST_SAMPLE asks for one: any text, and the same text draws the same sample.
  */
 const drawn = process.env.KVORUM_TEST_SAMPLE || undefined;
 

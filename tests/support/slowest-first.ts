@@ -1,25 +1,15 @@
+import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { costOf } from "./tiers.js";
 
-/** Files that take a minute or more, the longest first. One that began last would run alone in the end. */
-const SLOWEST = [
-  "cluster/snapshot-install",
-  "e2e/kill",
-  "integration/differential",
-  "cluster/small-limits",
-  "cluster/slow-member",
-  "cluster/faults",
-  "cluster/certificates",
-  "package/install",
-  "e2e/power-loss",
-];
-
-/** The order of the tests of processes. Vitest knows what took long only where it ran before. */
+/**
+ * Starts the slowest files of each group first, since one that started last would run alone in the
+ * end. Vitest knows what takes long only where it has run before.
+ */
 export class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const sorted = await super.sort(files);
-    const slowest = SLOWEST.flatMap((name) =>
-      sorted.filter(({ moduleId }) => moduleId.endsWith(`/tests/${name}.test.ts`)),
-    );
-    return [...slowest, ...sorted.filter((file) => !slowest.includes(file))];
+    const cost = ({ moduleId }: TestSpecification) =>
+      costOf(relative(this.ctx.config.root, moduleId));
+    return (await super.sort(files)).sort((a, b) => cost(b) - cost(a));
   }
 }

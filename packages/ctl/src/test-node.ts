@@ -56,7 +56,7 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
     ...(scheme === "https" ? { tls: { insecureSkipVerify: true } } : {}),
   });
   try {
-    await client.kv.get("ready", { timeoutMs: 20_000 });
+    await client.kv.get("ready", { timeoutMs: 100_000 });
     return { endpoint, directory, stop };
   } catch (cause) {
     await stop();

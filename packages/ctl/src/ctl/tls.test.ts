@@ -20,6 +20,8 @@ beforeAll(async () => {
 afterAll(() => node?.stop());
 
 const QUICK = ["--command-timeout=1s", "--dial-timeout=1s"];
+/** A refused certificate is reported only if a handshake has ended before the deadline. */
+const FOR_A_HANDSHAKE = ["--command-timeout=5s", "--dial-timeout=5s"];
 const etcdctl = await etcdctlVersion();
 if (etcdctl === undefined) console.log("skipped: no etcdctl on PATH");
 const needsEtcdctl = test.skipIf(etcdctl === undefined);
@@ -36,10 +38,10 @@ const ways: readonly (readonly [string, () => readonly string[]])[] = [
 ];
 /** The same, and why not. */
 const refusals: readonly (readonly [string, () => readonly string[], string])[] = [
-  ["https://", () => [], "self-signed certificate"],
-  ["", () => ["--insecure-transport=false"], "self-signed certificate"],
-  ["http://", () => [`--cacert=${ca}`], "context deadline exceeded"],
-  ["", () => [], "context deadline exceeded"],
+  ["https://", () => FOR_A_HANDSHAKE, "self-signed certificate"],
+  ["", () => [...FOR_A_HANDSHAKE, "--insecure-transport=false"], "self-signed certificate"],
+  ["http://", () => [...QUICK, `--cacert=${ca}`], "context deadline exceeded"],
+  ["", () => QUICK, "context deadline exceeded"],
 ];
 
 describe("a server with a certificate of its own making", () => {
@@ -51,7 +53,7 @@ describe("a server with a certificate of its own making", () => {
 
   test.each(refusals)("is not trusted, or not understood, at %s", async (scheme, flags, reason) => {
     const endpoint = `--endpoints=${scheme}${node.endpoint}`;
-    const ran = await run(kvorumctl, [endpoint, ...QUICK, ...flags(), "put", "a", "b"]);
+    const ran = await run(kvorumctl, [endpoint, ...flags(), "put", "a", "b"]);
     expect(ran.code).toBe(1);
     expect(ran.err).toContain(reason);
   });

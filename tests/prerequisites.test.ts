@@ -1,0 +1,39 @@
+import { spawnSync } from "node:child_process";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { whyNoCertificates } from "./support/cluster-certificates.js";
+import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
+import { powerFileSystems } from "./support/power-disk.js";
+import { findEtcd, findOnPath } from "./support/processes.js";
+import { noBrowser } from "./ui/support.js";
+
+/**
+ * Tests skip where the machine lacks what they need. CI installs all that is listed here and sets
+ * KVORUM_TEST_STRICT, so that a failed installation fails the run.
+ */
+
+function hasToolBesideEtcd(name: string): boolean {
+  const etcd = findEtcd();
+  return etcd !== undefined && spawnSync(join(dirname(etcd), name), ["version"]).status === 0;
+}
+
+const PREREQUISITES: Record<string, () => boolean> = {
+  "etcd 3.7, which `npm run test:etcd` builds": () => findEtcd() !== undefined && !isBefore37(),
+  "etcdctl and etcdutl beside that etcd": () => ["etcdctl", "etcdutl"].every(hasToolBesideEtcd),
+  "an etcd before 3.6 on PATH, for the v2 API": () => findV2Etcd() !== undefined,
+  "etcdctl on PATH": () => findOnPath("etcdctl") !== undefined,
+  "openssl on PATH": () => whyNoCertificates() === undefined,
+  "busybox on PATH": () => findOnPath("busybox") !== undefined,
+  "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
+  "mkfs.xfs and mkfs.btrfs on PATH": () => ["mkfs.xfs", "mkfs.btrfs"].every(findOnPath),
+  "root and loop devices, for power losses": () => powerFileSystems().length > 0,
+};
+
+test.for(Object.entries(PREREQUISITES))("the machine has %s", ([what, isThere], { skip }) => {
+  const found = isThere();
+  if (!found && !process.env.KVORUM_TEST_STRICT) {
+    console.log(`skipped: the tests that need ${what}`);
+    skip();
+  }
+  expect(found).toBe(true);
+});
