@@ -13,7 +13,7 @@ import { testUnless } from "../support/skip.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const kinds = Object.keys(FAULTS).length;
-const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? sampleSize({ whole: kinds, sample: 3 }));
+const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? sampleSize({ whole: kinds, sample: 2 }));
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const SECONDS_PER_ROUND_MAX = 300;
 

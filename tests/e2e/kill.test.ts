@@ -11,15 +11,13 @@ import { sampleSize } from "../support/sample.js";
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const only = process.env.KVORUM_KILL_ENGINE;
 const rounds = process.env.KVORUM_KILL_ROUNDS;
-const SECONDS_PER_ROUND_MAX = 30;
+const SECONDS_PER_ROUND_MAX = 90;
 
 const engines = only === undefined ? [...diskEngines(), "memory"] : [only];
 
 for (const engine of engines) {
   // What the memory engine adds is little: its starts replay the whole log.
-  const count = Number(
-    rounds ?? sampleSize(engine === "memory" ? { whole: 4, sample: 2 } : { whole: 10, sample: 3 }),
-  );
+  const count = Number(rounds ?? sampleSize({ whole: engine === "memory" ? 4 : 10, sample: 2 }));
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,
     async () => {

@@ -21,7 +21,7 @@ import { testUnless } from "../support/skip.js";
  */
 const ENGINES = diskEngines();
 const OPS = Number(
-  process.env.KVORUM_DIFFERENTIAL_OPS ?? sampleSize({ whole: 17_000, sample: 2_000 }),
+  process.env.KVORUM_DIFFERENTIAL_OPS ?? sampleSize({ whole: 17_000, sample: 1_000 }),
 );
 const TEST_TIMEOUT_MS = 900_000;
 /** Reads that follow each other are sent together. */

@@ -14,12 +14,15 @@ let bytes: Buffer;
 beforeAll(async () => {
   const directory = join(parent, "store");
   const store = await engine.open({ directory });
+  // Without a reader, a background checkpoint may restart the journal between two commits.
+  const view = await store.view();
   for (let commit = 0; commit < 20; commit++) {
     // One of them is larger than what is read at a time.
     const value = noise(commit === 10 ? 3_000_000 : 9_000, commit);
     await store.commit([{ bucket: "key", key: revisionKey(commit, 0), value }]);
   }
   copyFileSync(join(directory, "data.sqlite-wal"), wal);
+  await view.close();
   await store.close();
   bytes = readFileSync(wal);
 });
