@@ -11,7 +11,7 @@ export interface Traffic {
   sentBytes: number;
 }
 
-/** What a call over HTTP is made of. */
+/** The context of a call made over HTTP. */
 export interface CallContext {
   readonly route: Route;
   readonly metadata: Metadata;
@@ -25,6 +25,6 @@ export interface CallContext {
   readonly longJson: LongJson;
   /** The unary calls whose replies are being streamed. A call is removed when it is over. */
   readonly streamedReplies: Set<object>;
-  /** The call is over, however it ended. */
+  /** Called when the call ends, for any reason. */
   readonly onOver: () => void;
 }

@@ -47,8 +47,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /**
- * The milliseconds of a `Grpc-Timeout` header: Infinity for none and for zero, undefined for one
- * that is malformed. Longer than gRPC's own may be, and it may be negative. Source: grpc-gateway.
+ * Parses a `Grpc-Timeout` header into milliseconds: Infinity if it is absent or zero, undefined if
+ * it is malformed. It may have more digits than gRPC allows, and may be negative. Source:
+ * grpc-gateway.
  */
 export function readTimeoutMs(header: string | undefined): number | undefined {
   if (header === undefined || header === "") return Number.POSITIVE_INFINITY;

@@ -17,49 +17,51 @@ import { UnaryJsonCall } from "./unary-json-call.js";
 import type { WebSocketServer } from "./websocket-server.js";
 
 export interface JsonGatewayOptions {
-  /** As the gRPC server has them: guarded. */
+  /** The same guarded methods that the gRPC server has. */
   readonly methods: MethodTable;
   readonly clock: Clock;
-  /** Encoded bytes of one message of a client. */
+  /** Limit on the encoded size of one client message. */
   readonly messageBytesMax: number;
-  /** Those that differ from the defaults. */
+  /** Overrides of the default limits. */
   readonly limits?: Partial<GatewayLimits>;
 }
 
 /**
- * The API in JSON, under /v3/: a request becomes a call of the same method that gRPC clients call,
- * in this process, and what the method answers becomes the response. As etcd's grpc-gateway does it.
+ * Serves the API as JSON under /v3/, like etcd's grpc-gateway. A request becomes an in-process call
+ * of the same method that gRPC clients call, and the method's reply becomes the response.
  *
  * ```
  *  body -> JSON values -> message -> Method (guard, service) -> message -> JSON -> response
  *  paced-body.ts, request-messages.ts      unary-json-call.ts, stream-json-call.ts, long-json.ts
  * ```
  *
- * A very long message goes through streamed-json.ts. A WebSocket becomes such a request and response
- * in websocket-server.ts.
+ * A very long message goes through streamed-json.ts. A WebSocket becomes such a request and
+ * response in websocket-server.ts.
  */
 export class JsonGateway {
   readonly #options: JsonGatewayOptions;
-  /** Made for the first request: most members never see one. */
+  /** Built on the first request, since most members never get one. */
   #routes: ReadonlyMap<string, Route> | undefined;
   readonly #limits: GatewayLimits;
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #turns: WorkTurns;
-  /** Apart from `#turns`, so that short requests don't wait behind long bodies. */
+  /** Separate from `#turns`, so that short requests don't wait behind long bodies. */
   readonly #bodyTurns: WorkTurns;
-  readonly #uploadRoom: UploadRoom;
+  readonly #uploadBudget: UploadRoom;
   readonly #longAnswers: LongJson;
-  /** A separate queue: streams never wait for room, and would leave none for the reads. */
+  /** A separate queue: streams ignore its backpressure, and would starve the reads. */
   readonly #longLines: LongJson;
   readonly #streamedReplies = new Set<object>();
-  /** Loaded for the first handshake: most members never see one. */
+  /** Loaded on the first handshake, since most members never get one. */
   #webSockets: Promise<WebSocketServer> | undefined;
   readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
-  /** Those with a complete request that end by themselves, even if they still wait for a turn. */
+  /**
+   * Short-lived calls whose request is complete. A drain waits for them, even if they are queued.
+   */
   readonly #awaited = new WeakSet<object>();
-  /** How many of the calls last. */
-  #lasting = 0;
+  /** How many of the calls are long-lived. */
+  #longLivedCount = 0;
   #onDrained: (() => void) | undefined;
   #isDraining = false;
 
@@ -68,7 +70,7 @@ export class JsonGateway {
     this.#turns = new WorkTurns(options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
     this.#bodyTurns = new WorkTurns(options.clock);
-    this.#uploadRoom = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
+    this.#uploadBudget = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);
   }
@@ -88,13 +90,13 @@ export class JsonGateway {
     } else this.#call(route, request, response);
   };
 
-  /** What its calls took and gave, in the bytes of gRPC messages: etcd's gateway is a gRPC client. */
+  /** The calls' traffic, in bytes of gRPC messages, because etcd's gateway is a gRPC client. */
   stat(): Readonly<Traffic> {
     return this.#traffic;
   }
 
   /**
-   * Refuses new calls and those whose request is incomplete. Calls under way end by themselves, or
+   * Refuses new calls and those whose request is incomplete. Calls in flight end by themselves, or
    * are ended by their services.
    */
   drain(): Promise<void> {
@@ -133,7 +135,7 @@ export class JsonGateway {
   }
 
   #call(route: Route, request: PageRequest, response: PageResponse): void {
-    // The page's host waits for a member before it passes a request on.
+    // The client may have gone while the web console's host waited for a member.
     if (response.destroyed) return;
     const timeout = request.headers["grpc-timeout"]?.toString();
     const timeoutMs = readTimeoutMs(timeout);
@@ -146,7 +148,7 @@ export class JsonGateway {
       respondRefusal(response, refusalOf(apiError("stopped")));
       return;
     }
-    if (!this.#hasRoom(route)) {
+    if (!this.#hasSlot(route)) {
       respondRefusal(response, { code: Status.RESOURCE_EXHAUSTED, message: "too many open calls" });
       return;
     }
@@ -163,7 +165,7 @@ export class JsonGateway {
     else this.#callOnce(context, request);
   }
 
-  /** Calls a method that takes one message, whether it gives one or many. */
+  /** Calls a method that takes one message, whether it returns one or a stream. */
   #callOnce(context: Omit<CallContext, "onOver">, request: PageRequest): void {
     const { route, response, clock } = context;
     let message: Buffer = NO_MESSAGE;
@@ -181,14 +183,14 @@ export class JsonGateway {
       if (end.cancel(Status.CANCELLED)) response.destroy();
     });
     const stopReading = readMessages(request, route.json, {
-      ...this.#reading(call, this.#uploadRoom),
+      ...this.#reading(call, this.#uploadBudget),
       onMessage: (found) => {
         message = found;
       },
       onEnd: () => {
         bodyTimer.clear();
-        if (!isLasting(route)) this.#awaited.add(call);
-        // Of many that came at once, some may have lost their client by the time their turn comes.
+        if (!isLongLived(route)) this.#awaited.add(call);
+        // After a burst, some clients may have gone by the time their queued calls begin.
         void this.#turns.run(call, begin);
       },
       onRefusal: (refusal) => {
@@ -210,7 +212,7 @@ export class JsonGateway {
     response.on("close", () => end.cancel(Status.CANCELLED));
   }
 
-  /** A body that is no JSON ends what the client sends, and is not answered; as etcd does it. */
+  /** As in etcd, a body that is not valid JSON half-closes the stream and gets no error. */
   #openStream(context: Omit<CallContext, "onOver">, request: PageRequest): void {
     const { route, response } = context;
     const onOver = () => {
@@ -235,21 +237,21 @@ export class JsonGateway {
     return { clock, call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
-  #hasRoom(route: Route): boolean {
+  #hasSlot(route: Route): boolean {
     const { openCallsMax, lastingCallsMax } = this.#limits;
-    return isLasting(route)
-      ? this.#lasting < lastingCallsMax
-      : this.#calls.size - this.#lasting < openCallsMax;
+    return isLongLived(route)
+      ? this.#longLivedCount < lastingCallsMax
+      : this.#calls.size - this.#longLivedCount < openCallsMax;
   }
 
   #add(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
     this.#calls.add(call);
-    if (isLasting(route)) this.#lasting++;
+    if (isLongLived(route)) this.#longLivedCount++;
   }
 
   #over(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
     this.#streamedReplies.delete(call);
-    if (this.#calls.delete(call) && isLasting(route)) this.#lasting--;
+    if (this.#calls.delete(call) && isLongLived(route)) this.#longLivedCount--;
     if (this.#calls.size === 0) this.#onDrained?.();
   }
 }
@@ -257,13 +259,13 @@ export class JsonGateway {
 /** These wait for other calls, such as an unlock, and must not use up those calls' slots. */
 const WAITING_PATHS = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"];
 
-function isLasting({ json }: Route): boolean {
+function isLongLived({ json }: Route): boolean {
   return json.givesStream || WAITING_PATHS.includes(json.path);
 }
 
 const NO_MESSAGE = Buffer.alloc(0);
 
-/** Without query and escapes. */
+/** The request's path, unescaped and without the query. */
 function pathOf(request: PageRequest): string {
   const raw = (request.url ?? "").split("?", 1)[0]!;
   try {
@@ -273,7 +275,7 @@ function pathOf(request: PageRequest): string {
   }
 }
 
-/** The far end of an HTTP request, as services know it. */
+/** The client of an HTTP request, as a `Peer` for the services. */
 export function peerOf({ socket }: PageRequest): Peer {
   const { remoteAddress = "", remotePort = 0 } = socket;
   return { socket, address: `${remoteAddress}:${remotePort}`, state: undefined };

@@ -3,21 +3,21 @@ import { REPLY_BYTES_MAX } from "@kvorum/grpc";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Bounds of the JSON gateway. Etcd's has none of its own: its gRPC client and server have some. */
+/** Limits of the JSON gateway. etcd's gateway has only those of its gRPC client and server. */
 export interface GatewayLimits {
-  /** Calls with one answer under way on this member; more are refused. */
+  /** Short-lived calls in flight on this member. More are refused. */
   readonly openCallsMax: number;
   /** The same for long-lived calls: a JSON client has one per watch and one per wait for a lock. */
   readonly lastingCallsMax: number;
-  /** Bytes of requests that are not whole yet, of all calls; more are refused. */
+  /** Bytes of incomplete requests, over all calls. More are refused. */
   readonly heldBodyBytesMax: number;
-  /** So much of a body is read at once, however much others have sent; see `PacedBody`. */
+  /** A body shorter than this is read at once, however much others have sent; see `PacedBody`. */
   readonly lightChunkBytes: number;
-  /** A longer body waits for room. Source: as over gRPC. */
+  /** A longer body waits for the upload budget. Source: as over gRPC. */
   readonly largeBodyBytes: number;
   /** What such a body counts for if it does not declare its length. Source: as over HTTP/2. */
   readonly unknownBodyBytes: number;
-  /** That room, see `UploadRoom`. Source: half of `heldBodyBytesMax`. */
+  /** The upload budget; see `UploadRoom`. Source: half of `heldBodyBytesMax`. */
   readonly uploadsBytesMax: number;
   /**
    * A message's JSON may be twice the message size limit plus this much, for names and spaces;
@@ -26,9 +26,9 @@ export interface GatewayLimits {
   readonly valueExtraBytes: number;
   /** From the head of a unary call to the end of its body. Source: Node's requestTimeout. */
   readonly bodyTimeoutMs: number;
-  /** So much of a message becomes JSON in one go, in a few milliseconds. */
+  /** Bytes of a message that are converted to JSON as one chunk, in a few milliseconds. */
   readonly jsonPieceBytes: number;
-  /** Such pieces are made for at most this long in one turn of the event loop. */
+  /** The time slice for converting such chunks in one turn of the event loop. */
   readonly jsonTurnMs: number;
   /** Bytes of unary replies waiting for conversion to JSON; above this, long reads wait too. */
   readonly jsonWaitingBytesMax: number;
@@ -45,9 +45,11 @@ export interface GatewayLimits {
   readonly calmStreamedRepliesMax: number;
   /** A longer encoded range or message of a stream is refused. Source: as over gRPC. */
   readonly replyBytesMax: number;
-  /** JSON that a stream's client has not read, above which its call fails. */
+  /** Bytes of JSON that a stream's client has not read. Above this, the call fails. */
   readonly streamQueueBytesMax: number;
-  /** Messages of a stream's client that wait for the handler, above which the call fails. */
+  /**
+   * Bytes of a stream's incoming messages that wait for the handler. Above this, the call fails.
+   */
   readonly streamWaitingBytesMax: number;
 }
 

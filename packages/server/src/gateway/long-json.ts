@@ -5,22 +5,22 @@ import type { GatewayLimits } from "./limits.js";
 import { lengthOfParts, wholeOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";
 
-/** A message that is to become JSON. */
+/** A message to convert to JSON. */
 export interface LongMessage {
   readonly output: JsonMethod["output"];
-  /** Must not change. They are joined only in their turn, since many watchers may share them. */
+  /** Must not change. They are joined only when converted, since many watchers may share them. */
   readonly parts: readonly MessagePart[];
   readonly call: {
     readonly callEnd: { readonly isOver: boolean };
     abort(refusal: Refusal): void;
   };
-  /** It belongs to a stream, which must keep pace with the writes. */
+  /** True if the message belongs to a stream, which must keep up with the writes. */
   readonly isStreamed?: boolean;
   /** Not called when the call has ended meanwhile. */
   readonly onMade: (pieces: readonly Buffer[]) => void;
 }
 
-/** A message or a part of one, whose conversion goes on as `texts` is iterated. */
+/** A message, or part of one, that is converted as `texts` is iterated. */
 export interface JsonTexts extends Pick<LongMessage, "call" | "onMade"> {
   readonly texts: Iterator<string, void>;
   readonly messageBytes: number;
@@ -40,7 +40,7 @@ export class LongJson implements ConnectionRoom {
   readonly #limits: GatewayLimits;
   readonly #jobs = new Fifo<Job>();
   readonly #onFree: (() => void)[] = [];
-  readonly #share: TurnShare;
+  readonly #timeSlice: TurnShare;
   #streamedJobs = 0;
   #waitingBytes = 0;
   #isScheduled = false;
@@ -48,7 +48,7 @@ export class LongJson implements ConnectionRoom {
   constructor(clock: Clock, limits: GatewayLimits) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#share = new TurnShare(clock);
+    this.#timeSlice = new TurnShare(clock);
   }
 
   get isShort(): boolean {
@@ -78,31 +78,34 @@ export class LongJson implements ConnectionRoom {
   #schedule(): void {
     if (this.#isScheduled || this.#jobs.length === 0) return;
     this.#isScheduled = true;
-    this.#share.soon(() => this.#turn());
+    this.#timeSlice.soon(() => this.#turn());
   }
 
   #turn(): void {
     const startMs = this.#clock.nowMs();
     const { jsonTurnMs } = this.#limits;
     const isUrgent = this.#streamedJobs > 0 || this.isShort;
-    const endMs = startMs + (isUrgent ? jsonTurnMs : Math.min(jsonTurnMs, this.#share.ms));
+    const endMs = startMs + (isUrgent ? jsonTurnMs : Math.min(jsonTurnMs, this.#timeSlice.ms));
     do {
       const job = this.#jobs.first!;
-      if (addPiece(job)) continue;
+      if (convertChunk(job)) continue;
       this.#jobs.shift();
       if (job.isStreamed) this.#streamedJobs--;
       this.#waitingBytes -= job.messageBytes;
       if (!job.call.callEnd.isOver) job.onMade(job.pieces);
     } while (this.#jobs.length > 0 && this.#clock.nowMs() < endMs);
-    this.#share.notePiece(startMs);
+    this.#timeSlice.notePiece(startMs);
     this.#isScheduled = false;
     this.#schedule();
     if (!this.isShort) for (const callback of this.#onFree.splice(0)) callback();
   }
 }
 
-/** @returns false once the JSON is whole, or its call is over */
-function addPiece({ call, texts, pieces }: Job): boolean {
+/**
+ * Converts the next chunk.
+ * @returns false once the JSON is complete, or its call has ended
+ */
+function convertChunk({ call, texts, pieces }: Job): boolean {
   if (call.callEnd.isOver) return false;
   try {
     const { done, value } = texts.next();

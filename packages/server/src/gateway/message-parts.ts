@@ -4,7 +4,7 @@ export function lengthOfParts(parts: readonly MessagePart[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** The message that stands in pieces, in one. */
+/** Concatenates the parts of a message into a new buffer. */
 export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   const bytes = Buffer.allocUnsafe(lengthOfParts(parts));
   let at = 0;
@@ -16,21 +16,21 @@ export function bytesOfParts(parts: readonly MessagePart[]): Buffer {
   return bytes;
 }
 
-/** The same, without a copy if it is in one piece already. */
+/** Like `bytesOfParts`, but without a copy if there is a single buffer. */
 export function wholeOfParts(parts: readonly MessagePart[]): Uint8Array {
   const [first] = parts;
   return parts.length === 1 && first instanceof Uint8Array ? first : bytesOfParts(parts);
 }
 
-/** What etcd's gateway says of an answer that it does not take, and the remedy. */
+/** The error text of etcd's gateway for a reply that is too long, plus the remedy. */
 export function tooLongText(length: number, lengthMax: number): string {
   return `grpc: received message larger than max (${length} vs. ${lengthMax}): the answer is too long for JSON; ask for it in parts`;
 }
 
-/** A zero byte, then the length of the message in four. */
+/** A zero byte, then the message's length in four bytes. */
 const PREFIX_BYTES = 5;
 
-/** The messages that stand behind gRPC's prefixes in `framed[0, length)`; views of it. */
+/** Yields views of the length-prefixed gRPC messages in `framed[0, length)`. */
 export function* messagesOfFrames(framed: Uint8Array, length: number): Iterable<Uint8Array> {
   const view = new DataView(framed.buffer, framed.byteOffset, length);
   for (let at = 0; at < length; ) {

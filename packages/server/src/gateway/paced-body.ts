@@ -4,7 +4,7 @@ import type { PageRequest } from "../http/page.js";
 import type { Waiter, WorkTurns } from "../work-turns.js";
 import type { GatewayLimits } from "./limits.js";
 
-/** What a body waits for. All requests of a gateway share the turns and the room. */
+/** What a body waits for. All requests of a gateway share the work queue and the upload budget. */
 export interface BodyPace {
   readonly clock: Clock;
   readonly call: Waiter;
@@ -14,24 +14,24 @@ export interface BodyPace {
   readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;
 }
 
-/** Takes a body, and may keep its chunks. Its functions must not throw. */
+/** Consumes a body, and may keep its chunks. Its functions must not throw. */
 export interface BodySink {
-  /** It keeps no more of a body than this. */
+  /** The most bytes of a body that the sink keeps. */
   readonly bytesMax: number;
   onChunk(chunk: Buffer): void;
   onEnd(): void;
 }
 
 /**
- * Hands a request's body on no faster than the member can take it. Node would deliver the bodies of
- * all connections in one turn of the event loop. Here long chunks wait for their turn, and a large
- * body for room. The request is paused meanwhile, so the rest stays with the client.
+ * Applies backpressure to a request's body. Node would deliver the bodies of all connections in one
+ * turn of the event loop. Here long chunks wait in the work queue, and a large body waits for the
+ * upload budget. The request is paused meanwhile, so the remainder stays with the client.
  */
 export class PacedBody implements Uploader {
   readonly #request: PageRequest;
   readonly #pace: BodyPace;
   readonly #sink: BodySink;
-  /** The one that waits. A paused request delivers no other, but may still end. */
+  /** The chunk that waits. A paused request delivers no other, but may still end. */
   #chunk: Buffer | undefined;
   #bytes = 0;
   #upload: Upload | undefined;
@@ -48,11 +48,11 @@ export class PacedBody implements Uploader {
       this.#hasEnded = true;
       if (this.#state === "reading") this.#end();
     });
-    // A connection that broke is told by the response.
+    // The response reports a broken connection.
     request.on("error", () => {});
   }
 
-  /** The call is over: frees its room, and discards the rest of the body. */
+  /** Call when the call has ended. Releases its budget, and discards the rest of the body. */
   close(): void {
     const { room } = this.#pace;
     const { isReady } = this;
@@ -65,7 +65,7 @@ export class PacedBody implements Uploader {
     this.#request.resume();
   }
 
-  // What the room asks for.
+  // True while the body waits for the upload budget. `UploadRoom` reads this.
 
   get isReady(): boolean {
     return this.#state === "awaitsRoom";
@@ -76,35 +76,35 @@ export class PacedBody implements Uploader {
     room.countWaiting(-1);
     room.enter(this.#upload!);
     this.#state = "awaitsTurn";
-    // The sink may end the call, and the room is in the middle of admitting.
-    queueMicrotask(() => this.#deliverInTurn());
+    // Deferred, because the sink may end the call while `UploadRoom` is still admitting.
+    queueMicrotask(() => this.#queueDelivery());
   }
 
   #onChunk(chunk: Buffer): void {
     if (this.#state === "closed") return;
     const { room, limits } = this.#pace;
     this.#bytes += chunk.length;
-    const needsRoom =
+    const needsBudget =
       room !== undefined && this.#upload === undefined && this.#bytes > limits.largeBodyBytes;
-    if (!needsRoom && this.#isLight(chunk)) {
+    if (!needsBudget && this.#isLight(chunk)) {
       this.#sink.onChunk(chunk);
       return;
     }
     this.#chunk = chunk;
     this.#awaitClient(false);
     this.#request.pause();
-    this.#state = needsRoom ? "awaitsRoom" : "awaitsTurn";
-    if (needsRoom) this.#askFor(room);
-    else this.#deliverInTurn();
+    this.#state = needsBudget ? "awaitsRoom" : "awaitsTurn";
+    if (needsBudget) this.#requestBudget(room);
+    else this.#queueDelivery();
   }
 
-  /** The last chunk of a long body is not light: with it all of the body is converted. */
+  /** Whether a chunk may skip the queue. A long body's last chunk may not: it converts the body. */
   #isLight(chunk: Buffer): boolean {
     const { room, limits } = this.#pace;
     return (room === undefined ? chunk.length : this.#bytes) < limits.lightChunkBytes;
   }
 
-  #askFor(room: UploadRoom): void {
+  #requestBudget(room: UploadRoom): void {
     const declared = Number(this.#request.headers["content-length"]);
     const bytes = Math.min(declared || this.#pace.limits.unknownBodyBytes, this.#sink.bytesMax);
     this.#upload = { owner: this, bytes, silentSteps: undefined };
@@ -113,7 +113,7 @@ export class PacedBody implements Uploader {
     room.update(this);
   }
 
-  #deliverInTurn(): void {
+  #queueDelivery(): void {
     void this.#pace.turns.run(this.#pace.call, () => {
       const chunk = this.#chunk;
       if (chunk === undefined) return;
@@ -131,8 +131,8 @@ export class PacedBody implements Uploader {
   }
 
   /**
-   * If a client gave up while its body waited, the end of its connection comes right behind the body.
-   * So the socket is polled once more; its closing then cancels the call.
+   * If a client gave up while its body waited, its connection closes right after the body. So the
+   * socket is polled once more, and its closing then cancels the call.
    */
   #end(): void {
     this.#awaitClient(false);

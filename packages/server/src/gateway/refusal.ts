@@ -1,7 +1,7 @@
 import { ApiError, JsonError, WireError } from "@kvorum/api";
 import { Status, type StatusCode } from "@kvorum/grpc";
 
-/** Why a call is not made, or how it ended: a gRPC status. */
+/** A gRPC status that says why a call was refused, or how it ended. */
 export interface Refusal {
   readonly code: StatusCode;
   readonly message: string;
@@ -21,8 +21,8 @@ export function refusalOf(error: unknown): Refusal {
 }
 
 /**
- * The status for an answer that can't be converted to JSON: the web UI relays messages from other
- * servers, which may be malformed. Rethrows any other error.
+ * The status for an answer that can't be converted to JSON: the web console relays messages from
+ * other servers, which may be malformed. Rethrows any other error.
  */
 export function malformedAnswer(error: unknown): Refusal {
   if (!(error instanceof WireError)) throw error;

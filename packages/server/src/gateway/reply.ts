@@ -2,7 +2,7 @@ import { Status } from "@kvorum/grpc";
 import type { PageResponse } from "../http/page.js";
 import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
 
-/** What the answer of a call that succeeded carries of the metadata that a gRPC server sends. */
+/** The gRPC metadata that the response to a successful call carries as headers. */
 export const CALL_HEADERS = { "Grpc-Metadata-Content-Type": "application/grpc" } as const;
 
 export const JSON_TYPE = { "Content-Type": "application/json" } as const;

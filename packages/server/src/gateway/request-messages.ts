@@ -5,7 +5,7 @@ import type { GatewayLimits } from "./limits.js";
 import { type BodyPace, PacedBody } from "./paced-body.js";
 import { type Refusal, refusalOf } from "./refusal.js";
 
-/** Bytes of requests that are not whole yet, of all calls. */
+/** Bytes of incomplete requests, over all calls. */
 export interface HeldBodies {
   bytes: number;
 }
@@ -16,9 +16,9 @@ export interface RequestMessagesOptions extends BodyPace {
   /** Encoded bytes of one message. */
   readonly messageBytesMax: number;
   readonly onMessage: (message: Buffer) => void;
-  /** The body is over, and was whole. */
+  /** Called when the body has ended and was complete. */
   readonly onEnd: () => void;
-  /** Instead of `onEnd`: no more is read. */
+  /** Called instead of `onEnd` if the body is refused. Nothing more is read. */
   readonly onRefusal: (refusal: Refusal) => void;
 }
 

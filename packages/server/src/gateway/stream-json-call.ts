@@ -16,7 +16,7 @@ import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./reply.js";
 import { shortJson } from "./short-json.js";
 import { type JsonPosition, StreamedJson } from "./streamed-json.js";
 
-/** What a message that waits takes beside its bytes, about. */
+/** Approximate memory overhead of a queued message. */
 const MESSAGE_OVERHEAD_BYTES = 128;
 
 const LINE_START = Buffer.from('{"result":');
@@ -38,10 +38,10 @@ export class StreamJsonCall implements StreamCall {
   readonly #context: CallContext;
   readonly #received = new Fifo<Buffer>();
   #receivedBytes = 0;
-  /** The pieces of a message so far; it is converted to JSON as a whole. */
-  #pieces: MessagePart[] = [];
-  #pieceBytesLeft = 0;
-  /** Takes the pieces instead, if the message is too long to be held. */
+  /** The chunks of a message received so far. It is converted to JSON as a whole. */
+  #chunks: MessagePart[] = [];
+  #chunkBytesLeft = 0;
+  /** Takes the chunks instead, if the message is too long to hold in memory. */
   #streamed: StreamedJson | undefined;
   /** Bytes of the long message being converted and of those queued after it, including overhead. */
   #unsentBytes = 0;
@@ -75,7 +75,7 @@ export class StreamJsonCall implements StreamCall {
     return this.#context.response.writableLength + this.#unsentBytes;
   }
 
-  /** A message of the client's; it waits while the handler has paused. */
+  /** Takes a message from the client. It is queued while the handler has paused. */
   receive(message: Buffer): void {
     if (this.#receivedBytes > this.#context.limits.streamWaitingBytesMax) {
       this.#overflow("too many messages wait for the server: read answers before sending more");
@@ -108,7 +108,8 @@ export class StreamJsonCall implements StreamCall {
   writeParts(parts: readonly MessagePart[]): boolean {
     if (this.callEnd.isOver) return false;
     const { route, traffic, limits, longJson } = this.#context;
-    // Before it is written: the JSON of one message may be above the bound, however quick the client is.
+    // Checked before the write: one message's JSON may exceed the limit, however fast the client
+    // is.
     if (this.queuedBytes > limits.streamQueueBytesMax) {
       this.#overflow("too many messages wait for the client");
       return false;
@@ -135,7 +136,7 @@ export class StreamJsonCall implements StreamCall {
   }
 
   beginPieces(length: number): void {
-    this.#pieceBytesLeft = length;
+    this.#chunkBytesLeft = length;
     if (length <= this.#context.limits.wholeMessageBytesMax) return;
     this.#unsentBytes += MESSAGE_OVERHEAD_BYTES;
     this.#streamed = new StreamedJson(this.#context, {
@@ -153,9 +154,9 @@ export class StreamJsonCall implements StreamCall {
       this.#streamed.write(parts);
       return false;
     }
-    this.#pieces = this.#pieces.concat(parts);
-    this.#pieceBytesLeft -= lengthOfParts(parts);
-    return this.#pieceBytesLeft > 0 || this.writeParts(this.#pieces.splice(0));
+    this.#chunks = this.#chunks.concat(parts);
+    this.#chunkBytesLeft -= lengthOfParts(parts);
+    return this.#chunkBytesLeft > 0 || this.writeParts(this.#chunks.splice(0));
   }
 
   writeFramed(scratch: Uint8Array, length: number): boolean {
@@ -165,7 +166,7 @@ export class StreamJsonCall implements StreamCall {
     return mayGoOn;
   }
 
-  /** There is no output to write messages into: they become JSON first. */
+  /** There is no output buffer to write messages into, since they are converted to JSON first. */
   openFrame(): undefined {
     return undefined;
   }

@@ -22,8 +22,8 @@ export interface StreamedJsonOptions {
 }
 
 /**
- * Converts one message to JSON at the pace of its client, so that memory does not grow with its
- * length. Each step queues in `LongJson` by itself: a client that stops reading delays nobody.
+ * Converts one message to JSON with backpressure from its client, so that memory does not grow with
+ * its length. Each step queues in `LongJson` by itself: a client that stops reading delays nobody.
  */
 export class StreamedJson {
   readonly #context: CallContext;
@@ -45,7 +45,7 @@ export class StreamedJson {
     context.traffic.sentBytes += messageBytes;
   }
 
-  /** Part of the JSON is with the client, so an error can no longer be sent in its place. */
+  /** True once part of the JSON was sent, so that an error can no longer be sent instead. */
   get hasBegun(): boolean {
     return this.#sentBytes > 0;
   }

@@ -50,7 +50,10 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
     return this.#context.longJson.isShort;
   }
 
-  /** A reply keeps its first portion until its client has read it, which a stalled one never does. */
+  /**
+   * Limits a reply's first chunk, which stays in memory as long as a stalled client doesn't read
+   * it.
+   */
   get portionBytes(): number {
     const { streamedReplies, limits } = this.#context;
     const isCalm = streamedReplies.size <= limits.calmStreamedRepliesMax;
@@ -70,7 +73,7 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
     if (this.refusesReply(length) || this.callEnd.isOver) return;
     const { route, traffic, limits, longJson } = this.#context;
     const { output } = route.json;
-    // The handler is done, whatever becomes of the call.
+    // The handler is done, so it needs no notice of a later cancellation.
     this.onCancel = undefined;
     if (length > limits.wholeReplyBytesMax) {
       this.respondInPieces(length).writePieces(parts);

@@ -11,7 +11,7 @@ export interface WebSocketServerOptions {
   readonly pages: Pages;
   /** Bytes of one message of a client; a longer one closes its connection. */
   readonly messageBytesMax: number;
-  /** Incomplete messages count here, as incomplete bodies do. */
+  /** Incomplete messages count against this budget, as incomplete bodies do. */
   readonly held: HeldBodies;
   readonly heldBytesMax: number;
 }
