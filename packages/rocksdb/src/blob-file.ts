@@ -28,7 +28,7 @@ export interface BlobHeader {
 }
 
 /**
- * Whether every byte of the file is as RocksDB wrote it. Nothing is unpacked.
+ * Whether every byte of the file is as RocksDB wrote it. Nothing is decompressed.
  * @throws errors of the file
  */
 export async function isWholeBlobFile(file: FileWindow, header: BlobHeader): Promise<boolean> {

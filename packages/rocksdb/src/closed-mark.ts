@@ -15,9 +15,9 @@ import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
 const FILE = "CLOSED";
 
 /**
- * RocksDB takes damage near the end of its list of tables (`MANIFEST-…`) for a write that a power loss
- * cut short, and goes on without the tables that stood there. So the hash of that list is kept while
- * the store is closed:
+ * Records the hash of the manifest (`MANIFEST-…`) while the store is closed. RocksDB mistakes
+ * corruption near the manifest's end for a torn write, and continues without the tables listed
+ * there. The mark's format:
  *
  *     MANIFEST-000005 <SHA-256 in hexadecimal>
  */

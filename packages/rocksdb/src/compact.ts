@@ -13,7 +13,7 @@ const UNUSED_SHARE_MIN = 1 / 8;
  *
  * Rejected: always running the plain compaction. Under load it made each round a third longer, and
  * the store larger.
- * @throws BackendError "NO_SPACE" when the disk has no room; the library's errors
+ * @throws BackendError "NO_SPACE" when the disk has too little free space; the library's errors
  */
 export async function compact(
   database: Database,

@@ -9,24 +9,23 @@ import { refusePartial } from "./refuse-partial.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 
-/** A column family for each bucket, all of one database with one log. */
+/** One column family per bucket, all in one database with one WAL. */
 export type Database = Readonly<Record<Bucket, RocksDatabase>>;
 
-/** Buffers of writes in memory: one that is filled, and two that are being written into tables. */
+/** Memtables: one being filled, and two being flushed to tables. */
 const WRITE_BUFFERS = 3;
 
-/** How long RocksDB may take to find that there is space again: it looks every five seconds. */
+/** How long RocksDB may take to notice free space again: it checks every five seconds. */
 const RECOVERY_MS = 15_000;
 const RETRY_MS = 100;
 
 /**
- * Databases that refused a write, by their directories. RocksDB can't close such a one before it has
- * recovered, so it stays open until somebody opens the store again, or the process ends. What was
- * committed is in its log.
+ * Databases that refused a write, by directory. RocksDB can't close one until it has recovered, so
+ * it stays open until the store is reopened or the process ends. Committed data are in its WAL.
  */
 const failed = new Map<string, Database>();
-/** Where each database was when it was opened: links may change, and files be replaced. */
-const places = new WeakMap<
+/** Each database's location when it was opened: symlinks may change, and files may be replaced. */
+const locations = new WeakMap<
   Database,
   { readonly path: string; readonly lock: string | undefined }
 >();
@@ -39,8 +38,8 @@ export async function openDatabase(
   releaseRemoved();
   const waiting = failed.get(directory);
   if (waiting !== undefined) {
-    // It would write its own files over those of the other store.
-    if (lockIn(directory) !== places.get(waiting)!.lock) {
+    // The failed database would overwrite the files of the store that replaced it.
+    if (lockIn(directory) !== locations.get(waiting)!.lock) {
       const text = `${directory} was replaced while a store that failed there is still open`;
       throw new BackendError("LOCKED", `${text}: restart this process`);
     }
@@ -51,7 +50,7 @@ export async function openDatabase(
   forgetUnfinished(directory);
   refusePartial(directory);
   checkMark(directory);
-  // Before RocksDB begins a new list, which beside the mark would be taken for another copy's.
+  // Remove it before RocksDB starts a new manifest, which would look like another copy's.
   removeMark(directory);
   const families = new Map<Bucket, RocksDatabase>();
   try {
@@ -59,12 +58,12 @@ export async function openDatabase(
       families.set(name, RocksDatabase.open(directory, { ...options, ...FIXED_OPTIONS, name }));
     }
     const database = Object.fromEntries(families) as Database;
-    places.set(database, { path: realpathSync(directory), lock: lockIn(directory) });
+    locations.set(database, { path: realpathSync(directory), lock: lockIn(directory) });
     return database;
   } catch (error) {
     for (const family of families.values()) family.close();
     const message = (error as Error).message;
-    // The file OPTIONS-…, which has no checksum.
+    // The OPTIONS-… file has no checksum, so corruption shows up as a failure to load it.
     if (!/persisted .*options/.test(message) || /IO error/.test(message)) throw error;
     const text = `${directory}: ${message}; ${REPLACE_MEMBER}`;
     throw new BackendError("CORRUPT", text, { cause: error });
@@ -81,28 +80,29 @@ export function closeDatabase(
     return;
   }
   for (const family of Object.values(database)) family.close();
-  // The thread that reads has it open, too.
+  // Write the mark only once the last thread has closed the database.
   if (!registryStatus().some(({ path }) => path === directory)) writeMark(directory);
 }
 
 /**
- * A failed database whose directory was removed can't recover, and would hold its space for good.
- * Only `destroy` closes it, which deletes whatever is at its real path: so nothing may be there.
+ * Releases failed databases whose directory was removed: they can't recover, and would hold their
+ * disk space forever. Only `destroy` closes one, and it deletes whatever is at the real path, so
+ * that path must be empty.
  */
 function releaseRemoved(): void {
   for (const [directory, database] of failed) {
-    const { path } = places.get(database)!;
-    // Without the parent the library fails, and then refuses that path for good.
+    const { path } = locations.get(database)!;
+    // Without the parent directory the library fails, and then refuses that path for good.
     const isThere = namesIn(dirname(path))?.includes(basename(path));
     if (isThere === undefined || (isThere && namesIn(path)?.length !== 0)) continue;
     failed.delete(directory);
     database.key.destroy();
-    // It was made anew, for the next store of that name.
+    // The directory had been recreated for the next store of that name, so restore it.
     if (isThere) mkdirSync(path, { recursive: true });
   }
 }
 
-/** Identifies a store by its lock file, whose number is not reused while the store is open. */
+/** Identifies a store by its lock file's inode, which is not reused while the store is open. */
 function lockIn(directory: string): string | undefined {
   const found = statSync(join(directory, "LOCK"), { bigint: true, throwIfNoEntry: false });
   return found && `${found.dev} ${found.ino}`;
@@ -118,13 +118,14 @@ function namesIn(directory: string): string[] | undefined {
 }
 
 const FIXED_OPTIONS = {
-  // Else the first to be opened opens the others as they were stored, and they refuse another.
+  // Otherwise the first family opens the others with their stored compression, and they then refuse
+  // a different one.
   compressionForAllColumnFamilies: true,
   maxWriteBufferNumber: WRITE_BUFFERS,
   maxWriteBufferSizeToMaintain: 1,
   infoLogLevel: 2,
   maxLogFileSize: 1_000_000,
-  // There is one writer, and so no conflict; the other way looks for some before each commit.
+  // A single writer has no conflicts; optimistic mode would check for them before each commit.
   pessimistic: true,
   keyEncoding: "binary",
   encoding: false,

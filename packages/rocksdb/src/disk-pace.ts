@@ -12,7 +12,7 @@ export const HELD_BYTES_MIN = 32 * 1024 * 1024;
 const DATA_FILE = /^\d+\.(sst|blob)$/;
 
 /**
- * Spreads out the disk load of RocksDB's compactions, since the member's log waits behind it.
+ * Spreads out the disk load of RocksDB's compactions, since the member's WAL waits behind it.
  * RocksDB syncs a file of up to 256 MiB only once, when it is complete, and the library does not
  * offer `bytes_per_sync`. So files are synced in steps while they grow, and large ones are held
  * open to be freed in steps.

@@ -11,9 +11,9 @@ import { sizeOf } from "./size.js";
 const library = loadLibrary();
 
 /**
- * One writes tables, three compact. A compaction of a large store takes minutes, and others must go on
- * beside it: else level 0 fills up, also that of `meta`, and RocksDB all but stops the writes.
- * Source: GetBGJobLimits in RocksDB.
+ * One thread flushes and three compact. Compacting a large store takes minutes, and other
+ * compactions must run meanwhile. Otherwise level 0 fills up, including that of `meta`, and RocksDB
+ * all but stalls writes. Source: GetBGJobLimits in RocksDB.
  */
 const THREADS = 4;
 const THREADS_MAX = 64;
@@ -44,7 +44,7 @@ export const engine = defineEngine({
       const text = `its setting "threads" is a number from 1 to ${THREADS_MAX}, not ${threads}`;
       throw new BackendError("ENGINE", text);
     }
-    // All that was committed is in the log, so that a process may end at once.
+    // Every commit is in RocksDB's WAL, so the process may exit without a shutdown.
     library.RocksDatabase.config({ blockCacheSize: cache, shutdownOnExit: false });
     const database = await openDatabase(library, directory, {
       compression,
@@ -52,7 +52,7 @@ export const engine = defineEngine({
       writeBufferSize: writeBuffer,
     });
     const files = new FileCheck(compression);
-    // The store is open in three threads, and one of them writes.
+    // Created on the first write: three threads open the store, but only one writes.
     let pace: DiskPace | undefined;
     return {
       get: (bucket, key) => database[bucket].getSync(key),
@@ -74,7 +74,7 @@ export const engine = defineEngine({
 
       view() {
         const transaction = new library.Transaction(database.key.store);
-        // With its first read it begins to show the store as it is now.
+        // A transaction takes its snapshot at its first read.
         transaction.getSync(Buffer.alloc(1));
         const scan = withReadAhead(scanOf(database, transaction), directory);
         return { scan, close: () => transaction.abort() };
@@ -95,7 +95,7 @@ export const engine = defineEngine({
   },
 });
 
-/** @param transaction shows the store as it was */
+/** @param transaction if given, the scan reads its snapshot */
 function scanOf(database: Database, transaction?: Transaction): Scan {
   return function* (bucket, { start, end }) {
     const family: Readable = database[bucket];

@@ -8,8 +8,8 @@ import { isWholeTable } from "./table-file.js";
 import { COMPRESSIONS } from "./table-index.js";
 
 /**
- * Checks a store's files by RocksDB's own checksums, which its library offers no call for. That takes
- * a small part of the time of a scan, which unpacks every value.
+ * Verifies a store's files by RocksDB's own checksums, for which the library has no call. That
+ * takes a fraction of the time of a scan, which decompresses every value.
  */
 export class FileCheck {
   readonly #compression: number;

@@ -1,9 +1,9 @@
 import type { FileHandle } from "node:fs/promises";
 
-/** Read at once; what lies in it is checked in about a millisecond. */
+/** The size of one read; verifying it takes about a millisecond. */
 const WINDOW_BYTES = 1024 * 1024;
 
-/** Reads a file that does not change, mostly from front to back, with few calls of the system. */
+/** Reads an immutable file, mostly sequentially, with few system calls. */
 export class FileWindow {
   readonly sizeBytes: number;
   readonly #file: FileHandle;

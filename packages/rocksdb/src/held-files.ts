@@ -26,7 +26,7 @@ interface Removed {
 /**
  * Keeps large files open, so that the OS does not free their space when RocksDB removes them, and
  * then frees the space in steps. The end of a compaction removes gigabytes, and on a file system
- * that discards each freed block the member's log would wait behind that. For Linux.
+ * that discards each freed block the member's WAL would wait behind that. For Linux.
  *
  * A file is truncated only if it has no links left and is open nowhere else in the process. That
  * spares files shared with a copy of the store, and files that RocksDB still reads after somebody

@@ -10,7 +10,7 @@ export const ROCKSDB_SPECIFIER = `${ROCKSDB_NAME}@2.15.0`;
 /** The oldest Node that the library has binaries for. */
 const OLDEST = [22, 18] as const;
 
-/** Why no installation helps here; undefined where one does. */
+/** Why this Node can't run the library at all; undefined if it can. */
 export function faultOfNode(
   { node }: { readonly node: string } = process.versions,
 ): string | undefined {
@@ -21,7 +21,7 @@ export function faultOfNode(
 }
 
 /**
- * RocksDB's library, from beside Kvorum or from the working directory.
+ * Loads RocksDB's library, from Kvorum's installation or from the working directory.
  * @throws BackendError "ENGINE" that says what to do
  */
 export function loadLibrary(): typeof import("@harperfast/rocksdb-js") {

@@ -16,8 +16,8 @@ const HEAD_BYTES = 4_096;
 const RECORDS_BEFORE = 1_000;
 
 /**
- * The same scans of a view; those of the revisions from the first on read their values ahead. A scan
- * comes in parts, each of which begins right after the last key of the one before.
+ * Wraps a view's scan so that a scan of the revisions from the start prefetches their values. A
+ * scan comes in parts, each of which begins right after the last key of the previous one.
  * @param directory the store's; an error in listing it is thrown by the scan
  */
 export function withReadAhead(scan: Scan, directory: string): Scan {

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { BackendError, REPLACE_MEMBER } from "@kvorum/backends/define";
 
 /**
- * Refuses a store that has lost the file CURRENT, as a copy that was cut short may. RocksDB refuses it
- * too, but only after it has begun a new store there; the next start would open that, and remove all
- * tables.
+ * Refuses a store that has lost the file CURRENT, as after an interrupted copy. RocksDB refuses it
+ * too, but only after it has begun a new store there; the next start would open that, and remove
+ * all tables.
  * @throws BackendError "CORRUPT"
  */
 export function refusePartial(directory: string): void {

@@ -9,7 +9,7 @@ import type { Database } from "./database.js";
 const SIZES = ["live-sst-files-size", "live-blob-file-size", "cur-size-all-mem-tables"];
 const GARBAGE = "live-blob-file-garbage-size";
 
-/** With an estimate of what is in use. */
+/** The store's size, with an estimate of the bytes in use. */
 export function sizeOf(database: Database): BackendStat {
   const { sizeBytes, sizeInUseBytes } = countedSizeOf(database);
   return { sizeBytes, sizeInUseBytes: sizeInUseBytes - Math.round(uncountedOf(database.key)) };
@@ -25,8 +25,8 @@ export function countedSizeOf(database: Database): BackendStat {
 }
 
 /**
- * What other deleted values occupy. RocksDB counts them when a deletion meets its value in a compaction,
- * which may be late; until then the deletions are records of the tables:
+ * The bytes of deleted values that RocksDB has not counted yet. It counts one only when a
+ * compaction merges the deletion with its value. Until then, deletions are records in the tables:
  *
  *     records = values that are there + values that were deleted + as many deletions
  */

@@ -3,7 +3,8 @@ import type { FileWindow } from "./file-window.js";
 import { type BlockHandle, readIndex, readMetaIndex, unpack } from "./table-index.js";
 
 /**
- * A table, from its version 6 on. Numbers are little-endian. Source: table/format.cc in RocksDB.
+ * The table (SST) format, version 6 and later. Numbers are little-endian. Source: table/format.cc
+ * in RocksDB.
  *
  *     file   = block of records ... | other blocks, with their index | meta index | footer
  *     block  = content | compression (1) | checksum of both (4)
@@ -15,8 +16,8 @@ const TRAILER_BYTES = 5;
 const INDEX_NAME = "rocksdb.index";
 
 /**
- * Whether every byte of the file is as RocksDB wrote it: the blocks that its indexes name have their
- * checksums, and leave no gap. Only the index is unpacked.
+ * Whether every byte of the file is as RocksDB wrote it: the indexed blocks match their checksums
+ * and leave no gap. Only the index is decompressed.
  * @param hasher for XXH3 with 64 bits; others may use it meanwhile
  * @throws errors of the file, and of zstd
  */

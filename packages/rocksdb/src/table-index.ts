@@ -13,7 +13,7 @@ export const COMPRESSIONS = { zstd: 7, lz4: 4, snappy: 1, none: 0 } as const;
 const { zstdDecompressSync } = zlib as unknown as { zstdDecompressSync(packed: Buffer): Buffer };
 
 /**
- * The content of a block, in memory of its own. Undefined for a compression that Node does not have.
+ * Decompresses a block into its own buffer. Undefined for a compression that Node lacks.
  *
  *     packed with zstd = length of the content (varint) | frame
  */
@@ -24,10 +24,10 @@ export function unpack(block: Buffer, compression: number): Buffer | undefined {
 }
 
 /**
- * The handles of the meta index, by the names of their blocks. Lengths are varints, and a key begins
- * with `shared` bytes of the one before. Source: table/block_based/block_builder.cc.
+ * The handles of the meta index, by the names of their blocks. Lengths are varints, and a key
+ * begins with `shared` bytes of the one before. Source: table/block_based/block_builder.cc.
  *
- *     block  = entry ... | place of a restart (4) ... | count of restarts (4)
+ *     block  = entry ... | restart offset (4) ... | count of restarts (4)
  *     entry  = shared | length of the rest | length of the handle | rest of the key | handle
  *     handle = position (varint) | size (varint)
  */

@@ -48,10 +48,10 @@ export function buildOptions(options: WriteBoltOptions): BuildOptions {
 }
 
 /**
- * All pages but the two meta pages, in file order: the trees of all buckets of the port, then the
- * root bucket. Returns what the meta pages have to say. Memory: a few chunks.
- * @param fixedRootPage where the root bucket has to stand, behind pages of zeros, if the pages
- *   before it leave room; else it follows at once
+ * Builds all pages but the two meta pages, in file order: the trees of all buckets, then the root
+ * bucket. Returns the layout for the meta pages. Memory: a few chunks.
+ * @param fixedRootPage the page for the root bucket, padded with zero pages, if the other pages fit
+ *   before it; otherwise it follows them directly
  * @throws BackendError "CORRUPT" when the source breaks the key order; errors of the source
  */
 export async function* buildPages(

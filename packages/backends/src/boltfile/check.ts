@@ -17,9 +17,9 @@ export interface BoltCheck {
 }
 
 /**
- * Checks the whole file as bbolt's `Tx.Check` does: every page is reachable once or free, pages are
- * what their place says, keys rise within pages and keep the bounds of their ancestors. Goes on
- * after a problem, leaving out what stands below it. Memory: two bits a page.
+ * Checks the whole file as bbolt's `Tx.Check` does: every page is reachable once or free, each has
+ * the type that its position requires, and keys ascend within pages and within their ancestors'
+ * bounds. After a problem it skips that subtree and continues. Memory: two bits a page.
  * @throws BackendError "FORMAT" when no tree can be found at all, "IO"
  */
 export async function checkBoltFile(file: File): Promise<BoltCheck> {

@@ -14,9 +14,9 @@ interface Run {
 }
 
 /**
- * The children of one branch, in their order, read ahead of the caller. An etcd that has compacted
- * leaves them all over its file, and a read costs more than the bytes of many pages. So a group of them
- * is asked for at once, and those that lie near each other by one read.
+ * Prefetches the children of one branch, in order. After compactions they are scattered over etcd's
+ * file, and one read costs more than the bytes of many pages. So a group of them is requested at
+ * once, and nearby pages share one read.
  */
 export class ChildPages {
   readonly #reader: PageReader;

@@ -2,9 +2,8 @@ import type { PagesMemory } from "../packed-forms.js";
 import { CHUNK_BYTES_DEFAULT } from "./limits.js";
 
 /**
- * The chunks of one stream, to be used again when their receiver gives them back. Fresh memory for
- * each megabyte of a large file would be counted against the heap's limit and have the garbage
- * collector mark all of the heap, time and again.
+ * A pool of one stream's chunk buffers, which the receiver returns for reuse. A fresh buffer for
+ * each megabyte of a large file would count against the heap limit, and cause repeated full GCs.
  */
 export class ChunkMemory implements PagesMemory {
   readonly #chunkBytes: number;

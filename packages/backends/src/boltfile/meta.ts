@@ -10,7 +10,7 @@ import {
 } from "./format.js";
 import { PAGE_SIZE_MAX, PAGE_SIZE_MIN } from "./limits.js";
 
-/** What one meta page says: where the tree starts and how far the file goes. */
+/** A meta page's contents: where the tree starts and how long the file is. */
 export interface Meta {
   readonly pageSize: number;
   /** Page of the root bucket, whose elements are the top-level buckets. */

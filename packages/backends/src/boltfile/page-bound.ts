@@ -29,9 +29,9 @@ export function worthwhileBound(bounded: BoundedBucket, pageSize: number): numbe
 }
 
 /**
- * The most pages that `TreePacker` makes of a bucket, whatever the order of its records.
- * Each leaf but the last is nearly full, and has one header.
- * A branch has as many children as fit, but for the last two of its level.
+ * An upper bound on the pages that `TreePacker` makes of a bucket, in any record order. Each leaf
+ * but the last is nearly full, and has one header. Each branch has as many children as fit, except
+ * the last two of its level.
  */
 export function treePagesMax({ classes, keyBytesMax }: BoundedBucket, pageSize: number): number {
   const capacity = pageSize - PAGE_HEADER_BYTES;

@@ -13,8 +13,8 @@ import {
 import type { ClosedPage } from "./tree-packer.js";
 
 /**
- * The growing file: pages are appended to chunks of a fixed size, a chunk is handed over when the
- * next page does not fit into it.
+ * The file being written. Pages are appended to fixed-size chunks, and a chunk is handed over when
+ * the next page does not fit.
  */
 export class ChunkOutput {
   readonly #memory: ChunkMemory;

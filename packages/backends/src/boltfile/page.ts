@@ -38,9 +38,9 @@ export interface Branch {
 }
 
 /**
- * Called for each element of a leaf in key order with offsets into the page: the key stands at
- * [keyStart, valueStart), the value at [valueStart, end). Offsets and not slices, because a slice
- * costs as much as all the checks of an element, and not every visitor wants them.
+ * Called for each element of a leaf in key order, with offsets into the page: the key is at
+ * [keyStart, valueStart), the value at [valueStart, end). It passes offsets because a slice costs
+ * as much as all the checks of an element, and not every visitor needs one.
  */
 export type LeafVisitor = (
   keyStart: number,
@@ -49,7 +49,7 @@ export type LeafVisitor = (
   isBucket: boolean,
 ) => void;
 
-/** @throws BackendError "FORMAT" when the header is not that of a tree page at this place */
+/** @throws BackendError "FORMAT" if the header is not that of a tree page at this position */
 export function parsePage(bytes: Buffer, place: PagePlace): ParsedPage {
   const header = decodePageHeader(bytes);
   if (header.id !== place.id) {

@@ -1,8 +1,8 @@
 import { crc32c } from "@kvorum/base/checksum";
 
 /**
- * CRC-32C over many small pieces. Pieces that stand one after the other in memory, as the keys and
- * values of a leaf page do, are hashed as one run: a call into the library costs as much as 4 KiB.
+ * CRC-32C over many small slices. Contiguous slices, such as the keys and values of a leaf page,
+ * are hashed as one run, because a call into the library costs as much as hashing 4 KiB.
  */
 export class RunCrc {
   #crc = 0;

@@ -26,8 +26,8 @@ const TOMBSTONE_REVISION_BYTES = 18;
 const TOMBSTONE_MARK = 0x74;
 
 /**
- * Checks a snapshot (or a `db` file at rest) and sums it up. Memory grows with the number of live
- * keys, not with their values.
+ * Checks a snapshot (or a `db` file at rest) and summarizes it. Memory grows with the number of
+ * live keys, not with their values.
  * @throws BackendError "FORMAT" with etcd's text when the check finds problems; "IO"
  */
 export async function snapshotStatus(file: File): Promise<SnapshotStatus> {

@@ -41,17 +41,18 @@ export interface PackerOptions {
 }
 
 /**
- * Decides, from sizes alone, which records share a leaf and which pages share a branch, and where
- * each page stands. Run once without contents it gives the layout of the file, run again with
- * them it gives the pages, in the same order: each page is closed as soon as it is full, so a
- * branch stands right after its last child and memory is one open page a level.
+ * Decides, from sizes alone, which records share a leaf, which pages share a branch, and where each
+ * page goes. A run without contents gives the file's layout; a second run with contents gives the
+ * pages, in the same order. Each page is closed as soon as it is full, so a branch directly follows
+ * its last child, and only one page per level is in memory.
  *
- * A leaf gets overflow pages until it is nearly full, as `LEAF_EMPTY_SHARE_MAX` says. So the length of
- * a file follows from the bytes of its records, whatever their sizes. Rejected: a leaf for each large
- * record, which left a sixth of a cluster's snapshot empty, and its length unknown until its end.
+ * A leaf gets overflow pages until it is nearly full (`LEAF_EMPTY_SHARE_MAX`). So a file's length
+ * follows from the total bytes of its records, whatever their sizes. Rejected: a leaf for each
+ * large record, which left a sixth of a cluster's snapshot empty, and its length unknown until its
+ * end.
  *
- * A branch has at least two children (bbolt's `minKeys`), so the two youngest are held back until
- * it is certain that they don't end up alone.
+ * A branch has at least two children (bbolt's `minKeys`), so the two newest are held back until it
+ * is certain that they don't end up alone.
  */
 export class TreePacker {
   readonly #options: PackerOptions;

@@ -4,12 +4,12 @@
  *     plain        value | checksum of the value
  *     compressed   frame | checksum of the value
  *
- * So the checksum covers the decompression, too, and it tells the two forms apart: a record is
- * compressed if it begins like a frame and its checksum does not fit the stored bytes. One store
+ * So the checksum covers the decompression, too, and it tells the two encodings apart: a record is
+ * compressed if it begins like a frame and its checksum does not match the stored bytes. One store
  * may hold both, and reading needs no setting.
  *
- * Rejected: a dictionary trained on the store's own values. It would keep parts of deleted
- * secrets, and every thread that reads would have to find it.
+ * Rejected: a dictionary trained on the store's own values. It would keep parts of deleted secrets,
+ * and every thread that reads would have to find it.
  */
 import {
   COMPRESSED_KEY_BYTES_MAX,

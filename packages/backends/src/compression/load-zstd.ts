@@ -13,8 +13,8 @@ let loaded: Zstd | undefined;
 
 /**
  * This thread's zstd with Kvorum's dictionary. The first call opens files, and takes some 10 ms.
- * @param warn told if only the slow way is to be had
- * @throws BackendError "ENGINE" that says what to install; "IO" while descriptors are short
+ * @param warn called if only the slow implementation is available
+ * @throws BackendError "ENGINE" that says what to install; "IO" if file descriptors have run out
  */
 export function loadZstd(warn?: (message: string) => void): Zstd {
   loaded ??= quickestZstd(readDictionary());

@@ -8,8 +8,9 @@ export type ValueForm = (typeof VALUE_SETTINGS.values)[number];
 export const VALUE_SETTINGS = { values: ["plain", "zstd"] } as const;
 
 /**
- * What an engine declares if it writes this form: older releases must not open such a store.
- * @throws BackendError "ENGINE" if zstd is missing, so before a data directory is raised for nothing
+ * The format version for an engine that writes this encoding: older releases must not open its
+ * store.
+ * @throws BackendError "ENGINE" if zstd is missing, before a data directory is needlessly upgraded
  */
 export function formatOf(values: ValueForm): Pick<Engine, "formatVersion"> {
   if (values === "plain") return {};

@@ -10,8 +10,8 @@ interface Zlib {
 }
 
 /**
- * zstd through `node:zlib`, for where `DirectZstd` is not to be had. It prepares the dictionary for
- * each value, which takes several times as long. Undefined in a Node that takes no dictionary.
+ * zstd through `node:zlib`, the fallback for `DirectZstd`. It prepares the dictionary for each
+ * value, which takes several times as long. Undefined if this Node does not support dictionaries.
  */
 export function zlibZstd(dictionary: Buffer): Zstd | undefined {
   if (process.versions.zstd === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** zstd with one dictionary. Both calls are synchronous, and throw BackendError "IO" without memory. */
+/**
+ * zstd with one dictionary. Both calls are synchronous, and throw BackendError "IO" if out of
+ * memory.
+ */
 export interface Zstd {
   /** One frame that states the value's length; valid until the next call. */
   compress(value: Uint8Array): Uint8Array;

@@ -31,7 +31,9 @@ export interface ConformanceOptions {
 
 const PARENT = join(tmpdir(), "kvorum-conformance-");
 
-/** Beyond this a store is left: some engines keep what was removed, and read it again for each view. */
+/**
+ * A store is not reused beyond this: some engines keep deleted data, and reread it for each view.
+ */
 const REUSED_BYTES_MAX = 64 << 20;
 
 /** Ends a test that does not apply. Its message is the reason. */

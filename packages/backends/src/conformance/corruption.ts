@@ -14,9 +14,10 @@ const PLACES = [0.2, 0.5, 0.8];
 const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
 
 /**
- * Inverts bytes in each file of a store and opens it. Either it says "CORRUPT" and names a path of
- * the store, at open or in a read, or everything is still right: a scan that ends without an error
- * is complete, and `get` gives the right value, unless a scan has told of the damage.
+ * Flips bytes in each file of a store and opens it. The engine must either report "CORRUPT" with a
+ * path of the store, at open or in a read, or return correct data. That is, a scan that ends
+ * without an error is complete, and `get` returns the right value unless a scan has reported the
+ * corruption.
  */
 export function testCorruption(context: ConformanceContext): void {
   context.test(NAME, async (engine, directory) => {

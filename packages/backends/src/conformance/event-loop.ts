@@ -9,9 +9,9 @@ const COMMITS = 12;
 const COMMIT_RECORDS = 50;
 
 /**
- * A commit waits for the medium, and other requests must not wait with it. How long that takes says
- * nothing, on any machine; so the longest time in which the event loop stood still is compared with
- * the time of the commit itself. Most commits decide: one alone may have had bad luck.
+ * Checks that a commit waiting for the disk does not block other requests. Absolute times depend on
+ * the machine, so the longest event loop stall is compared with the commit's own duration. The
+ * majority of commits decides, since a single one may be unlucky.
  */
 export function testEventLoop(context: ConformanceContext): void {
   context.testStore(NAME, async (store, directory) => {

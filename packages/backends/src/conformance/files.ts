@@ -14,10 +14,10 @@ import { noise, revisionKey } from "./model.js";
 
 const NAME = "the files that another member gets are the store of one moment";
 const DAMAGE_NAME = "damage to a file does not reach another member";
-/** The largest ones: of small values and of large ones, if the engine keeps them apart. */
+/** The largest files are corrupted: those of small and of large values, if they are separate. */
 const DAMAGED_FILES = 2;
 
-/** Of engines that name a `fileForm`. */
+/** Tests for engines that have a `fileForm`. */
 export function testFiles(context: ConformanceContext): void {
   context.test(NAME, async (engine: FastEngine, directory) => {
     if (engine.fileForm === undefined) return context.skip("the engine has no fileForm");

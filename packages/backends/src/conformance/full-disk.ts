@@ -17,8 +17,9 @@ const COMMIT_RECORDS = 300;
 const run = promisify(execFile);
 
 /**
- * On a small file system in memory. A limit on the size of a file (RLIMIT_FSIZE) would need no
- * rights, but it cuts one file and says EFBIG, where a full disk stops every file and says ENOSPC.
+ * Tests a full disk on a small in-memory file system. A file size limit (RLIMIT_FSIZE) would need
+ * no privileges, but it stops one file with EFBIG, whereas a full disk stops every file with
+ * ENOSPC.
  */
 export function testFullDisk(context: ConformanceContext): void {
   context.test(NAME, async (engine, directory) => {

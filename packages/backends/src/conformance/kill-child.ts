@@ -6,9 +6,9 @@ import type { Backend } from "../port.js";
 import { checkKilled, KILLED_STORES, type KilledStore, workloadOps } from "./kill-workload.js";
 
 /**
- * The process that is killed. It checks each of `KILLED_STORES` as the process before it has left
- * them, commits to them without end, three commits of each at a time, and writes the number of each
- * that settled to its standard output.
+ * The process that gets killed. It checks each of `KILLED_STORES` as its predecessor left them.
+ * Then it commits to them forever, with three commits in flight per store, and prints the number of
+ * each settled commit to stdout.
  */
 const [engineName, directory, seed, ...settled] = process.argv.slice(2) as string[];
 const engine = await loadEngine(engineName!);

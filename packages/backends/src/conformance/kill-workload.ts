@@ -17,8 +17,8 @@ const KEPT_COMMITS = 4;
 
 /**
  * Commit number `number` of the killed process: it writes records, deletes those of an older commit
- * and sets a counter, all from the seed alone. So the counter that is found after a kill tells
- * exactly which records there must be.
+ * and sets a counter, all from the seed alone. So the counter that is found after a kill determines
+ * exactly which records must exist.
  */
 export function workloadOps(seed: number, number: number): Op[] {
   const ops = recordsOf(seed, number);

@@ -14,7 +14,7 @@ const ROUNDS = 3;
 /** The number of the last commit that is known to have settled. */
 type Settled = Record<KilledStore, number>;
 
-/** @returns begins the test before its turn */
+/** @returns a function that starts the test early */
 export function testKill(context: ConformanceContext): () => void {
   return context.testAside(NAME, async (engine, directory) => {
     const { loadable, seed } = context;

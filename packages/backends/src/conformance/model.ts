@@ -1,8 +1,10 @@
 import { bytesToLatin1 } from "@kvorum/base";
 import { BUCKETS, type Bucket, type Op, type ScanRange } from "../port.js";
 
-/** The plainest store there is: what every engine must agree with. Keys and values are text,
- * one character a byte. */
+/**
+ * The reference store that every engine must agree with. Keys and values are strings, one character
+ * per byte.
+ */
 export class Model {
   readonly #buckets = new Map<Bucket, Map<string, string>>(
     BUCKETS.map((bucket) => [bucket, new Map()]),
@@ -51,8 +53,8 @@ export function revisionKey(main: number, sub: number): Buffer {
 }
 
 /**
- * Bytes that don't compress and follow from `seed` alone: a part of random memory, because the tests
- * need some hundred megabytes of them.
+ * Incompressible bytes determined by `seed`. They are a slice of one random buffer, because the
+ * tests need some hundred megabytes.
  */
 export function noise(length: number, seed: number): Buffer {
   random ??= randomBytes(RANDOM_BYTES);

@@ -7,7 +7,7 @@ import { assertBytes, assertKeys, assertRecords } from "./assertions.js";
 import { type ConformanceContext, collect, collectNow } from "./context.js";
 import { noise, revisionKey } from "./model.js";
 
-/** Keys as text, one character a byte, in their order: bytes without sign, a prefix before what continues it. */
+/** Keys in order, one character per byte: bytes are unsigned, and a prefix sorts first. */
 const ORDERED = [
   "\0",
   "\0\0",

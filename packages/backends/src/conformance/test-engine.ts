@@ -12,9 +12,9 @@ import { testLongScans, testScans } from "./scans.js";
 import { testViews } from "./views.js";
 
 /**
- * The conformance kit: everything that Kvorum relies on in a storage engine, as tests. An engine
- * that passes can carry a member. Works in temporary directories; asserts with node:assert; takes
- * some ten seconds on two idle cores.
+ * The conformance kit: tests for everything that Kvorum relies on in a storage engine. An engine
+ * that passes can back a member. It works in temporary directories, asserts with node:assert, and
+ * takes some ten seconds on two idle cores.
  */
 export function testEngine(options: ConformanceOptions): void {
   const context = new ConformanceContext(options);

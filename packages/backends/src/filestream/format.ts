@@ -2,8 +2,8 @@ import { crc32c } from "@kvorum/base/checksum";
 import { damagedStream } from "../recordstream/format.js";
 
 /**
- * The files of a store as two members with the same engine send them to each other: one file after
- * the other, each in pieces, and an end mark. The numbers are little-endian.
+ * The wire format in which members with the same engine send a store's files: one file after
+ * another, each in chunks ("pieces"), then an end mark. Numbers are little-endian.
  *
  * ```
  *  0  bytes of the payload (4)
@@ -16,7 +16,7 @@ import { damagedStream } from "../recordstream/format.js";
  * 20  CRC-32C (4) of the bytes before, the name and the payload
  * 24  name, payload
  * ```
- * A piece depends on no other, so that the engine's thread and the server each make their own.
+ * Pieces are independent, so the engine's thread and the server can each produce their own.
  */
 export interface PieceHeader {
   readonly payloadBytes: number;
@@ -41,7 +41,7 @@ export const PAYLOAD_BYTES_MAX = (512 << 10) - 512;
 /** A name within a directory, never a path. */
 export const FILE_NAME = /^[\w-][\w.-]{0,254}$/;
 
-/** @param piece has its name and payload already, behind the room for the header */
+/** @param piece already holds its name and payload, after the space for the header */
 export function sealPiece(piece: Buffer, header: PieceHeader): void {
   piece.writeUInt32LE(header.payloadBytes, 0);
   piece.writeUIntLE(header.position, 4, 6);

@@ -15,8 +15,8 @@ export interface FilePiece {
 }
 
 /**
- * The pieces of a stream that `writePieces` has made, up to its end mark.
- * @throws (while iterating) BackendError "FORMAT" when the stream is damaged; errors of the source
+ * Reads the chunks of a stream from `writePieces`, up to its end mark.
+ * @throws (while iterating) BackendError "FORMAT" when the stream is corrupt; errors of the source
  */
 export async function* readPieces(source: ByteSource): AsyncGenerator<FilePiece, void, undefined> {
   let unfinished: FilePiece | undefined;

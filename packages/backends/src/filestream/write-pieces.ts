@@ -14,9 +14,9 @@ export interface SentFile {
 }
 
 /**
- * The pieces of files, without an end mark, in chunks that `memory` can take back. The next file is
- * asked for when the one before is read. Memory: a chunk or two.
- * @throws (while iterating) errors of the files; BackendError "IO" when one is shorter than it says
+ * Encodes files as a file stream, without the end mark, in buffers that `memory` can reuse. Each
+ * file is requested only after the previous one is read. Memory: a chunk or two.
+ * @throws (while iterating) errors of the files; BackendError "IO" if one is shorter than declared
  */
 export async function* writePieces(
   files: Iterable<SentFile>,

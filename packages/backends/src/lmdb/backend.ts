@@ -47,8 +47,8 @@ export const CAPABILITIES: Capabilities = {
 };
 
 /**
- * A store in LMDB: commits in one worker, scans in another, reads here. All threads of the process
- * share LMDB's map of the file.
+ * A store in LMDB. Commits run in one worker, scans in another, and reads in this thread. All
+ * threads share LMDB's memory map of the file.
  */
 export class LmdbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
@@ -58,7 +58,7 @@ export class LmdbBackend implements FastBackend {
   readonly #health: Health;
   readonly #coldReads: ColdReads;
   readonly #views = new Set<LmdbView>();
-  readonly #viewPlaces = new Places(VIEWS_MAX);
+  readonly #viewSlots = new Places(VIEWS_MAX);
   readonly #threadData: ScanThreadData;
   #startedThread: ScanThread | undefined;
   #startedCommits: Commits | undefined;
@@ -68,15 +68,15 @@ export class LmdbBackend implements FastBackend {
   #stat: BackendStat | undefined;
   #lastHandOver: Promise<unknown> = Promise.resolve();
   #lastCommit: Promise<void> = Promise.resolve();
-  /** While set, commits wait for it: the last moments of a defragmentation. */
+  /** While set, commits wait for it: a defragmentation is switching files. */
   #pause: Promise<void> | undefined;
   readonly #defragmentation: Defragmentation;
   readonly #idleCheck = new IdleCheck(() => this.#endThreads());
   #closing = false;
-  /** Until the files that were replaced are gone. */
+  /** Settles when the files replaced by defragmentations have been removed. */
   #retired: Promise<unknown> = Promise.resolve();
 
-  /** @param structure the trees of the file that are to be checked; none in a new store */
+  /** @param structure the trees of the file that remain to be verified; undefined if none */
   constructor(
     { directory, warn, values }: OpenOptions & { readonly values: ValueForm },
     environment: Environment,
@@ -107,18 +107,18 @@ export class LmdbBackend implements FastBackend {
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
     const { tables, file } = this.#environment;
-    const watched = this.#coldReads.before();
+    const sample = this.#coldReads.before();
     let stored: Uint8Array | undefined;
     try {
       if (!this.#verification.done) stored = this.#findUnverified(bucket, key);
-      // The bytes are lmdb-js's own and are overwritten by the next read, hence the copy below.
+      // lmdb-js reuses these bytes for the next read, hence the copy below.
       stored ??= tables[bucket].getBinaryFast(storedKey(key));
     } catch (error) {
       throw toBackendError(error, file);
     }
     if (stored === undefined) return undefined;
     const value = unsealCopy({ bucket, key, stored, file });
-    this.#coldReads.after(watched);
+    this.#coldReads.after(sample);
     return isLongKey(key) ? splitLong(value)?.value : value;
   }
 
@@ -131,8 +131,8 @@ export class LmdbBackend implements FastBackend {
     const { file: path } = this.#environment;
     const pin = pinNow(this.#environment);
     try {
-      const place = { path, purpose: "read" } as const;
-      this.#coldReads.readAhead(keys.length, (by) => readRecordsAhead(by, place, keys));
+      const target = { path, purpose: "read" } as const;
+      this.#coldReads.readAhead(keys.length, (by) => readRecordsAhead(by, target, keys));
     } catch (error) {
       throw toBackendError(error, path);
     } finally {
@@ -150,7 +150,7 @@ export class LmdbBackend implements FastBackend {
   }
 
   async view(): Promise<View> {
-    await this.#viewPlaces.take();
+    await this.#viewSlots.take();
     let view: LmdbView;
     try {
       this.#health.check();
@@ -161,11 +161,11 @@ export class LmdbBackend implements FastBackend {
         verification: this.#verification,
         onClose: (closed) => {
           this.#views.delete(closed);
-          this.#viewPlaces.giveBack();
+          this.#viewSlots.giveBack();
         },
       });
     } catch (error) {
-      this.#viewPlaces.giveBack();
+      this.#viewSlots.giveBack();
       throw error;
     }
     this.#views.add(view);
@@ -203,7 +203,9 @@ export class LmdbBackend implements FastBackend {
     await this.#environment.root.close();
   }
 
-  /** Undefined when LMDB may be asked: the table is known to be whole by then. */
+  /**
+   * Finds a record without LMDB. If it finds none, it verifies the table so that LMDB can be asked.
+   */
   #findUnverified(bucket: Bucket, key: Uint8Array): Buffer | undefined {
     const stored = this.#finder!.find(bucket, storedKey(key));
     if (stored === undefined) this.#verification.ensure(bucket);
@@ -233,23 +235,23 @@ export class LmdbBackend implements FastBackend {
     this.#environment.root.resetReadTxn();
   }
 
-  /** Gives the commit to the thread, after those that were called before. */
+  /** Sends the commit to the thread, in call order. */
   #handOver(ops: AnyOps): Promise<{ readonly written: Promise<Result> }> {
     return this.#withCommits((commits) => {
       const written = commits.commit(ops);
-      // Whoever waits for it does so a few turns later.
+      // The caller awaits it a few microtasks later; until then, avoid an unhandled rejection.
       written.catch(() => {});
       return { written };
     });
   }
 
-  /** Each takes as much memory as all the rest of a small store. */
+  /** Ends idle threads: each takes as much memory as the whole of a small store. */
   #endThreads(): void {
     if (this.#defragmentation.isUnderWay || !this.#verification.done) return;
     const commits = this.#startedCommits;
     if (commits?.isIdle) {
       this.#startedCommits = undefined;
-      // The next commit waits for it, so that there is never a second one that writes.
+      // The next commit waits for the close, so that there are never two writers.
       this.#lastHandOver = Promise.all([this.#lastHandOver, commits.close()]);
     }
     if (this.#views.size > 0 || !this.#startedThread?.isIdle) return;
@@ -258,29 +260,29 @@ export class LmdbBackend implements FastBackend {
   }
 
   /**
-   * Calls `use` with the commit thread, after those who asked before. The thread is started with
-   * the first commit, and with the next one after a while without any.
+   * Calls `use` with the commit thread, in call order. The thread starts with the first commit, and
+   * again after an idle period has ended it.
    */
   #withCommits<Value>(use: (commits: Commits) => Value): Promise<Value> {
-    const turn = this.#lastHandOver.then(async () => {
+    const task = this.#lastHandOver.then(async () => {
       this.#health.check();
-      // A commit changes pages, so all of them must be known to be whole.
+      // A commit changes pages, so all of them must be verified first.
       if (!this.#verification.done) await this.#thread().held(this.#verification.verified());
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
       this.#idleCheck.used();
       return use(this.#startedCommits);
     });
-    this.#lastHandOver = turn.catch(() => {});
-    return turn;
+    this.#lastHandOver = task.catch(() => {});
+    return task;
   }
 
-  /** Started with the first use, as that for commits is: a store that is only written needs none. */
+  /** The scan thread, started on first use: a store that is only written needs none. */
   #thread(): ScanThread {
     this.#idleCheck.used();
     if (this.#startedThread?.isGone) this.#startedThread = undefined;
     this.#startedThread ??= new ScanThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
+      // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/lmdb/worker.js", import.meta.url),
       workerData: this.#verification.done
         ? { ...this.#threadData, structure: undefined }
@@ -341,7 +343,7 @@ export class LmdbBackend implements FastBackend {
     const views = [...this.#views].filter((view) => view.environment === old);
     await Promise.all(views.map((view) => view.closed));
     await old.root.close();
-    // What could not be removed goes when the store is opened again.
+    // A file that can't be removed now is removed at the next open.
     await removeDataInSteps(old.file, () => this.#closing).catch(() => {});
   }
 }

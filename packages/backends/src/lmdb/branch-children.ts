@@ -17,7 +17,7 @@ export interface Child extends Bounds {
 
 /**
  * The children that can hold keys of a range.
- * @param margin further ones on each side: a damaged key of the branch shows only in a neighbour
+ * @param margin extra children on each side: a corrupt branch key shows only in a neighbour
  */
 export function childrenOf(
   { start, end }: KeyRange,

@@ -72,8 +72,8 @@ export const engine = defineEngine({
 });
 
 /**
- * A file that LMDB can't read ends the process when it is opened. So a new one is made, to see which
- * version of the data format LMDB has.
+ * Checks the file's data format version, since LMDB crashes on opening a file that it can't read.
+ * It learns LMDB's version by creating a new file.
  * @throws BackendError "ENGINE"
  */
 async function checkVersion(directory: string, file: string): Promise<void> {

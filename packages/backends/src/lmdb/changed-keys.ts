@@ -1,6 +1,6 @@
 import type { Bucket } from "../port.js";
 
-/** Keys as they are stored, each once. */
+/** A set of keys in their stored encoding. */
 export class ChangedKeys {
   readonly #keys = new Map<string, { readonly bucket: Bucket; readonly key: Buffer }>();
 

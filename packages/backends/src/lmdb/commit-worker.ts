@@ -24,15 +24,15 @@ import { SparseTail } from "./sparse-tail.js";
 import { StoreCopy } from "./store-copy.js";
 import { writeOps } from "./write-ops.js";
 
-/** Number of errno EIO, which LMDB also reports when a write was cut short by a full disk. */
+/** The errno EIO, which LMDB also reports for a short write on a full disk. */
 const EIO = 5;
 
-/** Number of the file descriptor. */
+/** The file descriptor of stderr. */
 const STANDARD_ERROR = 2;
 
 /**
- * The store in the writing thread, which shares LMDB's environment with the reading thread. A
- * transaction made in one synchronous call costs the event loop a third as much as handing each
+ * The store in the commit thread, which shares LMDB's environment with the reading thread. Running
+ * a transaction here in one synchronous call costs the event loop a third as much as handing each
  * operation to lmdb-js's own thread.
  */
 class CommittingStore implements ServedStore<Work, Result> {
@@ -67,7 +67,7 @@ class CommittingStore implements ServedStore<Work, Result> {
 
   commit(packed: Buffer): Result {
     try {
-      this.#readAheadFor(deletedKeys(packed, BUCKET_IDS.key));
+      this.#prefetchFor(deletedKeys(packed, BUCKET_IDS.key));
       this.#tail.keepBehind((this.#lastResult ?? this.#result()).stat.sizeBytes);
       writeOps(this.#environment(), packed, { values: this.#values, observer: this.#copy });
       if (this.#syncDescriptor !== undefined) fdatasyncSync(this.#syncDescriptor);
@@ -100,8 +100,11 @@ class CommittingStore implements ServedStore<Work, Result> {
     this.#closeEnvironment();
   }
 
-  /** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
-  #readAheadFor(keys: readonly Buffer[]): void {
+  /**
+   * Prefetches for a compaction's deletions: they are scattered, and a large store is mostly
+   * uncached.
+   */
+  #prefetchFor(keys: readonly Buffer[]): void {
     if (!this.#readAhead?.pays(keys.length)) return;
     readRecordsAhead(this.#readAhead, { path: this.#file, purpose: "delete" }, keys);
   }
@@ -151,15 +154,15 @@ class CommittingStore implements ServedStore<Work, Result> {
 
   #explained(error: unknown): unknown {
     if ((error as { readonly code?: unknown }).code !== EIO) return error;
-    // By now the space may be there again, so that nobody finds the disk full.
+    // Space may be free again by now, so a later check would not find the disk full.
     const text = "a write failed or was cut short: the disk was full or the medium is failing";
     return new BackendError("IO", `${this.#file}: ${text}`, { cause: error });
   }
 }
 
 /**
- * The file that the reading thread has open. Where it was removed, lmdb-js would make a new one, and
- * the next start would take the latest commits for the whole store.
+ * Opens the file that the reading thread has open, and fails if it was removed. lmdb-js would
+ * create a new one, and the next start would mistake the latest commits for the whole store.
  */
 function openAgain(file: string): Environment {
   accessSync(file);
@@ -167,16 +170,15 @@ function openAgain(file: string): Environment {
 }
 
 /**
- * LMDB itself prints a refused write to standard error, and leaves the line open: the line of the
- * log that says why the process ends would not begin at a line's start, and programs that read the
- * log would miss it.
+ * LMDB prints a failed write to stderr without a newline. This adds one. Otherwise the server's
+ * fatal log line would start mid-line, and log parsers would miss it.
  */
 function endPrintedLine(error: unknown): void {
   if (!String(error).includes("Attempting to write page")) return;
   try {
     writeSync(STANDARD_ERROR, "\n");
   } catch {
-    // Nobody reads it, or a pipe is full: the failed write is what counts.
+    // stderr is closed or its pipe is full; the failed write is the error to report.
   }
 }
 
@@ -184,7 +186,7 @@ const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const data = workerData as CommitThreadData;
 const { file, isKnownForm, gate } = data;
-// Now, since a thread that fails to start is tried again, and a commit is not.
+// Load it now: a failed thread start is retried, but a failed commit is not.
 if (data.values === "zstd") loadZstd();
 const readAhead = isKnownForm ? new ReadAhead({ warn: warnThrough(port) }) : undefined;
 const store = new CommittingStore(data, readAhead);

@@ -9,9 +9,9 @@ import { LMDB_NEW_FILES_BYTES } from "../limits.js";
 import { BackendError } from "../port.js";
 
 /**
- * The data stand in `data.<n>.mdb`, LMDB's lock beside it in `data.<n>.mdb-lock`. A defragmentation
- * writes `copy.mdb` and, when that is complete and synced, renames it to the next number. So the
- * highest number is the store, and lower ones are leftovers of a switch that was cut short.
+ * The data are in `data.<n>.mdb`, and LMDB's lock in `data.<n>.mdb-lock`. A defragmentation writes
+ * `copy.mdb` and, when that is complete and synced, renames it to the next number. So the highest
+ * number is the store, and lower ones are leftovers of an interrupted switch.
  */
 const NAME = /^data\.(\d{6})\.mdb$/;
 

@@ -31,13 +31,13 @@ export interface DefragmentHost {
 }
 
 /**
- * Writes a compact copy beside the store, in small steps between commits, and under a short pause
- * of the commits puts it in place. Reads go on throughout. Returns the environment of the new file;
+ * Writes a compact copy beside the store, in small steps between commits, then briefly pauses
+ * commits and switches to it. Reads continue throughout. Returns the environment of the new file;
  * the old one stays open.
  *
- *     ((step -> rest) ... sync -> rest) ... -> pause -> last step -> sync -> rename -> open
+ *     ((step -> sleep) ... sync -> sleep) ... -> pause -> last step -> sync -> rename -> open
  *
- * @throws BackendError the store goes on with its file, unless it has failed itself
+ * @throws BackendError the store keeps using its old file, unless it has itself failed
  */
 export async function defragment(
   host: DefragmentHost,

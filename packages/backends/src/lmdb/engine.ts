@@ -23,7 +23,7 @@ export const engine: FastEngine = pagedEngine({
   openToFill,
 });
 
-/** @throws BackendError "ENGINE" when the file is not in the form that is known */
+/** @throws BackendError "ENGINE" if the file is not in the known format */
 async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
   let file = directory;
   try {

@@ -2,9 +2,9 @@ import { runInThisContext } from "node:vm";
 import { LMDB_EXIT_WAIT_MS } from "../limits.js";
 
 /**
- * Lets the committing thread end its transaction before the process exits. Node stops a thread at any
- * line, and lmdb-js then cleans up under a lock that the open transaction holds, so the exit would never
- * end. Source: `cleanupStrayTxns` in its env.cpp.
+ * Lets the commit thread end its transaction before the process exits. Node can stop a thread at
+ * any line. lmdb-js then cleans up under a lock that the open transaction holds, so the exit would
+ * deadlock. Source: `cleanupStrayTxns` in its env.cpp.
  */
 export class ExitGate {
   /** Of the whole process, as its exit is: one listener serves any number of stores. */

@@ -11,7 +11,7 @@ import { LMDB_INLINE_KEY_BYTES_MAX as INLINE } from "../limits.js";
  *
  * This is exact, because the hash has no known collisions and the checksum covers the full key.
  * Heads keep their order. Only keys that share a head are ordered by hash, and a scan sorts such a
- * group in memory. A stored key of more than 1,024 bytes is in the long form.
+ * group in memory. A stored key of more than 1,024 bytes is in the long encoding.
  */
 export const HEAD_BYTES = INLINE;
 

@@ -20,11 +20,11 @@ interface Leaf {
 /**
  * Yields the leaves below a branch, in runs that are contiguous in the file and read in one go.
  *
- * LMDB writes each changed page to a free place. After a few compactions file order no longer
+ * LMDB writes each changed page to any free page. After a few compactions file order no longer
  * matches key order, and the OS's own read-ahead is useless. This function then prefetches the next
  * pages, if reads are going to the disk.
  * @param wanted what the caller reads: the leaves alone, or their large values as well
- * @throws errors of reading the file; none for damage, which is the caller's to find
+ * @throws errors of reading the file; never for corruption, which the caller must detect
  */
 export function* leafRuns<Of extends Leaf>(
   file: LeafFile,

@@ -3,7 +3,7 @@ import type { SentError } from "../common/scan-messages.js";
 import type { ValueForm } from "../compression/value-form.js";
 import type { BackendStat } from "../port.js";
 
-/** What the store asks of its writing thread besides commits. */
+/** The store's requests to its commit thread, other than commits. */
 export type Work =
   /** Opens the store, and changes nothing. */
   | { readonly kind: "open" }

@@ -44,15 +44,15 @@ const PAGE_BYTES_AT = 48;
 const RELEASED_HEADER_BYTES = 16;
 
 /**
- * The two first pages are metas; LMDB goes by the one of the newer transaction.
+ * Reads the current meta page: of the file's first two pages, the one with the newer transaction.
  *
  *     meta page = page header (24) | magic (4) | version (4) | address (8) | map size (8)
  *       | free tree (48) | main tree (48) | last page (8) | transaction (8) | ...
  *     tree = page size, in the free tree (4) | flags (2) | depth (2) | branch pages (8)
  *       | leaf pages (8) | overflow pages (8) | entries (8) | root (8)
  *
- * All little-endian. Source: mdb.c of lmdb-js 3, which is LMDB's development branch. They are read
- * until they read the same twice, because LMDB may be writing the older one.
+ * All little-endian. Source: mdb.c of lmdb-js 3, which is LMDB's development branch. The pages are
+ * reread until two reads agree, because LMDB may be writing the older one.
  * @throws BackendError "CORRUPT", and "ENGINE" when both are of another version
  */
 export function newestMeta(path: string, descriptor: number): Meta {

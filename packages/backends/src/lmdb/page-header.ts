@@ -11,7 +11,7 @@ export interface ExpectedPage {
 }
 
 /**
- * The number of a page's nodes; undefined if its header is damaged.
+ * The number of a page's nodes; undefined if its header is corrupt.
  *
  *     header = number (8) | transaction (8) | pad (2) | flags (2) | lower (2) | upper (2)
  *     page = header | offsets of nodes (2 each), up to lower | free | nodes, from upper on

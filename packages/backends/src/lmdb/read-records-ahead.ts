@@ -4,9 +4,9 @@ import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-f
 import { readTables } from "./verify.js";
 
 /**
- * Reads ahead for records of the bucket of revisions, as the file has them now. The caller is the one
- * who commits, or holds a read transaction.
- * @throws BackendError "CORRUPT" when the roots are damaged
+ * Prefetches records of the revisions bucket from the file's current tree. The caller must be the
+ * committer, or hold a read transaction.
+ * @throws BackendError "CORRUPT" if the roots are corrupt
  */
 export function readRecordsAhead(
   by: ReadAhead,

@@ -3,8 +3,9 @@ import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
 import type { Structure } from "./verify.js";
 
 /**
- * Finds records without LMDB, and checks each page on the way: for tables that are not verified yet,
- * which nobody changes. Damage may still hide a record, so only what is found can be believed.
+ * Finds records without LMDB, checking each page on the path. It is for tables that are not yet
+ * verified, and so not written to. Corruption may still hide a record, so only a hit can be
+ * trusted.
  */
 export class RecordFinder {
   readonly #path: string;

@@ -6,7 +6,7 @@ import { newestMeta, readMetaBytes } from "./page-format.js";
  * write or sync, Linux keeps the pages in its cache as if they were written.
  *
  * The newest meta page is rewritten in place and synced. Otherwise the store could start from a
- * commit that a power loss then undoes, although the log was released up to it. That commit's data
+ * commit that a power loss then undoes, although the WAL was released up to it. That commit's data
  * pages are safe: they were synced before its meta page was written.
  *
  * The file is truncated after the last page in use. Pages beyond it come from a failed commit, and

@@ -5,12 +5,12 @@ import { LMDB_SPARSE_TAIL } from "../limits.js";
 const XFS = 0x5846_5342;
 
 /**
- * Keeps a hole behind the pages of a file on XFS, so that no write extends it.
+ * Keeps a hole at the end of a file on XFS, so that no write extends the file.
  *
- * For a write that does, XFS sets aside as much again as the file has, up to 8 GiB. `df` counts that
- * as used, so a defragmentation or a leader's snapshot would be ended for want of room that is there.
- * LMDB takes its size from the meta page, and the next start cuts the hole off. Source:
- * xfs_buffered_write_iomap_begin in Linux.
+ * For an extending write, XFS preallocates as much as the file already has, up to 8 GiB. `df`
+ * counts that as used, so a defragmentation or a leader's snapshot would be aborted although there
+ * is free space. LMDB takes its size from the meta page, and the next start truncates the hole.
+ * Source: xfs_buffered_write_iomap_begin in Linux.
  */
 export class SparseTail {
   readonly #file: string;

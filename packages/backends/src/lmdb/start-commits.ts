@@ -18,7 +18,7 @@ export function startCommits(
   const gate = new ExitGate();
   try {
     return new CommitThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
+      // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/lmdb/commit-worker.js", import.meta.url),
       workerData: { ...data, gate: gate.cells } satisfies CommitThreadData,
       file: data.file,
@@ -45,7 +45,7 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
       await commits.ask({ kind: "open" });
       return commits;
     } catch (error) {
-      // Without a descriptor, the loaders of modules say only that they found nothing.
+      // When descriptors run out, module loaders report only that the module was not found.
       const isShortage =
         isOutOfThreads(error) || commits?.isGone || NO_DESCRIPTOR.test(messageOf(error));
       await commits?.close();
@@ -57,5 +57,5 @@ export async function awaitCommits(...start: Parameters<typeof startCommits>): P
   }
 }
 
-/** From the thread, only the text of the system's error arrives. */
+/** Matches the message, since only the text of a system error arrives from the thread. */
 const NO_DESCRIPTOR = /E[MN]FILE|too many open files/i;

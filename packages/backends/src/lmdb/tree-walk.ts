@@ -28,7 +28,7 @@ export interface TreeWalkOptions extends TreeScanOptions {
 }
 
 /**
- * Walks trees of one file and throws at the first thing that isn't as LMDB writes it.
+ * Walks the trees of one file, and throws at the first deviation from LMDB's format.
  *
  *     node = low and high half of data length or child (4) | flags, or bits of the child (2)
  *       | key length (2) | key | data

@@ -13,7 +13,7 @@ export interface Structure {
 }
 
 /**
- * Walks the trees of a data file before LMDB reads them. LMDB trusts its pages: a damaged one makes
+ * Walks the trees of a data file before LMDB reads them. LMDB trusts its pages: a corrupt one makes
  * it read outside the file and crash, or miss a record. So every reachable page must be the one its
  * parent refers to, lie within the file, hold its keys in order and within its parent's bounds, and
  * be reached only once. Each tree's counts must add up. The contents of records are checked when

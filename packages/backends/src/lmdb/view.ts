@@ -30,18 +30,18 @@ export class LmdbView implements Required<Omit<FastView, "files">> {
   readonly closed: Promise<void>;
   readonly #options: LmdbViewOptions;
   readonly #transaction: ReturnType<typeof pinNow>;
-  readonly #settleClosed: () => void;
+  readonly #resolveClosed: () => void;
   #view: Promise<ThreadView> | undefined;
   #open = true;
 
   constructor(options: LmdbViewOptions) {
     this.#options = options;
     this.environment = options.environment;
-    let settle = (): void => {};
+    let resolveClosed = (): void => {};
     this.closed = new Promise((resolve) => {
-      settle = resolve;
+      resolveClosed = resolve;
     });
-    this.#settleClosed = settle;
+    this.#resolveClosed = resolveClosed;
     try {
       this.#transaction = pinNow(options.environment);
     } catch (error) {
@@ -67,7 +67,7 @@ export class LmdbView implements Required<Omit<FastView, "files">> {
     }
   }
 
-  /** The thread checks what it reads; that nothing is missing, only the walk of the table tells. */
+  /** The thread verifies the records it reads; only the tree walk proves that none is missing. */
   async *scan(bucket: Bucket, range: ScanRange = {}): AsyncGenerator<ScanBatch> {
     this.#check();
     yield* (await this.#view!).scan(bucket, range);
@@ -94,7 +94,7 @@ export class LmdbView implements Required<Omit<FastView, "files">> {
     await view?.close().catch(() => {});
     this.#transaction.done();
     this.#options.onClose(this);
-    this.#settleClosed();
+    this.#resolveClosed();
   }
 
   #check(): void {

@@ -9,20 +9,20 @@ import { isLongKey, joinLong, storedKey } from "./key-codec.js";
 const BUCKETS_BY_ID: Bucket[] = [];
 for (const bucket of BUCKETS) BUCKETS_BY_ID[BUCKET_IDS[bucket]] = bucket;
 
-/** Whoever must know what commits change. */
+/** Is notified of the keys that commits change. */
 export interface CommitObserver {
-  /** A key that is put or removed, as it is stored; the memory is the caller's. */
+  /** A key that is put or removed, as it is stored. The caller owns the buffer. */
   note(bucket: Bucket, key: Buffer): void;
   noteCommit(bytes: number): void;
 }
 
 export interface WriteOptions {
   readonly values?: ValueForm;
-  /** Is told of the commit. */
+  /** Is notified of the commit. */
   readonly observer?: CommitObserver | undefined;
 }
 
-/** Makes the operations of one commit in one transaction and waits until it is synced. */
+/** Applies the operations of one commit in one transaction, and waits until it is synced. */
 export function writeOps(
   { root, tables }: Environment,
   packed: Buffer,
@@ -50,8 +50,8 @@ export function writeOps(
 }
 
 /**
- * Revisions come in order. Appending spares the search, and leaves a full page as it is, where an
- * ordinary put moves its last record to the next page.
+ * Appends a record, since revisions arrive in key order. That skips the search and leaves a full
+ * page unchanged, whereas an ordinary put moves its last record to the next page.
  * @returns false, with nothing changed, unless the key is above all others
  */
 function append(table: Environment["tables"][Bucket], key: Buffer, value: Buffer): boolean {
@@ -61,7 +61,7 @@ function append(table: Environment["tables"][Bucket], key: Buffer, value: Buffer
 
 const APPEND = { append: true };
 
-/** The key goes before the value here, and under the checksum, which is therefore made anew. */
+/** A long key is stored before its value and covered by the checksum, so that is recomputed. */
 function sealLong(bucket: Bucket, key: Buffer, sealed: Buffer): Buffer {
   const value = joinLong(key, sealed.subarray(0, sealed.length - CHECKSUM_BYTES));
   const bytes = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);

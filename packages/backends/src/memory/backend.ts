@@ -23,8 +23,8 @@ export interface MemoryBackendOptions {
 }
 
 /**
- * The reference model: ordered maps, nothing else. A commit is applied in one go when its turn
- * comes, so a crash before that loses all of it and a crash after it nothing.
+ * The reference model: ordered maps and nothing else. A commit is applied in one step when it is
+ * scheduled, so a crash loses either all of it or nothing.
  */
 export class MemoryBackend implements Backend {
   readonly capabilities: Capabilities;
@@ -116,7 +116,7 @@ export class MemoryBackend implements Backend {
       if (value === undefined) {
         records.delete(text);
       } else {
-        // The caller gets its bytes back when the commit settles, so they are copied.
+        // The bytes are borrowed only until the commit settles, so copy them.
         records.set(text, Uint8Array.prototype.slice.call(value));
         this.#volume.sizeBytes += text.length + value.length;
       }

@@ -13,8 +13,8 @@ export interface Volume {
 }
 
 /**
- * The medium under memory engines: it outlives its stores, so that one can be opened again after a
- * close or a crash. A simulation holds one for each node.
+ * The simulated disk of memory engines. It outlives its stores, so that they can be reopened after
+ * a close or a crash. A simulation holds one for each node.
  */
 export class MemoryDisk {
   readonly #volumes = new Map<string, Volume>();

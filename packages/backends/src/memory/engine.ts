@@ -4,11 +4,11 @@ import { MemoryBackend } from "./backend.js";
 import { MemoryDisk } from "./disk.js";
 
 export interface MemoryEngineOptions {
-  /** Survives its stores. Without one every store starts empty and ends with its close. */
+  /** Outlives its stores. Without one, every store starts empty and is lost on close. */
   readonly disk?: MemoryDisk;
   /**
-   * Decides when a commit reaches the disk: called once for each, in order, and must call `apply`
-   * in that order, later. Default: a microtask. A simulation puts its own clock here.
+   * Decides when a commit reaches the disk. It is called once per commit, and must later call each
+   * `apply` in the same order. Default: a microtask. A simulation uses its own clock here.
    */
   readonly schedule?: (apply: () => void) => void;
   /** Awaited between two batches of a scan. Default: a turn of the event loop. */
@@ -16,8 +16,8 @@ export interface MemoryEngineOptions {
 }
 
 /**
- * A memory engine of its own. With a disk it has the durability of one: what was committed is there
- * after `disk.crash()`, what had not settled is not.
+ * Creates a separate memory engine. With a `disk` it is durable: settled commits survive
+ * `disk.crash()`, and pending ones do not.
  */
 export function createMemoryEngine(options: MemoryEngineOptions = {}): Engine {
   const { schedule = queueMicrotask, pause = yieldToEvents } = options;

@@ -3,7 +3,7 @@ import * as zlib from "node:zlib";
 
 /**
  * How the blocks of a stream are compressed; "none" is for a stream that stays in the process. With
- * "+sealed", stored frames may go as they are.
+ * "+sealed", values that are stored compressed may be sent unchanged.
  */
 export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;
 
@@ -68,7 +68,7 @@ const ZSTD = zstdOf(zlib as unknown as Partial<ZlibWithZstd>);
 /** The quickest one that this Node has. */
 export const BEST_CODING: Coding = ZSTD === undefined ? "brotli" : "zstd";
 
-/** Brotli in the place of one that this Node lacks. */
+/** The codec for a coding, with Brotli as the fallback if this Node lacks it. */
 export function codecOf(coding: Coding): Codec | undefined {
   if (coding.startsWith("none")) return undefined;
   return (coding.startsWith("zstd") ? ZSTD : undefined) ?? BROTLI;

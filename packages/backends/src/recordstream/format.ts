@@ -3,8 +3,8 @@ import { BackendError, type Bucket, type ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 
 /**
- * The records of a view as members of Kvorum send them to each other: blocks of about a megabyte,
- * each of one bucket, and an end mark. The numbers are little-endian.
+ * The wire format in which members send a view's records: blocks of about a megabyte, each of one
+ * bucket, then an end mark. Numbers are little-endian.
  *
  * ```
  *  0  bytes of the payload (4)
@@ -18,10 +18,10 @@ import { codecWith } from "./codings.js";
  * 20  payload
  *
  * content       = length of the key (4) and of the value (4) of each record | key and value of each
- * that of a end = records (8) and bytes (8) of the content of all blocks
+ * end mark      = records (8) and bytes (8) of the content of all blocks
  * ```
- * The checksums go on from block to block, so the last one stands for the whole stream. Every receiver
- * reads Brotli; codings 2 and 3 go only to one that has asked for them.
+ * The checksums are chained from block to block, so the last one covers the whole stream. Every
+ * receiver reads Brotli; codings 2 and 3 go only to one that has asked for them.
  */
 export interface BlockHeader {
   readonly payloadBytes: number;
@@ -65,7 +65,7 @@ export function writeHeader(to: Buffer, at: number, header: BlockHeader): void {
   to.writeUInt16LE(0, at + 14);
 }
 
-/** @throws BackendError "FORMAT" when no such block can be */
+/** @throws BackendError "FORMAT" if the header is invalid */
 export function readHeader(bytes: Buffer): BlockHeader {
   const header = {
     payloadBytes: bytes.readUInt32LE(0),

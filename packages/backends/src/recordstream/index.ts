@@ -1,4 +1,4 @@
-/** The records of a store as members of Kvorum send them to each other: made and read as streams. */
+/** Writes and reads the stream in which members send a store's records to each other. */
 export { BEST_CODING, type Coding } from "./codings.js";
 export { RECORD_STREAM_FORM, type RecordBlock } from "./format.js";
 export { localSource } from "./local-source.js";

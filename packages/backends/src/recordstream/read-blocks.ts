@@ -33,9 +33,9 @@ export interface ByteSource {
 const BLOCKS_AHEAD = 2;
 
 /**
- * The blocks of a stream that `writeBlocks` has made, up to its end mark. The next ones arrive and are
- * decompressed, in Node's thread pool, while the caller works on one. Memory: a few blocks.
- * @throws (while iterating) BackendError "FORMAT" when the stream is damaged; errors of the source
+ * Reads the blocks of a stream from `writeBlocks`, up to its end mark. Later blocks are prefetched
+ * and decompressed in Node's thread pool while the caller works on one. Memory: a few blocks.
+ * @throws (while iterating) BackendError "FORMAT" if the stream is corrupt; errors of the source
  */
 export async function* readBlocks(
   source: ByteSource,

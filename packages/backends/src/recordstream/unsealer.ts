@@ -6,8 +6,8 @@ import { BackendError, type ScanBatch } from "../port.js";
 import { damagedStream, type RecordBlock } from "./format.js";
 
 /**
- * Decompresses and checks revisions that have arrived as their sender stores them. The index needs
- * the values; the engine can store what has arrived.
+ * Decompresses and verifies revisions that arrive in their stored encoding. The index needs the
+ * plain values; the engine can store the received bytes.
  */
 export class Unsealer {
   readonly #memory = new BatchMemory();

@@ -21,8 +21,9 @@ import {
 } from "./format.js";
 
 /**
- * The records of all buckets as a stream of blocks, in chunks that `memory` can take back. Memory: a
- * few chunks. Compresses where it runs, a few milliseconds a block: a scanning thread is the place.
+ * Encodes the records of all buckets as a stream of blocks, in buffers that `memory` can reuse.
+ * Memory: a few chunks. It compresses synchronously, a few milliseconds per block, so it belongs in
+ * a scan thread.
  * @throws (while iterating) errors of the source
  */
 export async function* writeBlocks(

@@ -48,15 +48,15 @@ export const CAPABILITIES: Capabilities = {
 export interface SqliteBackendOptions {
   readonly file: string;
   /**
-   * Of the file, for reading; taken over. POSIX locks belong to a process: when it closes any
-   * descriptor of a file, it loses all that SQLite holds there. Between its own connections SQLite
-   * keeps account in memory. But a program with an older SQLite that merely reads the file would
-   * take itself for the last one, and delete the journal when it leaves. So this is closed last.
+   * A read-only descriptor of the file. The backend owns it and closes it last, because closing any
+   * descriptor of a file drops all POSIX locks that SQLite holds on it in this process. SQLite
+   * tracks its own connections in memory. But another program that reads the file with an older
+   * SQLite would think itself the last connection, and delete the WAL when it exits.
    */
   readonly descriptor: number;
   readonly committer: Committer;
   readonly scans: ScanThread | undefined;
-  /** Starts another one, once that was ended for want of work. */
+  /** Starts a new scan thread after an idle one was ended. */
   readonly startScans: () => ScanThread;
   /** For reads on this thread. */
   readonly connection: Connection;
@@ -65,11 +65,12 @@ export interface SqliteBackendOptions {
 }
 
 /**
- * A store in SQLite: a table a bucket, commits in one worker, scans in another, reads here.
+ * A store in SQLite, with one table per bucket. Commits run in one worker, scans in another, and
+ * reads in this thread.
  *
- * Between commits this thread's connection holds a read transaction, which halves the time of a
- * `get` (2.3 against 5.2 us), because SQLite then takes no locks for each. While a commit is under
- * way it holds none, so that the worker can begin the journal anew.
+ * Between commits this thread's connection holds a read transaction. That halves the time of a
+ * `get` (2.3 against 5.2 us), because SQLite then takes no locks for each. It holds none while a
+ * commit is in flight, so that the worker can restart SQLite's WAL.
  */
 export class SqliteBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
@@ -87,12 +88,12 @@ export class SqliteBackend implements FastBackend {
   readonly #smallBytesMax = Math.min(SQLITE_MMAP_BYTES, memoryLimitBytes() * SQLITE_CACHED_SHARE);
   #pagedTables: PagedTables | undefined;
   readonly #views = new Set<ThreadView>();
-  readonly #viewPlaces = new Places(VIEWS_MAX);
+  readonly #viewSlots = new Places(VIEWS_MAX);
   #stat: BackendStat;
   #reading = false;
-  #writesUnderWay = 0;
+  #writesInFlight = 0;
   #hasCommitted = false;
-  /** A defragmentation has ended beside a view. */
+  /** A defragmentation ended while a view was open, so its checkpoint must be repeated. */
   #owesCheckpoint = false;
   #lastCommit: Promise<void> = Promise.resolve();
   readonly #defragmentation: Defragmentation;
@@ -121,10 +122,10 @@ export class SqliteBackend implements FastBackend {
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
-    const watched = this.#coldReads.before();
+    const sample = this.#coldReads.before();
     let stored: unknown;
     try {
-      if (!this.#reading && this.#writesUnderWay === 0) {
+      if (!this.#reading && this.#writesInFlight === 0) {
         this.#begin.run();
         this.#reading = true;
       }
@@ -132,16 +133,16 @@ export class SqliteBackend implements FastBackend {
     } catch (error) {
       throw toBackendError(error, this.#file);
     }
-    this.#coldReads.after(watched);
+    this.#coldReads.after(sample);
     if (stored === undefined) return undefined;
-    // Damage to a row's header turns a blob into a number, a text or null.
+    // A corrupt row header can turn a blob into a number, a text or null.
     if (!Buffer.isBuffer(stored)) throw damagedRecord(this.#file, bucket, key);
     return unseal({ bucket, key, stored, file: this.#file });
   }
 
   /**
-   * What is mapped comes from the disk in large pieces, which soon have all of a small store in memory.
-   * Source: of 1 GB 14,000 records a second were read that way, and 10,000 with reading ahead.
+   * False for a small store: its memory map is read in large chunks, which soon cache all of it.
+   * Source: a 1 GB store read 14,000 records a second that way, and 10,000 with prefetching.
    */
   get isCold(): boolean {
     return this.#coldReads.isCold && this.#stat.sizeBytes > this.#smallBytesMax;
@@ -167,9 +168,9 @@ export class SqliteBackend implements FastBackend {
   }
 
   async view(): Promise<View> {
-    await this.#viewPlaces.take();
+    await this.#viewSlots.take();
     try {
-      await this.#shortenJournal();
+      await this.#shortenWal();
       this.#health.check();
       const thread = this.#scans();
       const parameters: ViewParameters = { descriptor: this.#descriptor };
@@ -179,14 +180,14 @@ export class SqliteBackend implements FastBackend {
         health: this.#health,
         onClose: (closed) => {
           this.#views.delete(closed);
-          this.#viewPlaces.giveBack();
+          this.#viewSlots.giveBack();
         },
         onReleased: () => this.#finishDefragmentation(),
       });
       this.#views.add(view);
       return view;
     } catch (error) {
-      this.#viewPlaces.giveBack();
+      this.#viewSlots.giveBack();
       throw error;
     }
   }
@@ -222,28 +223,28 @@ export class SqliteBackend implements FastBackend {
   }
 
   /**
-   * The journal begins anew only at a commit that no view overlaps. Views that follow one another, as
-   * those of a watch that catches up, may leave no such gap, so the next view waits for one.
+   * SQLite's WAL restarts only at a commit that no view overlaps. Back-to-back views, such as those
+   * of a watch that catches up, may leave no such gap. So a new view first checkpoints a long WAL.
    */
-  async #shortenJournal(): Promise<void> {
-    // A start must not wait for the long journal that a crash has left.
+  async #shortenWal(): Promise<void> {
+    // Startup must not wait for the long WAL that a crash has left.
     if (!this.#hasCommitted || this.#views.size > 0) return;
-    if (this.#journalBytes() > SQLITE_VIEW_JOURNAL_BYTES_MAX) await this.#checkpoint();
+    if (this.#walBytes() > SQLITE_VIEW_JOURNAL_BYTES_MAX) await this.#checkpoint();
   }
 
-  /** Runs after the commits under way, and empties the journal unless somebody reads it. */
+  /** Runs after the commits in flight, and empties SQLite's WAL unless it has readers. */
   #checkpoint(): Promise<void> {
     const done = this.#write(() => this.#committer.ask("checkpoint"));
-    // A failure ends the store, and is told to whoever asks next.
+    // An error fails the store, and the next call reports it.
     this.#lastCommit = done.catch(() => {});
     return done;
   }
 
-  #journalBytes(): number {
+  #walBytes(): number {
     return statSync(`${this.#file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
 
-  /** The committing thread stays: it may know of a failure that nobody has been told yet. */
+  /** The commit thread stays: it may hold a failure that has not been reported yet. */
   #endScans(): void {
     if (this.#views.size > 0 || !this.#startedScans?.isIdle) return;
     void this.#startedScans.close();
@@ -254,9 +255,9 @@ export class SqliteBackend implements FastBackend {
     const host: DefragmentHost = {
       directory: dirname(this.#file),
       stat: () => this.#stat,
-      journalBytes: () => this.#journalBytes(),
+      journalBytes: () => this.#walBytes(),
       ask: (work) => this.#write(() => this.#committer.ask(work)),
-      roomInJournal: (report) => this.#roomInJournal(report),
+      roomInJournal: (report) => this.#awaitWalSpace(report),
       finish: () => {
         this.#owesCheckpoint = this.#views.size > 0;
         return this.#checkpoint();
@@ -265,7 +266,7 @@ export class SqliteBackend implements FastBackend {
     return defragment(host, onProgress);
   }
 
-  /** The file shrinks only by a checkpoint, and without writes none would follow the last view. */
+  /** Only a checkpoint shrinks the file, and without writes none would follow the last view. */
   #finishDefragmentation(): void {
     if (!this.#owesCheckpoint || this.#views.size > 0 || this.#health.closed) return;
     this.#owesCheckpoint = false;
@@ -273,14 +274,15 @@ export class SqliteBackend implements FastBackend {
   }
 
   /**
-   * While a view is open all moved pages stay in the journal, and could fill the disk.
-   * @param report is called before each look, and may end the wait by throwing
+   * Waits while a view is open and SQLite's WAL is too long. All moved pages stay in the WAL until
+   * the view closes, and could fill the disk.
+   * @param report called before each poll; may end the wait by throwing
    */
-  async #roomInJournal(report: () => void): Promise<void> {
+  async #awaitWalSpace(report: () => void): Promise<void> {
     for (;;) {
       report();
       this.#defragmentation.check();
-      if (this.#views.size === 0 || this.#journalBytes() <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
+      if (this.#views.size === 0 || this.#walBytes() <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
       await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
     }
   }
@@ -298,7 +300,7 @@ export class SqliteBackend implements FastBackend {
 
   async #write(work: () => Promise<BackendStat>): Promise<void> {
     this.#health.check();
-    this.#writesUnderWay++;
+    this.#writesInFlight++;
     try {
       if (this.#reading) {
         this.#end.run();
@@ -308,7 +310,7 @@ export class SqliteBackend implements FastBackend {
     } catch (error) {
       throw this.#health.fail(toBackendError(error, this.#file));
     } finally {
-      this.#writesUnderWay--;
+      this.#writesInFlight--;
     }
   }
 }

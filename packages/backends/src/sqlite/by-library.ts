@@ -5,9 +5,9 @@ import { BUCKETS, type Bucket, type Op } from "../port.js";
 import { openConnection } from "./connection.js";
 
 /**
- * The same stores, read and written by SQLite's own statements alone. Scans take several times as
- * long. It is for files whose pages are not in the one form that Kvorum reads by itself, since a
- * version of SQLite to come may write them otherwise.
+ * The fallback engine: the same stores, accessed only through SQL statements. Scans take several
+ * times as long. It is for files whose page format Kvorum can't read directly, which a future
+ * SQLite may write.
  */
 export const engine = defineEngine({
   name: "sqlite",

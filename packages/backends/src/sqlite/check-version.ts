@@ -9,7 +9,7 @@ const WRITE_VERSION_AT = 18;
 const VERSION = 2;
 
 /**
- * Looks at a store before SQLite does, which calls a file of a later version damaged.
+ * Checks the file's format version before SQLite opens it: SQLite reports a newer one as corrupt.
  * @throws BackendError "ENGINE"
  */
 export function checkVersion(file: string): void {

@@ -9,13 +9,15 @@ import {
 } from "./limits.js";
 
 /**
- * Moves the journal's pages into the file: at once if the journal is long, and else in a lull between
- * commits. The log's writes wait behind the scattered ones of a checkpoint, so small ones are better
- * where there is time for them. None waits for readers: what they pin stays until the next one.
+ * Checkpoints SQLite's WAL into the file: at once if it is long, otherwise in a lull between
+ * commits. Writes to the member's WAL wait behind a checkpoint's scattered writes, so small
+ * checkpoints are better when there is time. None waits for readers: frames that they pin stay
+ * until the next one.
  *
- * SQLite can do this by itself, but tells nobody when it fails. After a failed sync the next one may
- * succeed and the journal begin anew, though the file never got all of it. So no checkpoint follows a
- * failed one, and the store ends. The commit before it is durable, hence whoever asks next is told.
+ * SQLite can checkpoint automatically, but does not report failures. After a failed sync the next
+ * may succeed and the WAL restart, although the file never got all of it. So a failed checkpoint is
+ * the last, and fails the store. The commit before it is durable, so the next request gets the
+ * error.
  */
 export class Checkpoints {
   readonly #connection: Connection;

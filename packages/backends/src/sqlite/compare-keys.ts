@@ -6,8 +6,8 @@ export interface KeyPlace {
 }
 
 /**
- * Below, at or above 0 as `left` is below, equal to or above `right` in the order of SQLite's blobs.
- * By hand, because keys are short and a native call costs more than the comparison.
+ * Compares keys in SQLite's blob order: negative, 0 or positive. Done in JavaScript, because keys
+ * are short and a native call costs more than the comparison.
  */
 export function compareKeys(left: KeyPlace, right: KeyPlace): number {
   const { bytes: leftBytes, keyStart: leftStart } = left;

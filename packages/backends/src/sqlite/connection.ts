@@ -12,10 +12,10 @@ const INCREMENTAL = 2;
 let library: typeof Database | undefined;
 
 /**
- * A connection to a store. WAL and FULL: a commit is in the journal and synced when it
- * returns. `cell_size_check` makes SQLite look at the bounds of each page that it reads.
- * @param isDurable false for a store that is being filled: no journal on the disk, and no syncs
- * @param mayCreate false where the store was opened some time ago: its file may have been removed since
+ * Opens a connection in WAL mode with FULL syncs, so a commit is durable when it returns.
+ * `cell_size_check` makes SQLite check the bounds of each page that it reads.
+ * @param isDurable false for a store that is being filled: no WAL, and no syncs
+ * @param mayCreate false if the store is already open: its file may have been removed since
  */
 export function openConnection(
   file: string,

@@ -18,14 +18,14 @@ export interface DefragmentHost {
 }
 
 /**
- * Gives back as much as is free now, in small steps; commits go in between. The size doesn't tell how
- * far that is: the pages that a step moves make the journal grow by more than the file shrinks.
+ * Reclaims as many pages as are free now, in small steps between commits. The store's size is no
+ * measure of progress: the pages that a step moves make SQLite's WAL grow by more than the file
+ * shrinks.
  *
- * A long list of free pages is sorted (`free-list.ts`), and again once commits have taken or added
- * many.
+ * A long free list is sorted (`free-list.ts`), and again once commits have taken or added many.
  *
- * Rejected: `auto_vacuum = FULL` does all in one commit, which can't be interrupted. For 6 GB it took
- * 55 s and a journal of 6 GB.
+ * Rejected: `auto_vacuum = FULL` does all in one commit, which can't be interrupted. For 6 GB it
+ * took 55 s and a WAL of 6 GB.
  */
 export async function defragment(
   host: DefragmentHost,

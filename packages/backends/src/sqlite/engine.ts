@@ -21,7 +21,7 @@ import { settleFile } from "./settle-file.js";
 export const engine: FastEngine = pagedEngine({
   name: "sqlite",
   capabilities: CAPABILITIES,
-  // Large values stand apart from their keys; `prepareTables` migrates.
+  // Large values are stored apart from their keys; `prepareTables` migrates older stores.
   formatVersion: 2,
   library: "SQLite",
   byLibrary: () => import("./by-library.js"),
@@ -31,7 +31,7 @@ export const engine: FastEngine = pagedEngine({
 
 const FILE = "data.sqlite";
 
-/** @throws BackendError "ENGINE" when the file is not in the form that is known */
+/** @throws BackendError "ENGINE" if the file is not in the known format */
 async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
@@ -44,13 +44,13 @@ async function open({ directory, warn }: OpenOptions, values: ValueForm): Promis
     checkVersion(file);
     await settleFile(file);
     committer = new CommitThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
+      // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/sqlite/worker.js", import.meta.url),
       workerData: { file, values } satisfies WriterData,
       file,
       warn,
     });
-    // A store with content is scanned as soon as it is open; the thread gets ready meanwhile.
+    // An existing store is scanned right after opening, so start the thread now.
     const startScans = () => startScanThread(file, warn);
     if (!isNew) scans = startScans();
     // The worker creates the tables before it answers.
@@ -69,7 +69,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueForm): Promis
   }
 }
 
-/** Without a journal, with which SQLite would write each page twice. */
+/** Opens a store for bulk loading, without a WAL, which would write each page twice. */
 async function openToFill({ directory }: OpenOptions, values: ValueForm): Promise<FillingStore> {
   await prepareDirectory(directory).catch((error: unknown) => {
     throw toBackendError(error, directory);

@@ -28,8 +28,8 @@ export interface FileViewOptions {
 }
 
 /**
- * A view in the scanning thread: a read transaction keeps the pages as they are, and its scans read
- * them from the file and the journal themselves.
+ * A view in the scan thread. A read transaction pins the pages, and scans read them directly from
+ * the file and SQLite's WAL.
  */
 export class FileView implements ServedView {
   readonly #file: string;

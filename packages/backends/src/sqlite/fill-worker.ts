@@ -6,7 +6,7 @@ import type { WriterData } from "./messages.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables } from "./tables.js";
 
-/** The thread that writes for an `UnsyncedStore`, which sees to it that the pages are synced. */
+/** The commit thread of an `UnsyncedStore`, which syncs the pages itself. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { file, values } = workerData as WriterData;

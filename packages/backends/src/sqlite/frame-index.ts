@@ -1,7 +1,7 @@
 /**
- * Maps each page to the journal frames that hold it, for all views of the thread. A long-lived view
- * lets the journal grow to millions of frames, which every other view would otherwise read again.
- * Frames don't change until the journal restarts with a new header.
+ * Maps each page to the WAL frames that hold it, for all views of the thread. A long-lived view
+ * lets the WAL grow to millions of frames, which every other view would otherwise read again.
+ * Frames don't change until the WAL restarts with a new header.
  */
 export class FrameIndex {
   /** By path. One outlasts its views until it is collected: a start opens several in a row. */

@@ -4,10 +4,10 @@
  *     first page = ... | at 32: first trunk (4) | free pages, trunks included (4) | ...
  *     trunk = next trunk, or 0 (4) | leaves (4) | a free page (4) for each leaf
  *
- * `incremental_vacuum` searches the list from its start once for each page that it cuts off the
- * file: for that page if it is free, else for one within the file's final size. That takes time by
- * the square of the free space, unless the list is in the order of these searches.
- * Source: incrVacuumStep and allocateBtreePage in SQLite.
+ * `incremental_vacuum` searches the list from its start once for each page that it truncates from
+ * the file: for that page if it is free, else for one within the file's final size. That takes time
+ * quadratic in the free space, unless the list is in the order of these searches. Source:
+ * incrVacuumStep and allocateBtreePage in SQLite.
  */
 import { assert } from "@kvorum/base";
 import type { ChangedPage } from "./journal-writer.js";

@@ -1,6 +1,6 @@
 import { lockPageOf } from "./page-format.js";
 
-/** The pages that the commits of a journal hold. */
+/** The pages written by the commits in SQLite's WAL. */
 export class JournalPages {
   readonly #lockPage: number;
   readonly #committed = new Set<number>();

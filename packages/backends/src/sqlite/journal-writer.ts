@@ -29,12 +29,13 @@ interface Files {
 }
 
 /**
- * Commits whole pages, which SQL can do only with `sqlite_dbpage`; better-sqlite3 is built without.
+ * Commits whole pages, which SQL can do only with `sqlite_dbpage`; better-sqlite3 is built without
+ * it.
  *
- * It acts like a writer that dies at the end of a commit: it appends frames to the journal, syncs
- * them, and leaves the two headers of the journal's index unequal. SQLite then rebuilds the index.
- * So the commit is atomic, and open transactions don't see it. Writing to the file itself would
- * give neither. Source: walIndexReadHdr and walIndexRecover in SQLite.
+ * It acts like a writer that dies at the end of a commit: it appends frames to SQLite's WAL, syncs
+ * them, and leaves the two headers of the WAL index unequal. SQLite then rebuilds the index. So the
+ * commit is atomic, and open transactions don't see it. Writing to the file itself would give
+ * neither. Source: walIndexReadHdr and walIndexRecover in SQLite.
  */
 export class JournalWriter {
   readonly #connection: Connection;

@@ -6,9 +6,9 @@ import { READERS_LOCK } from "./readers-lock.js";
 const tryLock = loadTryLock();
 
 /**
- * Keeps SQLite from removing the journal when this process closes its last connection. Call it
- * after a failed checkpoint. Linux reports a failed sync only once, so the next checkpoint seems to
- * succeed although only the journal has all the data.
+ * Keeps SQLite from removing its WAL when this process closes its last connection. Call it after a
+ * failed checkpoint. Linux reports a failed sync only once, so the next checkpoint seems to succeed
+ * although only the WAL has all the data.
  *
  * It takes a shared lock, which is held until the thread ends.
  */

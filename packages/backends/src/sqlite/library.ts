@@ -39,7 +39,7 @@ const FOR_ANY_NODE: SqliteLibrary = {
 
 const require = createRequire(import.meta.url);
 
-/** Those that may work in this version of Node, the best first. */
+/** The libraries that may work in this version of Node, the best first. */
 export function sqliteLibraries(nodeApi = Number(process.versions.napi)): SqliteLibrary[] {
   return nodeApi < NODE_API_OF_BINARIES ? [FOR_ANY_NODE] : [WITH_BINARIES, FOR_ANY_NODE];
 }

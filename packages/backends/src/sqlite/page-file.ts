@@ -18,7 +18,7 @@ export interface PageFileOptions {
   readonly readAhead?: ReadAhead | undefined;
 }
 
-/** The pages of a view: each is in the journal or, if it is not there, in the file. */
+/** Reads a view's pages: from SQLite's WAL if they are there, otherwise from the file. */
 export class PageFile {
   readonly pageBytes: number;
   readonly pageCount: number;

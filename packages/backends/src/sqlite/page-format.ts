@@ -1,11 +1,11 @@
 /**
- * A table `WITHOUT ROWID` is one B-tree, whose branch pages hold records too: those of a child are
- * less than the record behind it.
+ * A table `WITHOUT ROWID` is one B-tree whose branch pages hold records too. A child's records sort
+ * before the branch record that follows it.
  *
  *     page = kind (1) | first free block (2) | cells (2) | start of cells (2) | fragments (1)
  *       | branch: last child (4) | positions of cells, in order (2 each) | free | cells | reserved
  *     cell = branch: child (4) | payload size (varint) | payload, or its first part
- *       | if not all of the payload stands here: first overflow page (4)
+ *       | if not all of the payload is local: first overflow page (4)
  *     overflow page = next one, or 0 (4) | part of the payload
  *     payload = header size (varint) | kind of each column (varint) | columns
  *
@@ -56,7 +56,7 @@ export const INTEGER_BYTES: readonly (number | undefined)[] = [
   ...[undefined, undefined, undefined, 0],
 ];
 
-/** How much of a payload stands in its cell. */
+/** How much of a payload is stored in its cell. */
 export class LocalSizes {
   /** The largest payload that stands in its cell as a whole. */
   readonly whole: number;

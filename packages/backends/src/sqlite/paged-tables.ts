@@ -19,8 +19,8 @@ import { LARGE_VALUES, RECORDS } from "./tables.js";
 import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
 
 /**
- * The two tables of the bucket of revisions, for `ReadAhead`. Only the file is read: the few pages that
- * are newer in the journal lead to nearly the same ones, and are in memory.
+ * The two tables of the revisions bucket, for `ReadAhead`. Only the file is read: the few newer
+ * pages in SQLite's WAL point to nearly the same pages, and are cached.
  */
 export class PagedTables {
   readonly #keys: PagedTree<Buffer>;

@@ -7,7 +7,7 @@ import { type Connection, openConnection } from "./connection.js";
 import { FileView } from "./file-view.js";
 import type { ViewParameters } from "./messages.js";
 
-/** The thread that scans: each view has a connection of its own there. */
+/** The scan thread. Each view has its own connection here. */
 assert(parentPort !== null, "this script runs in a worker thread");
 const file: string = workerData.file;
 const readAhead = new ReadAhead({ warn: warnThrough(parentPort) });

@@ -8,25 +8,26 @@ import { READERS_LOCK } from "./readers-lock.js";
 import { verifyWal } from "./verify-wal.js";
 
 /**
- * Makes sure, before SQLite opens a store that was not closed, that the disk has what SQLite will build
- * on. After a failed write or sync, Linux keeps the pages in its cache as if they were written.
+ * Makes sure, before SQLite opens a store that was not closed, that the disk has what SQLite will
+ * build on. After a failed write or sync, Linux keeps the pages in its cache as if they were
+ * written.
  *
- * The journal is checked and copied. Then trailing pages are cut off the file, as far back as the
- * journal has them; the next checkpoint rewrites them. They include any pages that a failed
- * checkpoint added, and ext4 can lose later writes over those, even synced ones: it wrongly treats
- * their disk blocks as already written.
+ * SQLite's WAL is checked and copied. Then trailing pages are cut off the file, as far back as the
+ * WAL has them; the next checkpoint rewrites them. They include any pages that a failed checkpoint
+ * added, and ext4 can lose later writes over those, even synced ones: it wrongly treats their disk
+ * blocks as already written.
  *
  * ```
  *   file     | 1 | 2 | 3 | 4 | 5 | 6 |        pages 1 to 4 are from the last whole checkpoint
- *   journal      | 2 |   | 4 | 5 | 6 |        has all that was written since
+ *   WAL          | 2 |   | 4 | 5 | 6 |        has all that was written since
  *   file     | 1 | 2 | 3 |                    after the cut
  * ```
  *
- * The remaining pages are safe: their blocks were written by a synced checkpoint. The journal
- * restarts only after such a checkpoint, and holds every page added since.
- * Source: walCheckpoint and pagerWalFrames in SQLite.
- * @throws BackendError "CORRUPT"; "LOCKED" if another program has the store open; errors of the file
- *   system
+ * The remaining pages are safe: their blocks were written by a synced checkpoint. The WAL restarts
+ * only after such a checkpoint, and holds every page added since. Source: walCheckpoint and
+ * pagerWalFrames in SQLite.
+ * @throws BackendError "CORRUPT"; "LOCKED" if another program has the store open; errors of the
+ *   file system
  */
 export async function settleFile(file: string): Promise<void> {
   const journalBytes = await sizeOf(`${file}-wal`);

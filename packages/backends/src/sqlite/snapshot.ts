@@ -21,16 +21,16 @@ export interface Snapshot {
 }
 
 /**
- * Begins a read transaction and finds which part of the journal it sees. SQLite reports only the
- * journal's current frame count, so the count is read before and after:
+ * Begins a read transaction and finds which part of SQLite's WAL it sees. SQLite reports only the
+ * WAL's current frame count, so the count is read before and after:
  *
  *     header, frames, BEGIN and first read, frames, frames, header
  *
- * If count and header are unchanged, nothing was committed in between. The journal only grows until
- * it restarts, and a restart first resets the count to 0 and then changes the header.
+ * If count and header are unchanged, nothing was committed in between. The WAL only grows until it
+ * restarts, and a restart first resets the count to 0 and then changes the header.
  *
  * If by then all frames have been checkpointed, only the file is read, because SQLite may restart
- * the journal under such a transaction. Otherwise the transaction prevents a restart. In both cases
+ * the WAL under such a transaction. Otherwise the transaction prevents a restart. In both cases
  * SQLite checkpoints no later frame until the transaction ends.
  *
  * The number of checkpointed frames is read twice. A restart resets it to 0 after the frame count,
@@ -39,7 +39,7 @@ export interface Snapshot {
  *
  * @param reader the connection of the transaction
  * @param asker another connection: SQLite does not answer within a transaction
- * @throws BackendError "IO" if there are commits again and again
+ * @throws BackendError "IO" if commits keep interfering
  */
 export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames): Snapshot {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {

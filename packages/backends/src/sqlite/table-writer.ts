@@ -13,7 +13,7 @@ export interface TableWriter {
   delete(key: Buffer): void;
 }
 
-/** Makes the changes of a commit, as `packOps` has them; the caller holds a transaction. */
+/** Applies a commit in the format of `packOps`; the caller holds a transaction. */
 export type PackedWriter = (packed: Buffer) => void;
 
 export function openPackedWriter(connection: Connection, values: ValueForm): PackedWriter {
@@ -36,7 +36,7 @@ export function openTableWriter(connection: Connection, bucket: Bucket): TableWr
   };
 }
 
-/** Of the bucket whose large values stand apart, as `tables.ts` draws it. */
+/** The writer for the bucket whose large values are in a separate table; see `tables.ts`. */
 class SplitWriter implements TableWriter {
   readonly #insertSmall: Statement;
   readonly #insertLarge: Statement;
@@ -64,12 +64,12 @@ class SplitWriter implements TableWriter {
     const isLarge = sealed.length > SQLITE_VALUE_WITH_KEY_BYTES_MAX;
     if (isLarge) this.#insertLarge.run(sealed);
     if (this.#insert(key, sealed, isLarge)) return;
-    // The key has a value, whose place only a deletion looks up: keys of revisions are new.
+    // The key exists, which is rare since revision keys are new. Delete its old value and retry.
     this.delete(key);
     this.#insert(key, sealed, isLarge);
   }
 
-  /** A small value goes with one statement, as do all in a store without large ones. */
+  /** Deleting a small value takes one statement; a large one takes three. */
   delete(key: Buffer): void {
     if (this.#deleteSmall.run(key).changes > 0) return;
     this.#deleteLarge.run(key);

@@ -4,12 +4,12 @@ import { FIRST_MAP, MAP_ENTRY_BYTES, mapPeriodOf, readUint32 } from "./page-form
 
 /**
  * Has the OS prefetch what a step of `incremental_vacuum` reads. A step moves the file's last pages
- * to free places, and updates the parent of each. Pointer maps give the parents: page 2 is the
- * first map, and each describes the pages up to the next map.
+ * to free pages, and updates the parent of each. Pointer maps give the parents: page 2 is the first
+ * map, and each describes the pages up to the next map.
  *
  *     entry = kind (1) | the page that names it, or 0 (4)
  *
- * These are only hints, so the journal is ignored. Source: SQLite, "Database File Format", 1.8.
+ * These are only hints, so SQLite's WAL is ignored. Source: SQLite, "Database File Format", 1.8.
  */
 export function readVacuumAhead(
   by: ReadAhead,

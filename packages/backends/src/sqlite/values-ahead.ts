@@ -20,10 +20,10 @@ interface Chain {
 }
 
 /**
- * Has the system fetch leaves of large values, and then their overflow pages. Each of those names the
- * next, so all first ones are asked for at once, then all second ones, and so on.
+ * Prefetches the leaves of large values, then their overflow pages. Each overflow page points to
+ * the next, so all first ones are requested at once, then all second ones, and so on.
  *
- * Only hints: no page is checked yet, and each may hold any bytes.
+ * These are only hints: the pages are unverified, and may hold any bytes.
  */
 export function fetchValues(pages: PageFile, sizes: LocalSizes, leaves: readonly number[]): void {
   const page = Buffer.allocUnsafe(pages.pageBytes);

@@ -1,6 +1,6 @@
 /**
- * SQLite's number in base 128 at `at`, the highest digits first; NaN if it has more digits than a
- * size, or than `digitsMax`. Unlike leveldb's, whose lowest digits come first.
+ * Reads SQLite's big-endian base-128 varint at `at` (LevelDB's is little-endian). NaN if it has
+ * more than `digitsMax` digits, by default those of a size.
  */
 export function readVarint(bytes: Uint8Array, at: number, digitsMax = SIZE_DIGITS_MAX): number {
   let value = 0;

@@ -23,20 +23,20 @@ const PIECE_BYTES = 1 << 20;
 export const SYNC_STEP_BYTES = 32 << 20;
 
 /**
- * Makes sure, before SQLite opens the store, that its journal is intact and durable.
+ * Makes sure, before SQLite opens the store, that its WAL is intact and durable.
  *
- * Intact, because SQLite replays it up to the first damaged frame and silently drops the rest,
- * including acknowledged commits. The journal may end in one unfinished transaction, so at most one
- * commit frame may follow a damaged frame.
+ * Intact, because SQLite replays it up to the first corrupt frame and silently drops the rest,
+ * including acknowledged commits. The WAL may end in one unfinished transaction, so at most one
+ * commit frame may follow a corrupt frame.
  *
  * Durable, because after a failed write or sync Linux keeps the pages in its cache as if they were
  * written. SQLite would find their frames, append to them or move them into the store, and lose it
  * all in a power loss. So the part that SQLite will use is copied to a new file, which is synced
- * and renamed over the journal. Rewriting it in place is not enough: after a failed write, ext4 can
- * lose later writes to the same place, even synced ones.
+ * and renamed over the WAL. Rewriting it in place is not enough: after a failed write, ext4 can
+ * lose later writes to the same offset, even synced ones.
  *
- * A store that was closed has no journal, and needs none of this.
- * @returns what SQLite will find in the journal, if there is one
+ * A store that was closed has no WAL, and needs none of this.
+ * @returns what SQLite will find in the WAL, if there is one
  * @throws BackendError "CORRUPT"; errors of the file system
  */
 export async function verifyWal(path: string): Promise<JournalPages | undefined> {

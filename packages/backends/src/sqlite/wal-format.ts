@@ -1,7 +1,7 @@
 /**
- * The journal is written from its start again when all of it is in the file; the salts then change.
+ * The format of SQLite's WAL. Once fully checkpointed, the WAL restarts with new salts.
  *
- *     journal = header (32) | frames: header (24) and a page
+ *     WAL = header (32) | frames: header (24) and a page
  *     header = magic (4) | version (4) | page size (4) | checkpoints (4) | salts (8) | checksum (8)
  *     frame header = page (4) | pages after commit, else 0 (4) | salts (8) | running checksum (8)
  *

@@ -13,7 +13,7 @@ import {
   WAL_SUM_AT,
 } from "./wal-format.js";
 
-/** The pages that a view has in the journal: of each the last frame up to the view's own last. */
+/** A view's pages in SQLite's WAL: for each page, the newest frame that the view sees. */
 export class WalFrames {
   readonly #path: string;
   readonly #descriptor: number;

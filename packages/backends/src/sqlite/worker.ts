@@ -25,11 +25,11 @@ import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
 import { readVacuumAhead } from "./vacuum-ahead.js";
 
-/** The thread that writes: it has the only connection that does. */
+/** The commit thread, which has the only connection that writes. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { file, values } = workerData as WriterData;
-// Now, since a commit must not fail for want of a descriptor.
+// Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
 
 interface Writer {
@@ -67,7 +67,7 @@ serveCommits<Work, BackendStat>(port, file, {
   close() {
     if (writer === undefined) return;
     writer.checkpoints.cancel();
-    // If another program reads the store, closing it would leave a journal to the next start.
+    // If another program is reading the store, closing alone would leave a WAL for the next start.
     writer.checkpoints.empty();
     writer.connection.close();
   },
@@ -103,7 +103,7 @@ function maintain(writer: Writer, work: Work): void {
 }
 
 function sortFreePages({ connection, checkpoints, journal, pageBytes }: Writer): void {
-  // So that the journal is not empty.
+  // Ensures that SQLite's WAL is not empty.
   checkpoints.around(() => connection.exec("PRAGMA incremental_vacuum(1)"));
   const framesMax = SQLITE_FREE_LIST.journalBytesMax / pageBytes;
   try {
@@ -117,7 +117,7 @@ function sortFreePages({ connection, checkpoints, journal, pageBytes }: Writer):
 function applyPacked({ connection, begin, commit, write }: Writer, packed: Buffer): void {
   begin.run();
   try {
-    readAheadFor(connection, deletedKeys(packed, BUCKET_IDS[SPLIT_BUCKET]));
+    prefetchFor(connection, deletedKeys(packed, BUCKET_IDS[SPLIT_BUCKET]));
     write(packed);
     commit.run();
   } catch (error) {
@@ -127,8 +127,11 @@ function applyPacked({ connection, begin, commit, write }: Writer, packed: Buffe
   }
 }
 
-/** A compaction's deletions lie all over the store, and most of a large one is not in memory. */
-function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
+/**
+ * Prefetches for a compaction's deletions: they are scattered, and a large store is mostly
+ * uncached.
+ */
+function prefetchFor(connection: Connection, keys: readonly Buffer[]): void {
   if (!readAhead.pays(keys.length)) return;
   const descriptor = descriptorForHints();
   if (descriptor === undefined) return;
@@ -136,7 +139,7 @@ function readAheadFor(connection: Connection, keys: readonly Buffer[]): void {
   pagedTables.readAhead(readAhead, keys);
 }
 
-/** It goes with the thread: closing it would take SQLite's locks from the process. */
+/** Stays open until the thread ends: closing it would drop SQLite's locks in this process. */
 function descriptorForHints(): number | undefined {
   hintsDescriptor ??= openForHints(file);
   return hintsDescriptor;
@@ -144,7 +147,7 @@ function descriptorForHints(): number | undefined {
 
 function openWriter(): Writer {
   const connection = openConnection(file);
-  // While a view is open the journal only grows. Then it begins anew, and gives the space back.
+  // SQLite's WAL only grows while a view is open. This truncates it when it next restarts.
   connection.pragma(`journal_size_limit = ${SQLITE_JOURNAL_BYTES}`);
   connection.pragma("wal_autocheckpoint = 0");
   prepareTables(connection);
@@ -164,10 +167,10 @@ function openWriter(): Writer {
 function statOf({ pageCount, freeCount, pageBytes }: Writer): BackendStat {
   const pages = pageCount.get() as number;
   const free = freeCount.get() as number;
-  const journalBytes = statSync(`${file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+  const walBytes = statSync(`${file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   return {
-    // What a long view makes it grow by goes with the view, and must not raise the alarm of the quota.
-    sizeBytes: pages * pageBytes + Math.min(journalBytes, SQLITE_JOURNAL_BYTES),
+    // Growth of the WAL during a long view is temporary, and must not raise the quota alarm.
+    sizeBytes: pages * pageBytes + Math.min(walBytes, SQLITE_JOURNAL_BYTES),
     sizeInUseBytes: (pages - free) * pageBytes,
   };
 }
