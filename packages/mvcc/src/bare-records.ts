@@ -6,7 +6,7 @@ import { limits } from "./limits.js";
 /** Records back to back. */
 interface Block {
   readonly bytes: Buffer;
-  /** Where each begins, and where the last one ends. */
+  /** The start offset of each record, then the end offset of the last. */
   readonly bounds: Uint32Array;
 }
 
@@ -23,7 +23,7 @@ export class BareRecords implements UnreadList {
   #last: RawKeyValue[] = [];
   #lastBytes = 0;
 
-  /** It is held until its block is packed. */
+  /** Holds on to the record until its block is packed. */
   add(record: RawKeyValue): void {
     const { length } = record;
     this.count++;
@@ -33,7 +33,7 @@ export class BareRecords implements UnreadList {
     if (this.#lastBytes >= limits.unreadBatchBytes) this.pack();
   }
 
-  /** Ends the block; due after the last record. */
+  /** Ends the block. Call it after the last record. */
   pack(): void {
     if (this.#last.length === 0) return;
     const bounds = new Uint32Array(this.#last.length + 1);
@@ -50,8 +50,8 @@ export class BareRecords implements UnreadList {
     if (index >= packed) return this.#last[index - packed]!;
     const number = lastAtOrBelow(this.#firsts, this.#firsts.length, index);
     const { bytes, bounds } = this.#blocks[number]!;
-    const place = index - this.#firsts[number]!;
-    return bytes.subarray(bounds[place], bounds[place + 1]);
+    const offset = index - this.#firsts[number]!;
+    return bytes.subarray(bounds[offset], bounds[offset + 1]);
   }
 
   keep(): () => void {

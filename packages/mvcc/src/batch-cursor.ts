@@ -47,12 +47,12 @@ export class BatchCursor {
     this.recordEnd = this.recordBytes.length;
   }
 
-  /** Gives the memory of the batch back: nothing here may be looked at afterwards. */
+  /** Releases the batch's memory. The cursor must not be read afterwards. */
   recycle(): void {
     this.#batch.packed?.recycle?.();
   }
 
-  /** The revision that the key in bucket "key" tells. */
+  /** The main revision, decoded from the key in bucket "key". */
   get main(): number {
     return revisionKeyMain(this.keyBytes, this.keyStart);
   }
@@ -65,7 +65,7 @@ export class BatchCursor {
     return isTombstoneKeyBytes(this.keyEnd - this.keyStart);
   }
 
-  /** Of key and record. */
+  /** The size of key and record together. */
   get bytes(): number {
     return this.keyEnd - this.keyStart + this.recordEnd - this.recordStart;
   }
@@ -75,12 +75,12 @@ export class BatchCursor {
     return this.keyBytes.latin1Slice(this.keyStart, this.keyEnd);
   }
 
-  /** In memory of its own. */
+  /** A copy that outlives the batch. */
   copyKey(): Buffer {
     return copyOf(this.keyBytes, this.keyStart, this.keyEnd);
   }
 
-  /** In memory of its own. */
+  /** A copy that outlives the batch. */
   copyRecord(): Buffer {
     return copyOf(this.recordBytes, this.recordStart, this.recordEnd);
   }

@@ -7,16 +7,16 @@ export type CommitPut = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => 
 export interface BufferedBackendOptions {
   /** Owned: `close` closes it. */
   readonly backend: Backend;
-  /** Nothing was ever committed to the engine; it is asked for no view until the first commit. */
+  /** The engine has no commit yet, so no view is requested from it until the first one. */
   readonly isNew?: boolean;
   readonly clock: Clock;
-  /** Longest time that a write waits before its commit begins, while none is under way. */
+  /** The longest wait between a write and the start of its commit, if none is in flight. */
   readonly commitIntervalMs?: number;
   /** While small writes keep coming, their commit may wait further intervals, up to this long. */
   readonly commitDelayMsMax?: number;
   /** Operations after which a commit begins without waiting for the interval. */
   readonly commitOpsMax?: number;
-  /** Waiting bytes above which `pressure` is on. */
+  /** Buffered bytes above which `pressure` signals backpressure. */
   readonly bufferedBytesPressure?: number;
   /**
    * Called synchronously when a commit is sealed, in a turn of its own, never amid a write: what it

@@ -28,7 +28,7 @@ interface FlushWaiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** What one commit carries, and who waits for it. */
+/** One commit's writes and its waiters. */
 interface Sealed {
   readonly generation: WriteGeneration;
   readonly waiters: FlushWaiter[];
@@ -39,13 +39,13 @@ interface Sealed {
  *
  *   putRecord, put, delete -> active --seal--> sealed --backend.commit--> settled (value cache)
  *
- * - One commit is under way at a time, so commits settle in order.
- * - Sealing happens in a turn of its own: what one turn writes is never torn apart.
+ * - One commit is in flight at a time, so commits settle in order.
+ * - Sealing runs in its own event loop turn, so the writes of one turn are never split.
  * - A generation is sealed `commitIntervalMs` after its first write, or as soon as it holds
- *   `commitOpsMax` operations or `commitBytesEnough`, or a flush waits. A commit under way delays
+ *   `commitOpsMax` operations or `commitBytesEnough`, or a flush waits. A commit in flight delays
  *   each of these.
- * - A trickle of writes is gathered for up to `commitDelayMsMax`: the log has made it durable, and
- *   a commit costs a sync and a thread's turn however little it holds.
+ * - A small batch lingers for up to `commitDelayMsMax`. The WAL has already made it durable, and
+ *   even a tiny commit costs a sync and a thread wake-up.
  * - A full generation is sealed at once and queued. An engine holds several copies of what it
  *   commits, so a slow engine must not get its whole backlog in one commit.
  * - After a fault the sealed generations stay readable and nothing is committed any more.
@@ -59,10 +59,10 @@ export class BufferedBackend implements RecordStore {
   readonly #copiesReads: boolean;
   readonly #bounds: CommitBounds;
   readonly sizes = new RecordSizes();
-  /** Its owner tells it of the log's writes. */
+  /** The owner reports WAL write latencies to it. */
   readonly share: CommitShare;
   readonly #feeder: CommitFeeder;
-  readonly #pace: WritePace;
+  readonly #throttle: WritePace;
   #settledBytes = 0;
   readonly #slabs = new SlabPool();
   #active = new WriteGeneration(this.#slabs);
@@ -87,7 +87,7 @@ export class BufferedBackend implements RecordStore {
     this.#commitOpsMax = options.commitOpsMax ?? limits.commitOpsMax;
     this.#feeder = new CommitFeeder(options.backend, options.clock, this.#commitOpsMax);
     const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
-    this.#pace = new WritePace(options.clock, bufferedBytesPressure);
+    this.#throttle = new WritePace(options.clock, bufferedBytesPressure);
     const { capabilities } = options.backend;
     this.share = new CommitShare(options.clock);
     this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.share);
@@ -101,18 +101,18 @@ export class BufferedBackend implements RecordStore {
     return bytes;
   }
 
-  /** The buffer is full: nothing more should be written until this is false again. */
+  /** Backpressure: the buffer is full, and writes should stop until this is false again. */
   get pressure(): boolean {
-    return this.bufferedBytes > this.#pace.fullBytes;
+    return this.bufferedBytes > this.#throttle.fullBytes;
   }
 
-  /** Whether writes have to wait now: under `pressure`, and for moments before it comes to that. */
+  /** Whether writes must wait now. They stop under `pressure`, and are throttled just below it. */
   mustWritesWait(): boolean {
     const { bufferedBytes } = this;
-    return this.#pace.mustWait(bufferedBytes, this.#settledBytes + bufferedBytes);
+    return this.#throttle.mustWait(bufferedBytes, this.#settledBytes + bufferedBytes);
   }
 
-  /** The next commit is sealed in a coming turn, and is large enough: more writes should wait. */
+  /** The next commit is large enough and about to be sealed, so further writes should wait. */
   get isCommitFull(): boolean {
     return this.#isSealScheduled && this.#active.bytes >= limits.commitBytesMax;
   }
@@ -170,10 +170,10 @@ export class BufferedBackend implements RecordStore {
   }
 
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordPlace {
-    const place = this.#active.addRecord(main, sub, length, isTombstone);
+    const location = this.#active.addRecord(main, sub, length, isTombstone);
     this.sizes.put(main, sub, storedBytes(length, isTombstone));
     this.#written();
-    return place;
+    return location;
   }
 
   bufferedRecord(main: number, sub: number): Uint8Array | undefined {
@@ -262,7 +262,7 @@ export class BufferedBackend implements RecordStore {
     this.#options.onFault(error);
   }
 
-  /** If the engine has failed on its own, say in a check of its files, returns the last figures. */
+  /** Returns the last known sizes if the engine has failed, for example in a check of its files. */
   stat(): BackendStat {
     try {
       this.#stat = this.#backend.stat();
@@ -294,7 +294,7 @@ export class BufferedBackend implements RecordStore {
     return value !== undefined && this.#copiesReads ? Buffer.from(value) : value;
   }
 
-  /** Whether a generation may be sealed now, if there is a reason to. */
+  /** Whether the active generation may be sealed now. */
   get #isSealable(): boolean {
     if (this.#fault !== undefined) return false;
     return this.#sealed.length === 0 || this.#bounds.isFull(this.#active);
@@ -305,16 +305,16 @@ export class BufferedBackend implements RecordStore {
     const { ops, bytes } = this.#active;
     const isEnough = ops >= this.#commitOpsMax || bytes >= limits.commitBytesEnough;
     if (isEnough || this.#bounds.isFull(this.#active)) this.#scheduleSeal();
-    else if (this.#timer === undefined) this.#gather(this.#commitIntervalMs);
+    else if (this.#timer === undefined) this.#linger(this.#commitIntervalMs);
   }
 
   /** Waits one interval. @param waitedMs time since the first write, when this interval ends */
-  #gather(waitedMs: number): void {
+  #linger(waitedMs: number): void {
     const opsBefore = this.#active.ops;
     this.#timer = this.#clock.after(this.#commitIntervalMs, () => {
       const isTrickle = this.#active.ops > opsBefore && this.#bounds.isTrickle(this.#active);
       const nextMs = waitedMs + this.#commitIntervalMs;
-      if (isTrickle && nextMs <= (this.#options.commitDelayMsMax ?? 0)) this.#gather(nextMs);
+      if (isTrickle && nextMs <= (this.#options.commitDelayMsMax ?? 0)) this.#linger(nextMs);
       else this.#seal();
     });
   }

@@ -20,6 +20,6 @@ export interface BufferedStore {
   flush(): Promise<void>;
   /** A frozen view that holds everything written before the call. */
   view(): Promise<View>;
-  /** Bytes for the quota and Status: the engine's, as of the last commit. */
+  /** The engine's size as of the last commit, for the quota and Status. */
   stat(): { readonly sizeBytes: number; readonly sizeInUseBytes: number };
 }

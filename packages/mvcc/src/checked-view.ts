@@ -9,10 +9,10 @@ import type { Revision } from "./types.js";
 /**
  * A view whose scans of bucket "key" fail if they leave out records that the store has counted.
  *
- * Checksums cover only the records that an engine returns. After damage to its own bookkeeping it
- * may skip some, or show an older state in which every checksum is right.
+ * Checksums cover only the records that an engine returns. If its own metadata is corrupt, it may
+ * skip records, or show an older state in which every checksum is right.
  *
- * A record leaves `sizes` before it leaves the engine. So a sound view may have more records than
+ * A record leaves `sizes` before it leaves the engine. So an intact view may have more records than
  * are counted, but never fewer.
  *
  * @param open gives a view of at least the revisions below `endMain`; by default, of all so far

@@ -3,19 +3,19 @@ import type { CommitShare } from "./commit-share.js";
 import { limits } from "./limits.js";
 import type { WriteGeneration } from "./write-generation.js";
 
-/** How much one commit of an engine may hold, and how many deletions may wait ahead of writes. */
+/** Bounds the size of an engine commit, and the deletions that may queue ahead of writes. */
 export class CommitBounds {
   readonly #capabilities: Capabilities;
   readonly #bytesMax: number;
   readonly #wholeDeletedBytes: number;
-  readonly #share: Pick<CommitShare, "value">;
-  /** What commits write, on a moving average, measured by the usual bounds for deletions. */
-  #writeShare = 0;
+  readonly #scale: Pick<CommitShare, "value">;
+  /** Moving average of what a commit writes, as a fraction of the unscaled deletion bounds. */
+  #writeFraction = 0;
 
   /**
-   * @param bufferBytesMax what the whole write buffer may hold
-   * @param share scales the bounds of deletions and trickles, on an engine that bounds its deletions:
-   *   the others don't scatter their writes
+   * @param bufferBytesMax the budget of the whole write buffer
+   * @param share scales the bounds on deletions and small batches. It applies only to an engine
+   * that bounds its deletions; the others don't scatter their writes.
    */
   constructor(
     capabilities: Capabilities,
@@ -26,35 +26,35 @@ export class CommitBounds {
     const { bytes, bufferShare } = limits.costlyCommit;
     const largerBytes = costlyCommits ? Math.min(bytes, bufferShare * bufferBytesMax) : 0;
     this.#capabilities = capabilities;
-    this.#share = Number.isFinite(deletedBytesMax) ? share : { value: 1 };
+    this.#scale = Number.isFinite(deletedBytesMax) ? share : { value: 1 };
     this.#bytesMax = Math.max(limits.commitBytesMax, largerBytes);
     this.#wholeDeletedBytes = deletedBytesMax;
   }
 
   /** Records that a compaction deletes in one step. */
   get deletionStep(): number {
-    return Math.ceil(this.#deletionShare * limits.compactionStepRecords);
+    return Math.ceil(this.#deletionScale * limits.compactionStepRecords);
   }
 
   get #deletedBytesMax(): number {
-    return this.#deletionShare * this.#wholeDeletedBytes;
+    return this.#deletionScale * this.#wholeDeletedBytes;
   }
 
-  /** Deletions still outrun the writes, so under heavy load they keep their usual bounds. */
-  get #deletionShare(): number {
-    const outrunning = limits.commitShare.perWritten * this.#writeShare;
-    return Math.min(1, Math.max(this.#share.value, outrunning));
+  /** Deletions must outrun the writes, so under heavy load their bounds are not scaled down. */
+  get #deletionScale(): number {
+    const outrunning = limits.commitShare.perWritten * this.#writeFraction;
+    return Math.min(1, Math.max(this.#scale.value, outrunning));
   }
 
   noteCommit({ recordCount, bytes }: WriteGeneration): void {
     const byCount = recordCount / limits.compactionStepRecords;
     const written = Math.min(1, Math.max(byCount, bytes / this.#wholeDeletedBytes));
-    this.#writeShare += (written - this.#writeShare) / limits.commitShare.averagedCommits;
+    this.#writeFraction += (written - this.#writeFraction) / limits.commitShare.averagedCommits;
   }
 
-  /** Whether this commit is so small that it may wait for more. */
+  /** Whether this commit is small enough to linger for more writes. */
   isTrickle({ bytes, deletedBytes }: WriteGeneration): boolean {
-    return bytes + deletedBytes < this.#share.value * limits.commitTrickleBytes;
+    return bytes + deletedBytes < this.#scale.value * limits.commitTrickleBytes;
   }
 
   /** Whether no more should go into this commit. */
@@ -76,13 +76,13 @@ export class CommitBounds {
     return queued <= Math.max(commits * this.#deletedBytesMax, perWrittenByte * buffered);
   }
 
-  /** Only if that is unlikely to fill the commit, which would then go without its writes. */
+  /** True only if another step is unlikely to fill the commit, which would crowd out writes. */
   #takesAnotherStep({ deletions, deletedBytes }: WriteGeneration): boolean {
     if (!this.#capabilities.costlyCommits || deletions === 0) return false;
     const after = deletions + this.deletionStep;
     const bytesAfter = (deletedBytes / deletions) * after;
     return (
-      after <= this.#deletionShare * limits.costlyCommit.deletions &&
+      after <= this.#deletionScale * limits.costlyCommit.deletions &&
       bytesAfter < this.#deletedBytesMax
     );
   }

@@ -23,7 +23,7 @@ export class CommitFeeder {
     this.#ops = new CommitOps(usualOpsMax);
   }
 
-  /** The commit before has settled. Without a second slice `onFed` is called at once. */
+  /** Call it after the previous commit has settled. For a single slice, `onFed` runs at once. */
   feed(generation: WriteGeneration, onFed: OnFed): void {
     const isLong = generation.ops > limits.commitSliceOps;
     const parts = isLong ? this.#backend.commitInParts?.(generation.bytes) : undefined;

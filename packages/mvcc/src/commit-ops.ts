@@ -1,7 +1,7 @@
 import type { Bucket, Op } from "@kvorum/backends";
 import { encodeRevisionKey, writeRevisionKey } from "./revision-key.js";
 
-/** A put or a deletion of a record, made once and filled in anew for each commit. */
+/** A put or deletion of a record. The object is reused across commits. */
 interface RecordOp {
   readonly bucket: Bucket;
   readonly key: Buffer;
@@ -20,7 +20,7 @@ export class CommitOps {
   #used = 0;
   #ops: Op[] = [];
 
-  /** @param recordsMax objects kept; a commit of more makes new ones for the rest */
+  /** @param recordsMax how many objects are pooled; a larger commit allocates the remainder */
   constructor(recordsMax: number) {
     this.#recordsMax = recordsMax;
   }
@@ -56,7 +56,7 @@ export class CommitOps {
     this.#ops.push(op);
   }
 
-  /** The engine has copied the list, or the commit has settled: nobody uses it any more. */
+  /** Call it once the engine has copied the list, or the commit has settled. */
   clear(): void {
     for (let i = 0; i < this.#used; i++) this.#records[i]!.value = undefined;
     this.#used = 0;

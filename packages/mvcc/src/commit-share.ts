@@ -2,43 +2,43 @@ import type { Clock } from "@kvorum/base";
 import { limits } from "./limits.js";
 
 /**
- * Finds how large commits may be without holding up the member's log.
+ * Adapts the size of engine commits so that they don't delay WAL syncs.
  *
- * A B-tree's commit hands the disk all its scattered pages at once, and the log's next write waits
- * behind them: at 3,000 writes a second, 300 pages take 100 ms. So the share shrinks with each commit
- * during which a write of the log was late, and grows slowly with each other one. On a fast disk, or
- * with the log on another one, it stays near 1.
+ * A B-tree commit hands all its scattered pages to the disk at once, and the next WAL write queues
+ * behind them: at 3,000 IOPS, 300 pages take 100 ms. So a scale factor shrinks with each commit
+ * that made a WAL write late, and grows slowly otherwise. It stays near 1 on a fast disk, or if the
+ * WAL has its own disk.
  *
  * Rejected: pauses between commits, which leave each burst as long as it was. Also a bound on a
- * commit's own time, which includes its reads and its computing.
+ * commit's duration, which includes its reads and CPU time.
  */
 export class CommitShare {
   readonly #clock: Pick<Clock, "nowMs">;
   #value = 1;
-  /** About the tenth percentile of the log's writes. */
+  /** An estimate of the tenth percentile of WAL write latency. */
   #quickMs: number | undefined;
-  /** The latest commit shrinks the share no further. */
-  #isJudged = false;
-  /** The end of the last commit; unbounded while one is under way. */
+  /** Once set, the latest commit can't shrink the scale factor any further. */
+  #isAdjusted = false;
+  /** When the last commit ended; infinity while one is in flight. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "nowMs">) {
     this.#clock = clock;
   }
 
-  /** Of the usual size: at most 1. */
+  /** The scale factor for commit sizes, at most 1. */
   get value(): number {
     return this.#value;
   }
 
-  /** For a compaction that has no time to lose: the usual size, whatever the current commit does. */
+  /** Restores the full size for an urgent compaction, whatever the current commit does. */
   lift(): void {
     this.#value = 1;
-    this.#isJudged = true;
+    this.#isAdjusted = true;
   }
 
   commitBegins(): void {
-    this.#isJudged = false;
+    this.#isAdjusted = false;
     this.#untilMs = Number.POSITIVE_INFINITY;
   }
 
@@ -47,20 +47,20 @@ export class CommitShare {
     this.#value = Math.min(1, this.#value * limits.commitShare.growth);
   }
 
-  /** A write of the log has become durable just now. */
+  /** Reports a WAL write that has just become durable. */
   logWritten(tookMs: number): void {
     const { lateMs, lateFactor, shrinking, least, quickStep } = limits.commitShare;
     const quickMs = this.#quickMs ?? tookMs;
     const stepMs = quickStep * Math.max(1, quickMs);
-    // Steps down are nine times as long, so it settles where a tenth of the writes are quicker.
+    // Steps down are nine times as large, so the estimate converges on the tenth percentile.
     this.#quickMs = tookMs < quickMs ? Math.max(tookMs, quickMs - 9 * stepMs) : quickMs + stepMs;
     const timelyMs = lateFactor * quickMs + lateMs;
     if (tookMs <= timelyMs) return;
-    if (this.#isJudged || this.#clock.nowMs() - tookMs > this.#untilMs) return;
-    this.#isJudged = true;
-    // Bounded, since a disk may pause for a reason of its own.
+    if (this.#isAdjusted || this.#clock.nowMs() - tookMs > this.#untilMs) return;
+    this.#isAdjusted = true;
+    // Bounded, since the disk may have stalled for an unrelated reason.
     const factor = shrinking * Math.max(1 / 2, timelyMs / tookMs);
-    // Where each sync is slow, small commits would get next to nothing done.
+    // If every sync is slow, small commits would make almost no progress.
     const floor = Math.min(1, least * Math.max(1, quickMs));
     this.#value = Math.max(floor, this.#value * factor);
   }

@@ -9,9 +9,9 @@ import type { StoreState } from "./store-state.js";
 
 export interface CompactionHashOptions {
   readonly revision: number;
-  /** Of the compaction before; -1 for the first. */
+  /** The revision of the previous compaction; -1 if there was none. */
   readonly previousRevision: number;
-  /** Awaited after each slice, with the time that it took; throws to end the hash. */
+  /** Awaited after each time slice, with its duration. Throws to abort the hash. */
   readonly pause: (workMs: number) => Promise<void>;
 }
 
@@ -76,7 +76,7 @@ async function isNothingKept(
     from = answer;
     await pause(0);
   }
-  // A tombstone of the very revision stays as well.
+  // A tombstone at exactly this revision is kept too.
   const view = await records.engineView();
   try {
     const range = {

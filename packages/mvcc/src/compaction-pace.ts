@@ -5,17 +5,17 @@ import type { StoreState } from "./store-state.js";
 interface Asked {
   readonly revision: number;
   readonly previousRevision: number;
-  /** The store's own revision at the request. */
+  /** The store's current revision when the compaction was requested. */
   readonly askedAt: number;
 }
 
 /**
- * How the compaction of one revision shares the event loop with requests.
+ * Paces one compaction, so that it shares the event loop with requests.
  *
- * It works in short slices, since a request takes several turns and waits for a slice in each. In a
- * busy store each slice is followed by a pause several times as long. Timers there can be late by
- * the length of the pause itself. Requests have had that extra time, so the next slice is longer
- * and its pause shorter.
+ * The compaction works in short time slices, since a request takes several turns and waits for a
+ * slice in each. In a busy store each slice is followed by a pause several times as long. Timers
+ * can then be late by as much as the pause itself. Requests have had that extra time, so the next
+ * slice is longer and its pause shorter.
  *
  * The compaction speeds up as the store moves far past its revision, and eventually stops pausing.
  * Otherwise a busy store would grow without bound, since each compaction has to deal with what was
@@ -24,10 +24,10 @@ interface Asked {
 export class CompactionPace {
   readonly #state: StoreState;
   readonly #job: Asked;
-  readonly #processor: ProcessorPace;
-  /** The bytes ever put from which on it no longer rests for a CPU limit. */
-  readonly #restsUpToBytes: number;
-  /** Records that were ever put, and those that no key's newest value needs, when it began. */
+  readonly #cpuThrottle: ProcessorPace;
+  /** Once the total bytes put exceed this, the compaction ignores the CPU limit. */
+  readonly #throttledUpToBytes: number;
+  /** Counts at the start: all records ever put, and those that hold no key's newest value. */
   readonly #putBefore: number;
   readonly #olderRecords: number;
   #isBusy = false;
@@ -39,10 +39,10 @@ export class CompactionPace {
   constructor(state: StoreState, job: Asked) {
     this.#state = state;
     this.#job = job;
-    this.#processor = new ProcessorPace(state.clock);
+    this.#cpuThrottle = new ProcessorPace(state.clock);
     const { totalPut, heldBytes } = state.records.sizes;
     const { bytes, storeShare } = limits.limitedCompaction;
-    this.#restsUpToBytes = totalPut.bytes + Math.max(bytes, storeShare * heldBytes);
+    this.#throttledUpToBytes = totalPut.bytes + Math.max(bytes, storeShare * heldBytes);
     this.#putBefore = totalPut.count;
     this.#olderRecords = state.records.sizes.heldCount - state.index.liveKeys;
     this.#operationsSeen = this.#operations();
@@ -51,12 +51,12 @@ export class CompactionPace {
 
   /** Whether the compaction is so far behind that it no longer pauses. */
   get isHurried(): boolean {
-    return this.#calm() <= 0;
+    return this.#slack() <= 0;
   }
 
   /**
-   * Repeats `step` until it answers true, in slices with pauses behind them.
-   * @param afterSlice is told the milliseconds of each; what it throws ends the work
+   * Repeats `step` until it returns true, pausing after each time slice.
+   * @param afterSlice gets each slice's duration; throwing aborts the work
    */
   async repeat(step: () => boolean, afterSlice: (tookMs: number) => void): Promise<void> {
     const { clock } = this.#state;
@@ -74,21 +74,21 @@ export class CompactionPace {
 
   /** Pauses after `workMs` of work in all threads; only for `shortestMs` if the store is idle. */
   async pause(workMs: number, { shortestMs = 0 } = {}): Promise<void> {
-    this.#look();
-    const calm = this.#calm();
-    const pauseMs = this.#isBusy ? workMs * limits.compactionPauseFactor * calm : 0;
-    await this.#wait(calm > 0 ? Math.max(shortestMs, pauseMs) : 0);
+    this.#sampleLoad();
+    const slack = this.#slack();
+    const pauseMs = this.#isBusy ? workMs * limits.compactionPauseFactor * slack : 0;
+    await this.#wait(slack > 0 ? Math.max(shortestMs, pauseMs) : 0);
     await this.keepWithinLimit(workMs);
   }
 
-  /** Under a CPU limit, rests after `workMs` of work in all threads; less as it falls behind. */
+  /** Throttles to the CPU limit after `workMs` of work in all threads; less so when behind. */
   async keepWithinLimit(workMs: number): Promise<void> {
-    if (this.#state.records.sizes.totalPut.bytes > this.#restsUpToBytes) return;
-    const restMs = this.#processor.restMs(workMs * this.#calm());
-    if (restMs > 0) await pause(this.#state.clock, restMs);
+    if (this.#state.records.sizes.totalPut.bytes > this.#throttledUpToBytes) return;
+    const sleepMs = this.#cpuThrottle.restMs(workMs * this.#slack());
+    if (sleepMs > 0) await pause(this.#state.clock, sleepMs);
   }
 
-  /** Lets others work once; that counts towards the next pause. */
+  /** Yields to the event loop once. The time this takes counts towards the next pause. */
   turn(): Promise<void> {
     return this.#wait(0);
   }
@@ -103,8 +103,8 @@ export class CompactionPace {
     this.#lateMs = Math.max(0, Math.min(limits.compactionLateMsMax, lateMs));
   }
 
-  /** One slice is too short to tell whether the store is busy. */
-  #look(): void {
+  /** Samples the load over a longer window: one slice is too short to tell if the store is busy. */
+  #sampleLoad(): void {
     const operations = this.#operations();
     const nowMs = this.#state.clock.nowMs();
     const isBusy = operations - this.#operationsSeen > limits.compactionIdleOperations;
@@ -117,9 +117,12 @@ export class CompactionPace {
   }
 
   #sliceMs(): number {
-    const calm = this.#calm();
-    if (calm <= 0) return Number.POSITIVE_INFINITY;
-    return Math.max(limits.compactionSliceMs, this.#lateMs / (limits.compactionPauseFactor * calm));
+    const slack = this.#slack();
+    if (slack <= 0) return Number.POSITIVE_INFINITY;
+    return Math.max(
+      limits.compactionSliceMs,
+      this.#lateMs / (limits.compactionPauseFactor * slack),
+    );
   }
 
   #operations(): number {
@@ -127,8 +130,8 @@ export class CompactionPace {
     return puts + deletes + ranges + txns;
   }
 
-  /** 1 while the compaction has time; 0 or less when it has none. */
-  #calm(): number {
+  /** 1 while the compaction is on schedule; 0 or less once it is urgent. */
+  #slack(): number {
     const { currentRevision, records } = this.#state;
     const { revision, previousRevision, askedAt } = this.#job;
     const patience = this.#patienceFor(revision - previousRevision);
@@ -140,7 +143,7 @@ export class CompactionPace {
     return Math.min(1, 2 - Math.max(byRevisions, put / this.#patienceFor(this.#olderRecords)));
   }
 
-  /** How many revisions or records may come while a history of so many is compacted calmly. */
+  /** How many revisions or records may be written before compacting `history` has to speed up. */
   #patienceFor(history: number): number {
     const ofSize = history * limits.compactionPatienceShare;
     return Math.max(limits.compactionPatienceMin, this.#state.index.liveKeys, ofSize);

@@ -11,7 +11,7 @@ import { decodeMetaRevision, encodeRevisionKey } from "./revision-key.js";
 import type { StoreState } from "./store-state.js";
 
 export interface Compaction {
-  /** Rejects when the store is closed before, or when the engine fails. */
+  /** Rejects if the store closes first, or the engine fails. */
   readonly done: Promise<void>;
 }
 
@@ -20,9 +20,9 @@ export interface CompactorOptions {
   readonly batchLimit: number;
   /** The shortest pause. */
   readonly sleepMs: number;
-  /** Whether to hash what was stored up to the revision, for which all of it is read. */
+  /** Whether to hash the store up to the revision, which reads all of it. */
   readonly isHashWanted: () => boolean;
-  /** Notes what is deleted, for a start that doesn't read all records. */
+  /** Logs deleted tombstones, so that a start from a checkpoint needn't read all records. */
   readonly checkpoints: Pick<Checkpointer, "compactionBegins" | "noteCompactions"> | undefined;
   readonly onHash: (hash: RevisionHash) => void;
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
@@ -47,12 +47,12 @@ interface WaitingJob extends Compaction {
  * merged into a single compaction at the last revision requested:
  *
  *   schedule  compactRevision moves, meta/scheduledCompactRev is written
- *   notes     the tombstones that will go are noted beside the last checkpoint of the index, if any,
+ *   notes     tombstones to be deleted are logged beside the last index checkpoint, if any,
  *             also while the compaction waits; a new checkpoint that is overdue is written
  *   flush     so that every record at or below the revision is in the engine
  *   hash      where it is wanted: the only step that costs what lives, not what dies
  *   index     forgets the revisions that only older reads could see, and says which
- *   records   these are deleted, in revision order, with pauses, and no faster than the engine commits
+ *   records   these are deleted in revision order, throttled to the engine's commit rate
  *   finish    meta/finishedCompactRev in the commit of the last deletions or a later one
  *
  * If the store restarts before the last step, the records already deleted are in neither the engine
@@ -76,7 +76,7 @@ export class Compactor {
     return this.#unfinished > 0;
   }
 
-  /** The revision was found to be above compactRevision and not above the current one. */
+  /** The caller has checked that `revision` is above compactRevision and not in the future. */
   schedule(revision: MainRevision): Compaction {
     const { records } = this.#state;
     const scheduled = decodeMetaRevision(records.get("meta", SCHEDULED_COMPACT_KEY));
@@ -84,7 +84,7 @@ export class Compactor {
     const previousRevision = this.#state.compactRevision;
     this.#state.compactRevision = revision;
     records.put("meta", SCHEDULED_COMPACT_KEY, encodeRevisionKey(revision, 0));
-    // When the compaction begins it waits for this, and meets its failure.
+    // The compaction awaits this when it begins, and sees any failure then.
     void this.#options.checkpoints?.noteCompactions();
     return this.#enqueue({
       revision,
@@ -94,13 +94,13 @@ export class Compactor {
     });
   }
 
-  /** Takes up a compaction that a restart has interrupted. */
+  /** Resumes a compaction that a restart interrupted. */
   resume(revision: MainRevision): void {
     this.#options.log?.("resume scheduled compaction", { "scheduled-compact-revision": revision });
     this.schedule(revision);
   }
 
-  /** @returns why the last one has failed; undefined if it hasn't */
+  /** @returns the error of the last compaction; undefined if it succeeded */
   idle(): Promise<unknown> {
     return this.#tail;
   }
@@ -123,7 +123,7 @@ export class Compactor {
       return this.#run(job);
     });
     this.#waiting = { job, done };
-    // A failure is the caller's to see through `done`; the next one is tried all the same.
+    // The caller sees a failure through `done`. The next compaction runs regardless.
     this.#tail = done.then(
       () => {
         this.#unfinished--;
@@ -176,7 +176,8 @@ export class Compactor {
       const hash = await hashCompaction(this.#state, { revision, previousRevision, pause });
       return { hash, revision, compactRevision: previousRevision };
     } catch (error) {
-      // As for want of a descriptor. Nobody could ask for this revision again, so it goes on without.
+      // For example, out of file descriptors. This revision can't be requested again, so the
+      // compaction continues without a hash.
       if ((error as { readonly code?: unknown }).code !== "IO") throw error;
       this.#options.log?.("failed to hash a compaction", { error: String(error) });
       return undefined;
@@ -222,7 +223,7 @@ export class Compactor {
       const end = Math.min(dead.count, from + batchLimit);
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
-        // Of a store that is not in memory each deletion waits for the disk, and writes behind it.
+        // If the store is not in memory, each deletion waits for the disk and delays later writes.
         await records.roomForDeletions(pace);
         this.#checkRunning();
         const startMs = clock.nowMs();

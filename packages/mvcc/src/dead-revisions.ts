@@ -4,8 +4,8 @@ import type { DeadRevisionSink } from "./revision-sinks.js";
 /** Main revisions per group. Within a group, a revision is packed into one sortable number. */
 const GROUP_MAINS = 2 ** 12;
 /** Multiplier of the packed main revision: above any `2 * sub`, plus 1 for a tombstone. */
-const PLACES = 2 ** 34;
-/** A part with as many is split, so that sorting one takes a fraction of a millisecond. */
+const MAIN_FACTOR = 2 ** 34;
+/** A part of this size is split, so that sorting one takes a fraction of a millisecond. */
 const PART_ITEMS_MAX = 2 ** 13;
 
 interface Part {
@@ -32,7 +32,7 @@ export class DeadRevisions implements DeadRevisionSink {
   #ordered: Part[] | undefined;
   #count = 0;
   #sortedParts = 0;
-  /** Where `take` goes on. */
+  /** The position at which `take` continues. */
   readonly #next = { part: 0, item: 0 };
 
   get count(): number {
@@ -59,7 +59,7 @@ export class DeadRevisions implements DeadRevisionSink {
     if (part.count === PART_ITEMS_MAX) split(group, place);
   }
 
-  /** Sorts about `most` of them; nothing may be added any more. @returns whether that was all */
+  /** Sorts about `most` revisions. Nothing may be added afterwards. @returns true when done */
   sortSome(most: number): boolean {
     this.#ordered ??= [...this.#groups].sort(([a], [b]) => a - b).flatMap(([, { parts }]) => parts);
     for (let left = most; left > 0 && this.#sortedParts < this.#ordered.length; ) {
@@ -79,14 +79,14 @@ export class DeadRevisions implements DeadRevisionSink {
     return items[lastAtOrBelow(items, count, item)] === item;
   }
 
-  /** Tells `visitor` the next `count` of them, once all are sorted. */
+  /** Passes the next `count` revisions to `visitor`. Sorting must be complete. */
   take(count: number, visitor: (main: number, sub: number, isTombstone: boolean) => void): void {
     const next = this.#next;
     for (let i = 0; i < count; i++) {
       const part = this.#ordered![next.part]!;
       const item = part.items[next.item++]!;
-      const mains = Math.floor(item / PLACES);
-      const place = item - mains * PLACES;
+      const mains = Math.floor(item / MAIN_FACTOR);
+      const place = item - mains * MAIN_FACTOR;
       visitor(part.firstMain + mains, Math.floor(place / 2), place % 2 === 1);
       if (next.item < part.count) continue;
       next.part++;
@@ -96,7 +96,7 @@ export class DeadRevisions implements DeadRevisionSink {
 }
 
 function itemOf(main: number, sub: number): number {
-  return (main % GROUP_MAINS) * PLACES + 2 * sub;
+  return (main % GROUP_MAINS) * MAIN_FACTOR + 2 * sub;
 }
 
 function split({ leasts, parts }: Group, place: number): void {

@@ -32,7 +32,7 @@ export class DeleteEvent implements StoreEvent {
   }
 }
 
-/** The length of its `kv`, without making that. */
+/** The length of the event's `kv`, without encoding it. */
 export function kvBytesOf(event: StoreEvent): number {
   return event instanceof DeleteEvent
     ? sizeOfDeleted(event.key, event.revision.main)

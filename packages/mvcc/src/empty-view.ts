@@ -1,6 +1,6 @@
 import type { View } from "@kvorum/backends";
 
-/** Of an engine to which nothing was committed yet: it needs no thread that scans. */
+/** The view of an engine that has no commit yet. It needs no scan thread. */
 export const emptyView: View = {
   async *scan() {},
   async close() {},

@@ -4,7 +4,7 @@ export type MvccErrorCode =
   | "UNREADABLE" // a record could not be read; the store has failed, and its owner was told why
   | "CLOSED"; // used after close, or after the store has failed
 
-/** What fails inside the store itself; refusals that a client sees are `ApiError`s. */
+/** A failure inside the store. Refusals that a client sees are `ApiError`s. */
 export class MvccError extends Error {
   override readonly name = "MvccError";
   readonly code: MvccErrorCode;

@@ -2,7 +2,7 @@ import { messageOf } from "@kvorum/base";
 import { MvccError } from "./error.js";
 import type { RecordStore } from "./record-store.js";
 
-/** Fails the store for a record that it can't read. @returns what to throw at the reader */
+/** Fails the store because a record is unreadable. @returns the error to throw to the reader */
 export function failedRead(store: Pick<RecordStore, "fail">, cause: unknown): MvccError {
   store.fail(cause);
   return new MvccError("UNREADABLE", messageOf(cause), { cause });

@@ -5,12 +5,12 @@ import type { KeyRange } from "./packed/key-tree.js";
 import type { StoreState } from "./store-state.js";
 import type { KeyAt, Revision } from "./types.js";
 
-/** A read of the key `bytes[start, end)` that may be put off. */
+/** A read of the key `bytes[start, end)` that may be deferred. */
 export interface GatheredRead {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
-  /** Its record is in memory, unless the key was changed meanwhile: read it now. */
+  /** Called after the prefetch. The record is in memory unless the key has changed since. */
   fetched(): void;
 }
 
@@ -40,13 +40,13 @@ export class GatheredReads {
     if (reader.holds(found)) return false;
     this.#revisions.push(found);
     if (this.#reads.push(read) > 1) return true;
-    // A store is not closed while a revision is held.
+    // The pin keeps the store from closing.
     const release = pins.hold(currentRevision);
-    clock.soon(() => this.#fetch(release));
+    clock.soon(() => this.#prefetch(release));
     return true;
   }
 
-  #fetch(release: () => void): void {
+  #prefetch(release: () => void): void {
     const reads = this.#reads;
     const revisions = this.#revisions;
     this.#reads = [];
@@ -60,7 +60,7 @@ export class GatheredReads {
   }
 }
 
-/** The same for the first `keysMax` records of a range, which are about to be read. */
+/** Prefetches the first `keysMax` records of a range. */
 export function readAheadRange(
   { index, reader, records }: StoreState,
   range: KeyRange,
@@ -77,7 +77,7 @@ export function readAheadRange(
   records.readAhead(revisions);
 }
 
-/** The same for the records that keys had at some revisions. */
+/** Prefetches the records that the keys had at the given revisions. */
 export function readAheadKeys(state: StoreState, wanted: readonly KeyAt[]): void {
   const { index, compactRevision } = state;
   const revisions: Revision[] = [];
@@ -88,7 +88,7 @@ export function readAheadKeys(state: StoreState, wanted: readonly KeyAt[]): void
   readAheadRevisions(state, revisions);
 }
 
-/** The same for these records. */
+/** Prefetches those of the records that are not in memory. */
 export function readAheadRevisions(
   { reader, records }: StoreState,
   revisions: readonly Revision[],

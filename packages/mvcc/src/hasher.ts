@@ -48,7 +48,7 @@ export class Hasher {
     this.#state = state;
   }
 
-  /** Ends the hashes that the compactions so far wait for, with "compacted". */
+  /** Aborts, with "compacted", the hashes that block the compactions requested so far. */
   giveWay(): void {
     this.#wantedFrom = this.#state.compactRevision;
   }
@@ -71,7 +71,7 @@ export class Hasher {
   }
 
   store(hash: RevisionHash): void {
-    // A store can be compacted at 0, but who asks for the hash of 0 means the current revision.
+    // A store can be compacted at 0, but a request for the hash of 0 means the current revision.
     if (hash.revision === 0) return;
     const hashes = [...this.#compactionHashes, hash];
     hashes.sort((left, right) => left.revision - right.revision);
@@ -124,10 +124,10 @@ export class Hasher {
       index.keep(reader.readAt(recordBytes, recordStart, recordEnd).keyText(), revision, found) &&
       found.main === main &&
       found.sub === sub;
-    // A negative revision counts no record at all, so it needs nothing to stay.
+    // A negative revision covers no record, so it needs no pin.
     const release = revision < 0 ? undefined : pins.hold(revision);
     try {
-      // An engine may make the view later, in its thread; no newer compaction must delete before that.
+      // The engine may open the view later, in its thread. No newer compaction may delete first.
       const view = await records.view().finally(pins.hold(compactRevision));
       try {
         const keepsNothing = await this.#keepsNothing(revision);
@@ -168,7 +168,7 @@ export class Hasher {
     }
   }
 
-  /** A store that makes way for a leader's snapshot can't wait minutes for a hash. */
+  /** A store that is closing to install a leader's snapshot can't wait minutes for a hash. */
   #checkWanted(caller: HashCaller | undefined): void {
     if (caller?.cancelled === true) throw apiError("contextCanceled");
     if (this.#state.pins.isClosing) throw apiError("timeout");

@@ -9,8 +9,8 @@ import type { WriteGeneration } from "./write-generation.js";
 
 /**
  * Reads the whole history for watchers that are behind: from memory where the buffers and the value
- * cache still hold a revision, else from the engine. A few scans of the engine are kept for a moment,
- * since their watchers usually ask for what follows.
+ * cache still hold a revision, else from the engine. A few scans of the engine are kept for a
+ * moment, since their watchers usually ask for what follows.
  */
 export class HistoryReader {
   readonly #state: StoreState;
@@ -43,12 +43,12 @@ export class HistoryReader {
 
   #begin(from: MainRevision): HistoryScan {
     const { records, currentRevision } = this.#state;
-    // What the engine's view holds for sure: revisions before the oldest that no commit has settled.
+    // The engine's view is sure to hold all revisions before the oldest uncommitted one.
     const unsettled = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
     return new HistoryScan(records, { from, to: unsettled?.firstMain ?? currentRevision + 1 });
   }
 
-  /** A scan that is followed is never displaced: many watchers would waste each other's batches. */
+  /** Never evicts a scan that is followed: many watchers would waste each other's batches. */
   #keep(scan: HistoryScan): void {
     const { clock, pins } = this.#state;
     if (pins.isClosing) return;

@@ -9,8 +9,8 @@ import { StoredRevision, storedEvent } from "./stored-event.js";
 import type { History, Revision } from "./types.js";
 
 /**
- * Reads the history in the engine part by part. The first part takes no more from the engine than it
- * needs. From the second on, the engine's thread scans ahead while the event loop sends:
+ * Reads the history in the engine part by part. The first part takes no more from the engine than
+ * it needs. From the second on, the engine's thread scans ahead while the event loop sends:
  *
  *     engine --scan--> batches, each freed once it is read --read--> events of one part
  *
@@ -26,7 +26,7 @@ export class HistoryScan {
   #next: MainRevision;
   /** The first record that is not loaded. */
   #unloaded: Revision;
-  /** Once the reads have reached this revision, they are within the last load and the next is due. */
+  /** When reads reach this revision they are in the last load, and the next is prefetched. */
   #lastLoadMain: MainRevision;
   /** A load that failed stays here, so the read that needs its records gets the error. */
   #loading: Promise<void> | undefined;
@@ -97,7 +97,7 @@ export class HistoryScan {
     return this.#loading;
   }
 
-  /** The sizes of the records tell where to end, so the engine's thread scans none in vain. */
+  /** Computes the end from the record sizes, so the engine's thread scans nothing in vain. */
   #endOfLoad(revisionsMax: number): MainRevision {
     const bytes = limits.historyBytesMax * (this.isFollowed ? limits.historyAheadReads : 1);
     const weight = { bytes, extraBytes: limits.historyEventBytes };

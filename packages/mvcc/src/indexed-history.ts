@@ -21,7 +21,7 @@ export function readIndexedHistory(
   from: MainRevision,
 ): History | undefined {
   const { index, strays, compactRevision, currentRevision, records } = state;
-  // Of the compacted revision the index may name a put that is deleted already.
+  // At the compacted revision the index may name a put that is already deleted.
   if (from <= compactRevision || strays.length > 0) return undefined;
   const to = currentRevision + 1;
   const keysMax = Math.min(limits.indexedKeysMax, (to - from) * limits.indexedKeysPerRevision);
@@ -46,7 +46,7 @@ interface Change extends Revision {
 class FirstChanges implements ChangeSink {
   readonly from: MainRevision;
   to: MainRevision;
-  /** They are so close together that the index gains nothing. */
+  /** The changes are so dense that the index is no faster than a scan. */
   isDone = false;
   /** In revision order after a cut. */
   readonly list: Change[] = [];
@@ -102,10 +102,10 @@ function readChanges(state: StoreState, { list, to }: FirstChanges): History {
       revisions.push({ main, events: [] });
     }
     if (i % limits.readAheadRecords === 0 && records.isCold) {
-      const ahead = list.slice(i, i + limits.readAheadRecords);
+      const upcoming = list.slice(i, i + limits.readAheadRecords);
       readAheadRevisions(
         state,
-        ahead.filter((change) => !change.isTombstone),
+        upcoming.filter((change) => !change.isTombstone),
       );
     }
     const event = isTombstone

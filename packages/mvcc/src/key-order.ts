@@ -18,7 +18,7 @@ export function orderOfTexts(texts: readonly string[]): Uint32Array {
 const TEXTS_MAX = 2 ** 20;
 /** Runs up to this length are sorted by comparing. */
 const SHORT_RUN = 16;
-/** So are texts that are equal this far: each further step would take another frame of the stack. */
+/** Texts equal up to this depth are also sorted by comparing, to bound the recursion. */
 const DEPTH_MAX = 1_024;
 
 /** `order` holds ascending indexes of texts that are equal before `depth`. */

@@ -37,9 +37,9 @@ export function encodeKeyValue(fields: KeyValueFields, slab?: Slab): Buffer {
 }
 
 /**
- * As `encodeKeyValue` without value and lease, of a key in the index. Its bytes go there without
- * becoming a string, which would take most of the time of a range with keys_only.
- * @returns a copy, the caller's to keep
+ * Like `encodeKeyValue` for a key in the index, without value and lease. The key is copied as
+ * bytes: making a string would take most of the time of a keys_only range.
+ * @returns a copy that the caller owns
  */
 export function encodeIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevision): Buffer {
   const { created, main, version } = found;

@@ -1,33 +1,33 @@
-/** A read over several turns. */
+/** A read that spans several event loop turns. */
 export interface GrowingRead {
   /** Memory that grows with the keys it has passed; absent if it keeps none. */
   readonly heldBytes?: number;
 }
 
 /**
- * Lets one read at a time grow beyond a bound, in the order in which they reach it. Reads share one
- * thread, so side by side they would all end late, and need their memory at the same time.
+ * Lets only one read at a time grow beyond a memory bound, first come, first served. Reads share
+ * one thread, so running them together would make all of them late and add up their memory.
  */
 export class LargeReads {
   readonly #bytesMax: number;
-  readonly #line = new Set<GrowingRead>();
+  readonly #queue = new Set<GrowingRead>();
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether it may work in this turn. Whoever asks does so in each turn, until it calls `leave`. */
+  /** Whether the read may run in this turn. It must ask in every turn until it calls `leave`. */
   admits(read: GrowingRead): boolean {
     if ((read.heldBytes ?? 0) <= this.#bytesMax) {
       // A transaction may have finished the range that made it large.
       this.leave(read);
       return true;
     }
-    const [first] = this.#line.add(read);
+    const [first] = this.#queue.add(read);
     return first === read;
   }
 
   leave(read: GrowingRead): void {
-    this.#line.delete(read);
+    this.#queue.delete(read);
   }
 }

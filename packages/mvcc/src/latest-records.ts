@@ -30,23 +30,27 @@ export class LatestRecords {
   /** Adding a key without its record never raises the count above this. */
   readonly #aloneMax: number;
   #ring: Buffer = EMPTY;
-  /** The same memory, for the heads of the entries. */
+  /** The ring as 32-bit words, for the entry headers. */
   #words = new Int32Array(0);
-  /** Where the next entry goes, and the oldest one stands; in bytes. */
+  /** Byte offsets of the next entry (head) and of the oldest one (tail). */
   #head = 0;
   #tail = 0;
   /** Bytes from tail to head, with what is dead or left over at the end of the ring. */
   #usedBytes = 0;
   #slots = new Int32Array(0);
   #slotMask = 0;
-  /** The index entry of each slot, or 0; half as long as `#slots`, which has two numbers per slot. */
+  /**
+   * The index entry of each slot, or 0; half as long as `#slots`, which has two numbers per slot.
+   */
   #entries = new Int32Array(0);
   #count = 0;
-  /** Of the key of the last `seek`. */
+  /** The hash and slot of the key of the last `seek`. */
   #soughtHash = 0;
   #soughtSlot = -1;
 
-  /** What `find` has found: `bytes[start, end)`, which the next change of the cache may overwrite. */
+  /**
+   * What `find` has found: `bytes[start, end)`, which the next change of the cache may overwrite.
+   */
   bytes: Buffer = EMPTY;
   start = 0;
   end = 0;
@@ -121,7 +125,7 @@ export class LatestRecords {
     if (at !== -1) this.#copy(record, length, at);
   }
 
-  /** As new. */
+  /** Empties the cache and releases its memory. */
   clear(): void {
     this.#ring = EMPTY;
     this.bytes = EMPTY;
@@ -136,7 +140,7 @@ export class LatestRecords {
     this.#soughtSlot = -1;
   }
 
-  /** The key `bytes[start, end)` is gone. */
+  /** Forgets the key `bytes[start, end)`. */
   remove(bytes: Uint8Array, start: number, end: number): void {
     if (this.#count === 0) return;
     const slot = this.#slotOf(hashOf(bytes, start, end), bytes, start, end);
@@ -159,7 +163,7 @@ export class LatestRecords {
   #insert(hash: number, length: number, entry: LiveEntry | undefined): number {
     const bytes = entryBytes(length);
     if (bytes * LARGE_FACTOR > this.#ringBytesMax) return -1;
-    this.#makeRoom(bytes);
+    this.#reserve(bytes);
     if ((this.#count + 1) * 4 > this.#slots.length) this.#growSlots();
     const start = this.#head;
     this.#writeHead(hash, length, bytes);
@@ -195,7 +199,7 @@ export class LatestRecords {
 
   #isKeyAt(word: number, key: Uint8Array, start: number, end: number): boolean {
     const ring = this.#ring;
-    // Behind the tag stands the length of the key, in one byte or two; see `beginsWithKey`.
+    // The key's length follows the tag, in one byte or two; see `beginsWithKey`.
     let at = (word + HEAD_WORDS) * 4 + 1;
     let length = ring[at++]!;
     if (length >= 0x80) length = (length & 0x7f) | (ring[at++]! << 7);
@@ -211,8 +215,8 @@ export class LatestRecords {
     this.#count--;
   }
 
-  /** The memory grows to its bound first; from then on the oldest entries give way. */
-  #makeRoom(bytes: number): void {
+  /** Grows the ring up to its bound; after that, evicts the oldest entries. */
+  #reserve(bytes: number): void {
     while (this.#head + bytes > this.#ring.length && this.#ring.length < this.#ringBytesMax) {
       this.#growRing();
     }
@@ -231,7 +235,7 @@ export class LatestRecords {
     while (this.#usedBytes + bytes > this.#ring.length) this.#evictOldest();
   }
 
-  /** That may be a dead entry, or what is left over at the end of the ring. */
+  /** The oldest item may also be a dead entry, or the padding at the end of the ring. */
   #evictOldest(): void {
     const end = this.#ring.length;
     const left = end - this.#tail;
@@ -320,16 +324,16 @@ const EMPTY = Buffer.alloc(0);
 const ENTRY_ALIGN = 4;
 const HEAD_WORDS = 3;
 const HEAD_BYTES = HEAD_WORDS * 4;
-/** In the place of an entry's length. */
+/** Markers stored in an entry's length field. */
 const DEAD = -1;
 const KEY_ALONE = -2;
-/** A record above this share of the memory is not kept. */
+/** A record larger than the ring divided by this is not cached. */
 const LARGE_FACTOR = 4;
-/** What a key without its record is counted as, so that the hash table stays small. */
+/** The nominal size of a key without its record. It keeps the hash table small. */
 const KEY_ALONE_BYTES = 256;
 /**
- * Records up to here are kept before anybody has read them. Source: without that, reads of 100,000 keys
- * of 256 bytes were an eighth slower for seconds after their puts; those of 2 kB were not.
+ * Records up to this size are cached on write. Source: without that, reads of 100,000 keys of 256
+ * bytes were an eighth slower for seconds after their puts; those of 2 kB were not.
  */
 const UNREAD_BYTES_MAX = 512;
 const WORDWISE_BYTES_MAX = 1_024;
@@ -345,7 +349,9 @@ function entryBytes(length: number): number {
   return (HEAD_BYTES + length + ENTRY_ALIGN - 1) & -ENTRY_ALIGN;
 }
 
-/** Whether the record's first field is a key of this length; others may come from other encoders. */
+/**
+ * Whether the record's first field is a key of this length; others may come from other encoders.
+ */
 function beginsWithKey(record: Uint8Array, start: number, keyBytes: number): boolean {
   if (keyBytes === 0 || keyBytes > KEY_BYTES_MAX || record[start] !== 0x0a) return false;
   if (keyBytes < 0x80) return record[start + 1] === keyBytes;

@@ -5,60 +5,61 @@ export const limits = {
   /** Default of the committer: --backend-batch-limit of etcd. */
   commitOpsMax: 10_000,
   /**
-   * Bytes that wait for a commit above which the next ones wait for the commit after it. An engine
-   * holds what it commits up to six times: 60 MB that came while LevelDB stalled took 300.
+   * A commit is full at this size, and further writes go into the next one. An engine holds up to
+   * six copies of a commit: 60 MB that arrived while LevelDB stalled took 300.
    */
   commitBytesMax: 4 * 1024 ** 2,
   /**
-   * What a commit holds instead if the engine has `costlyCommits` and is behind: so many bytes, but at
-   * most this share of the write buffer, and up to so many deletions of a compaction. Source: on lmdb
-   * at 20 GB, 12 MiB were no faster.
+   * Larger bounds for an engine that has `costlyCommits` and is behind: the bytes per commit,
+   * capped at a fraction of the write buffer, and a compaction's deletions per commit. Source: on
+   * lmdb at 20 GB, 12 MiB were no faster.
    */
   costlyCommit: { bytes: 8 * 1024 ** 2, bufferShare: 1 / 8, deletions: 1_500 },
   /**
-   * With so many an engine that has nothing to do gets its commit before the interval is over. Source:
-   * against 4 MiB, puts at full speed were no slower on any engine, and left up to 7 MiB less resident.
+   * At this size an idle engine gets its commit before the interval ends. Source: compared with 4
+   * MiB, puts at full speed were no slower on any engine, and left up to 7 MiB less resident.
    */
   commitBytesEnough: 1024 ** 2,
   /**
-   * Bytes put or deleted from which on a commit waits for no further interval. Source: a disk of
-   * 125 MB a second keeps the log waiting for 8 ms while it writes them.
+   * A commit that puts or deletes this many bytes lingers no longer. Source: writing them to a 125
+   * MB/s disk delays the WAL by 8 ms.
    */
   commitTrickleBytes: 1024 ** 2,
   /** See `CommitShare`. Source: tried on a volume of 3,000 IOPS. */
   commitShare: {
-    /** A write of the log is late above this many times a quick one, plus `lateMs`. */
+    /** A WAL write is late if it takes this many times as long as a quick one, plus `lateMs`. */
     lateFactor: 2,
     /** With 6 a compaction took half as long again, and the p99 beside it fell by a third. */
     lateMs: 20,
-    /** The share by which each write moves the estimate of a quick one. */
+    /** The fraction by which each write moves the estimate of a quick write. */
     quickStep: 0.002,
-    /** With these at most one commit in seven makes the log late. */
+    /** With these factors, at most one commit in seven makes a WAL write late. */
     ...{ shrinking: 0.7, growth: 1.05 },
-    /** The least share, for each millisecond of a quick write. */
+    /** The minimum scale factor, per millisecond that a quick write takes. */
     least: 1 / 32,
     /** A commit may always delete this many times what the last few wrote on average. */
     ...{ perWritten: 2, averagedCommits: 16 },
   },
   /**
-   * Operations of one commit that are gathered in one synchronous stretch, of about 20 ms; a request
-   * may change a million keys.
+   * Operations of a commit that are gathered in one time slice of about 20 ms. A single request may
+   * change a million keys.
    */
   commitSliceOps: 50_000,
   /**
-   * The same where the engine copies each slice at once. Source: an estimated 1.5 MB of objects, which
-   * are mostly garbage before the collector would move them.
+   * The same where the engine copies each slice at once. Source: an estimated 1.5 MB of objects,
+   * which are mostly garbage before the collector would move them.
    */
   commitPartOps: 5_000,
   /**
-   * Bytes waiting in all generations of the write buffer above which `pressure` is on. At 30 MB/s
-   * of writes the engine may stall for two seconds before they stop.
+   * Bytes in the whole write buffer above which `pressure` signals backpressure. At 30 MB/s, the
+   * engine may stall for two seconds before writes stop.
    */
   bufferedBytesPressure: 64 * 1024 ** 2,
   /**
-   * Writes are slowed down above this share of those bytes, but not below so many times `commitBytesMax`,
-   * which keep the engine busy. Near the bound, their rate would fill the rest in `spreadMs`. It is
-   * never below `slowestBytesPerMs`: a member whose engine hangs must soon be seen to stand still.
+   * Writes are throttled above `freeShare` of those bytes, but not below `freeCommits` times
+   * `commitBytesMax`, which keeps the engine busy. Near the bound, the allowed rate would fill the
+   * remainder in `spreadMs`. It never drops below `slowestBytesPerMs`, so a member whose engine
+   * hangs soon stops visibly.
    */
   writePace: { freeShare: 1 / 4, freeCommits: 2, spreadMs: 500, slowestBytesPerMs: 8_000 },
   /**
@@ -66,20 +67,23 @@ export const limits = {
    */
   recordOverheadBytes: 120,
   /**
-   * Slabs of 64 KiB kept for the records of the next generations of the write buffer. Source: two of
-   * `commitBytesMax`, which settle and fill by turns.
+   * Spare 64 KiB slabs kept for the next generations of the write buffer. Source: twice
+   * `commitBytesMax`, since one generation fills while another commits.
    */
   spareSlabsMax: 128,
-  /** The same for records above 8 KiB. A block holds two of the largest that etcd accepts by default. */
+  /**
+   * The same for records above 8 KiB. A block holds two of the largest that etcd accepts by
+   * default.
+   */
   recordBlocks: { bytes: 4 * 1024 ** 2, spareMax: 2 },
   /**
-   * Default byte bound of everything that is kept of the engine's records. Its parts hold 100,000
-   * records of 300 bytes each, but for the recent ones, which every store that is written to fills.
+   * The default budget of all record caches, in bytes. Each part holds 100,000 records of 300
+   * bytes, except the recent part, which any store with writes fills.
    */
   valueCacheBytes: 88 * 1024 ** 2,
-  /** The share of it for the newest records of single keys, `LatestRecords`. */
+  /** The fraction of that budget for the newest records of single keys, `LatestRecords`. */
   latestShare: 3 / 8,
-  /** The share of it for what was committed last; the rest is for what was read by revision. */
+  /** The fraction for the latest commits. The remainder caches records read by revision. */
   recentShare: 1 / 8,
   /**
    * The part of `recentShare` used while nobody watches: enough for a watch that follows a list.
@@ -87,28 +91,28 @@ export const limits = {
   unwatchedShare: 1 / 8,
   /** Flushed generations that the value cache keeps at most; a bound for idle stores. */
   recentGenerationsMax: 1_024,
-  /** Work units of one synchronous stretch of a range at most; see `rangeFetchUnits`. */
+  /** The most work units in one time slice of a range; see `rangeFetchUnits`. */
   rangeChunkUnits: 160_000,
   /** A key whose record is read costs this many units, one that is only counted costs 1. */
   rangeFetchUnits: 20,
   /**
-   * A range gives others a turn after this long, however few records it has read: each may wait for
-   * the disk. Source: half the time between two heartbeats.
+   * A range yields after this long, however few records it has read: each may wait for the disk.
+   * Source: half the heartbeat interval.
    */
   rangeStallMs: 50,
-  /** Records between two looks at the clock for that. */
+  /** Records read between two clock checks for `rangeStallMs`. */
   rangeStallRecords: 50,
   /**
-   * A batch ends with its share of the turn only from `bytesMin` on, and looks at the clock after each
-   * `lookBytes`. Source: with half the former, streams from leveldb were an eighth slower.
+   * A batch ends with its time slice only once it has `bytesMin`, and checks the clock every
+   * `lookBytes`. Source: with half that `bytesMin`, streams from leveldb were an eighth slower.
    */
   sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
-  /** Records that are fetched from the disk at once: some 10 ms of a cluster's objects. */
+  /** Records prefetched from the disk at once: about 10 ms for a cluster's objects. */
   readAheadRecords: 256,
   /**
-   * Bytes of records that a reply or a watch's response holds before it is begun; the rest is read
-   * while it is sent. Of a plain range cached records don't count: putting them off made one of 100,000
-   * small keys take 1.6 times the processor time. Source: a page of 500 pods has less.
+   * Bytes of records that a reply or watch response reads up front. The remainder is read while it
+   * is sent. In a plain range cached records don't count: deferring them made a range of 100,000
+   * small keys take 1.6 times the CPU time. Source: a page of 500 pods is smaller.
    */
   replyReadBytes: 8 * 1024 ** 2,
   /**
@@ -116,36 +120,40 @@ export const limits = {
    * Source: twice what a socket is handed in a turn.
    */
   unreadBatchBytes: 1024 ** 2,
-  /** A longer record may be put off, see `ReplyTaker`. Source: the transport's shortest portion. */
+  /** A longer record may be deferred; see `ReplyTaker`. Source: the transport's least allowance. */
   largeRecordBytes: 64 * 1024,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
-  /** The same for one key of a sorted range. Source: three numbers, and two places in the sort. */
+  /** Memory for one key of a sorted range. Source: three numbers, and two slots in the sort. */
   rangeItemBytes: 20,
   /**
-   * The share of `txnListsBytesMax` beyond which only one long read grows at a time. Source: sixteen
-   * ranges that wait then hold an eighth of the memory.
+   * The fraction of `txnListsBytesMax` beyond which only one long read grows at a time. Source:
+   * sixteen waiting ranges then hold an eighth of the memory.
    */
   largeReadShare: 1 / 16,
   /**
-   * The share of `txnListsBytesMax` that the objects of one reply's records may take. Source: sixteen
-   * long reads then take a quarter of the memory.
+   * The fraction of `txnListsBytesMax` that the record objects of one reply may take. Source:
+   * sixteen long reads then take a quarter of the memory.
    */
   replyObjectsShare: 1 / 8,
   /** Bytes above which no reply is sent. Source: etcd's maxSendBytes. */
   replyBytesMax: 2 ** 31 - 1,
-  /** Cached counts of remaining keys. A page takes two, so half as many clients can list at once. */
+  /**
+   * Cached counts of remaining keys. A page takes two, so half as many clients can list at once.
+   */
   listedRestsMax: 512,
-  /** Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages. */
+  /**
+   * Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages.
+   */
   listedGapKeysMax: 80_000,
   /**
-   * Records of one range behind which the others count as a scan, see `ValueCache`. Source:
+   * After this many records, the remainder of a range counts as a scan; see `ValueCache`. Source:
    * well below a page of Kubernetes' lists, which has 500.
    */
   rangeScanKeys: 32,
   /**
-   * Records of one run of a sort by value; a range with a lower limit keeps no more than these beyond
-   * it. Source: an estimate of ten milliseconds of sorting.
+   * Records of one run of a sort by value; a range with a lower limit keeps no more than these
+   * beyond it. Source: an estimate of ten milliseconds of sorting.
    */
   sortRunRecords: 4_096,
   /**
@@ -158,8 +166,8 @@ export const limits = {
   /** Until a chunk is sent, each key is an object of some 100 bytes, however short it is. */
   rangeStreamKeysMax: 5_120,
   /**
-   * How long a compaction, or a leader's snapshot, waits for a RangeStream or a long reply that is in
-   * its way. Source: a client that keeps reading gets a gigabyte in this time.
+   * How long a compaction or a leader's snapshot waits before it revokes the pin of a RangeStream
+   * or long reply. Source: a client that keeps reading gets a gigabyte in this time.
    */
   lentPinMs: 5_000,
   /**
@@ -169,18 +177,21 @@ export const limits = {
   historyBytesMax: 2 * 1024 ** 2,
   /** What such an event takes beside its record. Source: an estimate of its objects. */
   historyEventBytes: 400,
-  /** A scan of the history that is followed loads as much as this many reads take, from one view. */
+  /** A history scan that is followed prefetches this many reads' worth from one view. */
   historyAheadReads: 4,
   /** Such scans that are kept; each holds two loads at most. Source: three API servers. */
   historyScansMax: 3,
   /** How long a scan is kept for its next read. Source: `watchLimits.sliceIdleMs`. */
   historyScanIdleMs: 1_000,
   /**
-   * Changes of one revision behind which a deletion gets an event only if a watcher wants it. Source: with
-   * keys of 64 bytes these are more than the watchers' log of recent revisions keeps.
+   * After this many changes in one revision, a deletion gets an event only if a watcher wants it.
+   * Source: with keys of 64 bytes, this is more than the watchers' log of recent revisions keeps.
    */
   wholeRevisionEventsMax: 2 ** 16,
-  /** The same in bytes of deleted keys, since each event holds a string. Source: that many keys of 128 bytes. */
+  /**
+   * The same in bytes of deleted keys, since each event holds a string. Source: that many keys of
+   * 128 bytes.
+   */
   wholeRevisionKeyBytesMax: 2 ** 23,
   /** Events of one read of a range's history by the index. Source: etcd's watchBatchMaxRevs. */
   indexedEventsMax: 1_000,
@@ -191,25 +202,25 @@ export const limits = {
   /** Keys that the index can visit while a scan reads one revision. Source: an estimate. */
   indexedKeysPerRevision: 32,
   /**
-   * Revisions that a scan takes in the time in which one record is read alone. Source: leveldb unpacks
-   * a block of about four of a cluster's objects for it.
+   * Revisions that a scan reads in the time of one point read. Source: for a point read, leveldb
+   * unpacks a block of about four of a cluster's objects.
    */
   indexedEventRevisions: 4,
-  /** Keys that one synchronous stretch of a search through the index looks at. */
+  /** Keys that an index search visits in one time slice. */
   indexSearchKeys: 2_000,
   /** Keys and dead revisions that one step of an index compaction looks at. */
   indexCompactionUnits: 125,
   /** Dead revisions that one step sorts, about. */
   compactionSortStep: 1_000,
   /**
-   * A compaction makes such steps for so long in one go, and so many at most. Source: a write waits
-   * for a slice in each of its turns, and takes some 2 ms without them.
+   * The longest time slice of a compaction, and the most steps in it. Source: a write waits for a
+   * slice in each of its turns, and takes some 2 ms without them.
    */
   compactionSliceMs: 0.5,
   compactionSliceSteps: 32,
   /**
-   * Bytes of stored records up to which a compaction makes its hash, as etcd does; all of them are
-   * read for it. Where members compare these hashes there is no such bound.
+   * A compaction computes its hash, as etcd does, if the store has at most this many bytes. Hashing
+   * reads all of them. The bound does not apply if members compare these hashes.
    */
   compactionHashBytes: 64 * 1024 ** 2,
   /** Default of the compactor: --compaction-batch-limit of etcd, in records. */
@@ -218,7 +229,7 @@ export const limits = {
   compactionSleepMs: 10,
   /** Batches of about a mebibyte that `nextBatches` takes from one view at most. */
   scanViewBatches: 16,
-  /** Records that a compaction deletes in one synchronous stretch, behind which a commit may begin. */
+  /** Records that a compaction deletes in one time slice. A commit may begin after each. */
   compactionStepRecords: 500,
   /**
    * In a busy store a compaction pauses at least this many times as long as it worked, in all
@@ -228,8 +239,8 @@ export const limits = {
   /** The most time that a compaction makes up for after pauses that overran. */
   compactionLateMsMax: 100,
   /**
-   * Work of all threads on a hashed slice, in terms of that on the event loop. Source: scanning was
-   * measured as 1 to 2 times the hashing on an idle machine.
+   * The work of all threads on a hashed slice, as a multiple of the event loop's. Source: scanning
+   * was measured as 1 to 2 times the hashing on an idle machine.
    */
   compactionScanFactor: 3,
   /**
@@ -237,24 +248,27 @@ export const limits = {
    * 0.3 us (leveldb) to 3 us (sqlite).
    */
   compactionDeletionMs: 0.002,
-  /** Deleted bytes that cost it a millisecond more. Source: a cluster's objects on sqlite, at 1 GB. */
+  /**
+   * Deleted bytes that cost it a millisecond more. Source: a cluster's objects on sqlite, at 1 GB.
+   */
   compactionBytesPerMs: 100_000,
   /**
-   * What may be written before a compaction stops resting for a CPU limit: so many bytes, or this
-   * share of the store if larger. The history that waits meanwhile counts against the quota.
+   * What may be written before a compaction ignores the CPU limit: `bytes`, or this fraction of the
+   * store if larger. History that awaits compaction counts against the quota.
    */
   limitedCompaction: { bytes: 64 * 1024 ** 2, storeShare: 0.02 },
   /**
-   * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up once
-   * the store is that far past its revision, but not before it is requested. After as many revisions
-   * again it stops pausing, so the history of a busy store levels off. Records count likewise.
+   * The least patience, in revisions; the number of keys counts if larger. A compaction speeds up
+   * once the store is that far past its revision, but not before it is requested. After as many
+   * revisions again it stops pausing, so the history of a busy store levels off. Records count
+   * likewise.
    */
   compactionPatienceMin: 100_000,
   /** Patience is at least this share of the revisions covered: an hour's history takes minutes. */
   compactionPatienceShare: 1 / 8,
   /**
-   * Deletions that a hurried compaction may queue, with later writes waiting behind them: this many
-   * full commits, or this multiple of the buffered bytes if larger, since it has to outrun the writes.
+   * Deletions that an urgent compaction may queue ahead of later writes: this many full commits, or
+   * this multiple of the buffered bytes if larger, since it has to outrun the writes.
    */
   hurriedDeletions: { commits: 4, perWrittenByte: 2 },
   /** A compaction treats the store as idle at up to this many operations per `compactionIdleMs`. */
@@ -262,29 +276,29 @@ export const limits = {
   compactionIdleMs: 10,
   /** Compaction hashes kept for HashKV. Source: etcd's hashStorageMaxSize. */
   compactionHashesMax: 10,
-  /** Records hashed in one synchronous stretch. */
+  /** Records hashed in one time slice. */
   hashChunkRecords: 1_000,
   /**
-   * Records that a restore sorts together before it puts them into the index; at most 2^20. Source: with
-   * eight times as many a million keys were no quicker, and took up to twice the memory.
+   * Records that a restore sorts together before it puts them into the index; at most 2^20. Source:
+   * with eight times as many a million keys were no quicker, and took up to twice the memory.
    */
   restoreBlockRecords: 2 ** 17,
   /**
-   * The same in bytes of their keys, since each record holds a string on the heap. Source: that many
-   * records with keys of 128 bytes.
+   * The same in bytes of their keys, since each record holds a string on the heap. Source: that
+   * many records with keys of 128 bytes.
    */
   restoreBlockKeyBytes: 2 ** 24,
 } as const;
 
 /** When caching a record pays, see `RepeatedReads`. */
 export const repeatedReads = {
-  /** About so many of the records that would fill the cache are in the sample. */
+  /** The approximate sample size, out of the records that would fill the cache. */
   samples: 1_024,
   /** Eight slots a sample, so that few displace each other. */
   sampleSlots: 8_192,
   /** Source: more records than the default cache holds of Kubernetes' pods. */
   missSlots: 32_768,
-  /** The share is a moving average over this part of the cache's bytes: several pages of a list. */
+  /** The hit ratio is averaged over this fraction of the cache's bytes: several pages of a list. */
   averagedShare: 1 / 2,
   /** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
   payingShare: 0.3,

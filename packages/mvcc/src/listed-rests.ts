@@ -11,22 +11,23 @@ interface Rest {
 /**
  * Caches how many keys remain after recently read pages. Each reply counts the keys of its whole
  * range, so listing 150,000 keys in pages of 500 would count 22 million. But the next page begins
- * where the last one ended, and at the same revision, whose keys never change. A client with several
- * endpoints reads the pages between from other members; then only their keys are counted.
+ * where the last one ended, and at the same revision, whose keys never change. A client with
+ * several endpoints reads the pages between from other members; then only their keys are counted.
  */
 export class ListedRests {
   readonly #index: Pick<TreeIndex, "count">;
   /** Keyed by revision and range. The latest is also keyed by revision and range end alone. */
-  readonly #rests = new Map<string, Rest>();
+  readonly #remainders = new Map<string, Rest>();
 
   constructor(index: Pick<TreeIndex, "count">) {
     this.#index = index;
   }
 
-  /** How many keys the range had at revision `at`; undefined when nobody knows. */
+  /** How many keys the range had at revision `at`; undefined if that is not cached. */
   find(at: number, range: KeyRange): number | undefined {
     if (range.end !== undefined && range.start >= range.end) return undefined;
-    const known = this.#rests.get(nameOf(at, range)) ?? this.#rests.get(nameOfEnd(at, range));
+    const known =
+      this.#remainders.get(nameOf(at, range)) ?? this.#remainders.get(nameOfEnd(at, range));
     if (known === undefined || known.start === range.start) return known?.count;
     const isBehind = known.start < range.start;
     const [start, end] = isBehind ? [known.start, range.start] : [range.start, known.start];
@@ -39,22 +40,22 @@ export class ListedRests {
   note(at: number, range: KeyRange, count: number): void {
     const name = nameOf(at, range);
     if (name.length > NAME_LENGTH_MAX) return;
-    const rest = { start: range.start, count };
-    this.#set(name, rest);
-    this.#set(nameOfEnd(at, range), rest);
+    const remainder = { start: range.start, count };
+    this.#set(name, remainder);
+    this.#set(nameOfEnd(at, range), remainder);
   }
 
-  #set(name: string, rest: Rest): void {
-    // The one noted last is the last to go.
-    this.#rests.delete(name);
-    this.#rests.set(name, rest);
-    if (this.#rests.size <= limits.listedRestsMax) return;
-    const [oldest] = this.#rests.keys();
-    this.#rests.delete(oldest!);
+  #set(name: string, remainder: Rest): void {
+    // Re-inserting makes it the last to be evicted.
+    this.#remainders.delete(name);
+    this.#remainders.set(name, remainder);
+    if (this.#remainders.size <= limits.listedRestsMax) return;
+    const [oldest] = this.#remainders.keys();
+    this.#remainders.delete(oldest!);
   }
 }
 
-/** Keys of this length are not what long listings are made of. */
+/** Longer names are not cached: long listings don't have such keys. */
 const NAME_LENGTH_MAX = 4_096;
 
 function nameOf(at: number, { start, end = "" }: KeyRange): string {

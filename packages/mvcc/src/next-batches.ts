@@ -3,11 +3,12 @@ import { BatchCursor } from "./batch-cursor.js";
 import { limits } from "./limits.js";
 
 /**
- * Reads a few batches of revisions from one view, since some engines take longer to open a view than
- * to scan a batch. It closes the view before the batches are processed, because an engine can't reuse
- * what a view pins. Only a compaction changes committed records, so batches from different views are
- * still consistent.
- * @returns cursors at the last record of each batch; fewer than `limits.scanViewBatches` only at the
+ * Reads a few batches of revisions from one view, since some engines take longer to open a view
+ * than to scan a batch. It closes the view before the batches are processed, because an engine
+ * can't reuse what a view pins. Only a compaction changes committed records, so batches from
+ * different views are still consistent.
+ * @returns cursors at the last record of each batch; fewer than `limits.scanViewBatches` only at
+ *   the
  *   end of the range
  */
 export async function nextBatches(view: FastView, range: ScanRange): Promise<BatchCursor[]> {

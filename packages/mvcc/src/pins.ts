@@ -2,24 +2,24 @@ import type { Clock } from "@kvorum/base";
 import type { DeadRevisions } from "./dead-revisions.js";
 import { limits } from "./limits.js";
 
-/** A pin of a reader that goes at its client's pace. */
+/** A revocable pin, for a reader whose speed depends on its client. */
 export interface LentPin {
-  /** Taken back, or released: the revision may be gone, and the store closed. */
+  /** The pin was revoked or released: the revision may be compacted, or the store closed. */
   readonly isLost: boolean;
-  /** May be called again. */
+  /** Idempotent. */
   release(): void;
 }
 
 /**
- * Revisions that are being read over several turns. A compaction asks which ones are held before it
- * forgets anything, so that a long range or hash finds its revision whole to the end.
+ * Tracks revisions that are being read over several turns. A compaction waits for their pins before
+ * it drops anything, so a long range or hash sees its whole revision to the end.
  */
 export class Pins {
-  /** Readers that may outlast their pins. Each reads, in steps, what it needs of the dead records. */
+  /** Readers that may outlast their pins. Each saves, in steps, the dead records it still needs. */
   readonly savers = new Set<(dead: DeadRevisions) => Generator<void, void, void>>();
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
-  readonly #lent = new Map<LentPin, number>();
+  readonly #revocable = new Map<LentPin, number>();
   readonly #clock: Clock;
   #isClosing = false;
   #isClosed = false;
@@ -28,7 +28,7 @@ export class Pins {
     this.#clock = clock;
   }
 
-  /** The store closes, or has. */
+  /** The store is closing or closed. */
   get isClosing(): boolean {
     return this.#isClosing;
   }
@@ -44,32 +44,32 @@ export class Pins {
     return () => this.#release(revision);
   }
 
-  /** As `hold`, but it is taken back once somebody has waited `limits.lentPinMs` for it. */
+  /** Like `hold`, but the pin is revoked once somebody has waited `limits.lentPinMs` for it. */
   lend(revision: number): LentPin {
     const release = this.hold(revision);
     const pin = {
       isLost: false,
       release: () => {
         pin.isLost = true;
-        if (this.#lent.delete(pin)) release();
+        if (this.#revocable.delete(pin)) release();
       },
     };
-    this.#lent.set(pin, revision);
+    this.#revocable.set(pin, revision);
     return pin;
   }
 
   /** Resolves once no pin below `revision` is held. New reads of these are refused. */
   released(revision: number): Promise<void> {
     if (!this.#isHeldBelow(revision)) return Promise.resolve();
-    const patience = this.#clock.every(limits.lentPinMs, () => {
-      for (const [pin, lent] of this.#lent) if (lent < revision) pin.release();
+    const revokeTimer = this.#clock.every(limits.lentPinMs, () => {
+      for (const [pin, lent] of this.#revocable) if (lent < revision) pin.release();
     });
     return new Promise<void>((resolve) => {
       this.#waiters.push({ below: revision, resolve });
-    }).finally(() => patience.clear());
+    }).finally(() => revokeTimer.clear());
   }
 
-  /** Before a compaction deletes these records. */
+  /** Lets the savers read these records before a compaction deletes them. */
   *save(dead: DeadRevisions): Generator<void, void, void> {
     for (const saver of [...this.savers]) if (this.savers.has(saver)) yield* saver(dead);
   }

@@ -13,29 +13,29 @@ export interface PreviousRecords {
 }
 
 /**
- * Reads as many previous records as there is room for, in groups and without caching them, and
- * notes the rest.
+ * Reads as many previous records as the reply's budget allows, in groups and without caching them.
+ * The remainder is listed as unread.
  * @throws as `RecordReader.read`
  */
 export function readPrevious(
   state: StoreState,
   revisions: readonly Revision[],
-  room: ReplyRoom,
+  budget: ReplyRoom,
 ): PreviousRecords {
   const prevKvs: RawKeyValue[] = [];
   let i = 0;
   for (; i < revisions.length; i++) {
     const { main, sub } = revisions[i]!;
-    if (!hasRoomFor(state, room, main, sub)) break;
+    if (!hasRoomFor(state, budget, main, sub)) break;
     if (i % limits.readAheadRecords === 0 && state.records.isCold) {
       readAheadRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
     }
     const record = state.reader.readOnce(main, sub);
-    takeRoom(room, record.length);
+    takeRoom(budget, record.length);
     prevKvs.push(record);
   }
   if (i === revisions.length) return { prevKvs };
-  const unread = new UnreadRecords(state, state.currentRevision, room);
+  const unread = new UnreadRecords(state, state.currentRevision, budget);
   for (const { main, sub } of revisions.slice(i)) unread.add(main, sub);
   return { prevKvs, unread };
 }

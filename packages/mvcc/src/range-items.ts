@@ -47,19 +47,19 @@ export class RangeItems {
     this.#byValue = new ValueSort({ read, isDescending, itemsMax: this.#limit });
   }
 
-  /** Those within the limit. */
+  /** The number of keys within the limit. */
   get count(): number {
     return Math.min(this.#rows.mains.length, this.#limit);
   }
 
-  /** Roughly what grows with the keys, including what the sort will take. */
+  /** Estimated memory that grows with the keys, including what the sort will need. */
   get heldBytes(): number {
     const { mains, bare } = this.#rows;
     return mains.length * limits.rangeItemBytes + bare.listBytes;
   }
 
   /** @returns false if the key is beyond the limit already @throws as `RecordReader.read` */
-  add(found: FoundRevision, leaf: KeyLeaf, place: number): boolean {
+  add(found: FoundRevision, leaf: KeyLeaf, index: number): boolean {
     const { mains, subs, ranks, bare } = this.#rows;
     if (this.#rankedBy !== undefined) {
       const rank = found[this.#rankedBy];
@@ -72,7 +72,7 @@ export class RangeItems {
     }
     mains.push(found.main);
     subs.push(found.sub);
-    if (this.#keepsKeys) bare.add(encodeIndexedKey(leaf, place, found));
+    if (this.#keepsKeys) bare.add(encodeIndexedKey(leaf, index, found));
     const { sortRunRecords: run } = limits;
     if (this.#byValue !== undefined) this.#byValue.add(mains.length - 1);
     else if (this.#limit <= run && mains.length === this.#limit + run) this.#keepFirst();
@@ -90,21 +90,21 @@ export class RangeItems {
     return this.#byRank.step(most);
   }
 
-  revisionAt(place: number): Revision {
-    const row = this.#rowAt(place);
+  revisionAt(index: number): Revision {
+    const row = this.#rowAt(index);
     return { main: this.#rows.mains.at(row), sub: this.#rows.subs.at(row) };
   }
 
   /** The KeyValue of keys_only. @throws as `RecordReader.read` */
-  bareAt(place: number): RawKeyValue {
-    const row = this.#rowAt(place);
+  bareAt(index: number): RawKeyValue {
+    const row = this.#rowAt(index);
     return this.#keepsKeys ? this.#keyOf(row) : withoutValue(this.#recordOf(row));
   }
 
-  #rowAt(place: number): number {
-    if (this.#byValue !== undefined) return this.#byValue.items.at(place);
-    if (this.#byRank !== undefined) return this.#byRank.items[place]!;
-    return this.#sign === 1 ? place : this.#rows.mains.length - 1 - place;
+  #rowAt(index: number): number {
+    if (this.#byValue !== undefined) return this.#byValue.items.at(index);
+    if (this.#byRank !== undefined) return this.#byRank.items[index]!;
+    return this.#sign === 1 ? index : this.#rows.mains.length - 1 - index;
   }
 
   /** A copy: a view would hold a whole block of other keys. */
@@ -120,7 +120,7 @@ export class RangeItems {
   #keepFirst(): void {
     this.sort(Number.POSITIVE_INFINITY);
     const { mains, subs, ranks } = this.#rows;
-    const first = new Uint32Array(this.#limit).map((_, place) => this.#rowAt(place));
+    const first = new Uint32Array(this.#limit).map((_, index) => this.#rowAt(index));
     const isRanked = this.#rankedBy !== undefined;
     if (isRanked) this.#rankEnd = this.#sign * ranks.at(first.at(-1)!);
     const kept = noRows();

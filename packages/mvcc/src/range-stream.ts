@@ -27,7 +27,7 @@ export interface RangeChunk {
   readonly last:
     | { readonly revision: number; readonly more: boolean; readonly count: number }
     | undefined;
-  /** It is empty because the taker did not admit the next record. */
+  /** The chunk is empty because the consumer did not admit the next record. */
   readonly isPutOff?: boolean;
 }
 
@@ -49,7 +49,7 @@ export function* rangeChunks(
   const at = readableRevision(state, request.revision, revision);
   const pin = state.pins.lend(at);
   try {
-    // One chunk when one key or a negative limit is asked for, as of etcd, unless that is long.
+    // As in etcd, a single key or a negative limit gets one chunk, unless the result is long.
     const isSorted = request.sortTarget !== etcdserverpb.RangeRequest_SortTarget.KEY;
     const isWhole =
       request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted;
@@ -60,7 +60,7 @@ export function* rangeChunks(
       const when = { at, headerRevision: revision };
       const read = { request, when, room: replyRoom(taker), refuseIfLost };
       const { kvs, unread, more, count } = yield* readWhole(state, read);
-      // Only now, since a long read may be given up and made again.
+      // Counted only now, since a long read may be abandoned and retried.
       state.counters.ranges++;
       if (unread !== undefined) yield* chunksOfList(kvs, unread, taker);
       yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
@@ -85,14 +85,14 @@ function* chunksOfList(
   try {
     if (kvs.length > 0) yield { kvs: [...kvs], last: undefined };
     for (const later of unread.batches(taker)) {
-      yield later.length > 0 ? { kvs: later, last: undefined } : PUT_OFF;
+      yield later.length > 0 ? { kvs: later, last: undefined } : DEFERRED;
     }
   } finally {
     release();
   }
 }
 
-const PUT_OFF: RangeChunk = { kvs: [], last: undefined, isPutOff: true };
+const DEFERRED: RangeChunk = { kvs: [], last: undefined, isPutOff: true };
 
 /** Yields only empty chunks, so it never waits for the client. */
 function* readWhole(
@@ -147,10 +147,10 @@ function* chunksOf(
     }
     from = chunk.next;
     if (chunk.kvs.length === 0) {
-      yield PUT_OFF;
+      yield DEFERRED;
       continue;
     }
-    // It has fewer than were asked for when it has reached its time or its bytes.
+    // A chunk has fewer keys than requested if it hit its time or byte limit.
     chunkLimit = chunk.kvs.length;
     if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
     else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
@@ -213,7 +213,7 @@ function readChunk(
 /** Tag and length of one KeyValue in a RangeResponse, about. */
 const KEY_VALUE_OVERHEAD_BYTES = 3;
 
-/** Counts the keys of the whole range, unless the page before this one has told how many there are. */
+/** Counts the keys of the whole range, unless the previous page has cached the count. */
 function countOf(
   state: StoreState,
   at: number,

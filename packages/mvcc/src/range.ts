@@ -35,7 +35,7 @@ export interface RangeAt {
 
 interface RangeReadOptions {
   readonly room: ReplyRoom;
-  /** Records that are in memory anyway take room only for their objects. */
+  /** Records that are already in memory are charged to the budget only for their objects. */
   readonly sparesCached?: boolean;
   /** Absent within a transaction, which may still add changes to its revision. */
   readonly rests?: ListedRests;
@@ -121,19 +121,19 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   /** Keys that have passed the filters. */
   #noted = 0;
   readonly #kvs: RawKeyValue[] = [];
-  readonly #room: ReplyRoom;
+  readonly #budget: ReplyRoom;
   readonly #sparesCached: boolean;
-  /** What each record takes of the room beside its bytes: tiny ones fill the heap by their number. */
-  readonly #objectRoom: number;
+  /** Each record's charge to the budget beyond its bytes: many tiny ones also fill the heap. */
+  readonly #objectBytes: number;
   /** The reply's records after `#kvs`: `#bare` with keys_only, otherwise `#unread`. */
   #unread: UnreadRecords | undefined;
   #bare: BareRecords | undefined;
   #count = 0;
   #more = false;
-  /** Where the walk goes on; undefined once it is over. */
+  /** The key at which the walk continues; undefined once it is over. */
   #next: string | undefined;
   /** The part of the range after the reply's last record. */
-  #rest: KeyRange | undefined;
+  #remainder: KeyRange | undefined;
 
   constructor(state: StoreState, request: RangeRequest, when: RangeAt, options: RangeReadOptions) {
     this.#state = state;
@@ -141,11 +141,11 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     this.#when = when;
     this.#range = toKeyOrRange(request.key, request.rangeEnd);
     this.#rests = options.rests;
-    this.#room = options.room;
+    this.#budget = options.room;
     this.#sparesCached = options.sparesCached ?? false;
     const recordsMax =
       (state.txnListsBytesMax * limits.replyObjectsShare) / limits.recordOverheadBytes;
-    this.#objectRoom = Math.ceil(limits.replyReadBytes / recordsMax);
+    this.#objectBytes = Math.ceil(limits.replyReadBytes / recordsMax);
     this.#next = this.#range.start;
     const isSortedByKey = request.sortTarget === SortTarget.KEY;
     const fetchesAll = !isDefaultOrdering(request) || hasRevisionFilters(request);
@@ -193,8 +193,8 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   #list(main: number, sub: number): void {
-    if (!this.#hasRoomFor(main, sub)) {
-      this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#room);
+    if (!this.#fitsBudget(main, sub)) {
+      this.#unread ??= new UnreadRecords(this.#state, this.#when.at, this.#budget);
       this.#unread.add(main, sub);
       return;
     }
@@ -202,26 +202,26 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const before = reader.engineBytes;
     const record = reader.read(main, sub, this.#kvs.length >= limits.rangeScanKeys);
     this.#kvs.push(record);
-    this.#room.bytesLeft -= this.#objectRoom;
-    takeRoom(this.#room, this.#sparesCached ? reader.engineBytes - before : record.length);
+    this.#budget.bytesLeft -= this.#objectBytes;
+    takeRoom(this.#budget, this.#sparesCached ? reader.engineBytes - before : record.length);
   }
 
-  /** Putting off a cached record would save no memory, and let a compaction break a long list. */
-  #hasRoomFor(main: number, sub: number): boolean {
-    const { bytesLeft, defersLarge } = this.#room;
+  /** Deferring a cached record would save no memory, and let a compaction break a long list. */
+  #fitsBudget(main: number, sub: number): boolean {
+    const { bytesLeft, defersLarge } = this.#budget;
     const mayBeFree = defersLarge && this.#sparesCached && bytesLeft > 0;
     if (mayBeFree && this.#state.reader.holds({ main, sub })) return true;
-    return hasRoomFor(this.#state, this.#room, main, sub);
+    return hasRoomFor(this.#state, this.#budget, main, sub);
   }
 
   #listBare(record: RawKeyValue): void {
-    if (this.#room.bytesLeft <= 0) {
+    if (this.#budget.bytesLeft <= 0) {
       this.#bare ??= new BareRecords();
       this.#bare.add(record);
       return;
     }
     this.#kvs.push(record);
-    this.#room.bytesLeft -= record.length + limits.recordOverheadBytes;
+    this.#budget.bytesLeft -= record.length + limits.recordOverheadBytes;
   }
 
   #walk(units: number): void {
@@ -230,34 +230,34 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       const range = { start: this.#next!, end: this.#range.end };
       this.#next = undefined;
       const isReading = this.#readsDirectly
-        ? this.#room.bytesLeft > 0 && !this.#request.keysOnly
+        ? this.#budget.bytesLeft > 0 && !this.#request.keysOnly
         : this.#request.sortTarget === SortTarget.VALUE;
-      if (isReading) this.#readAhead(range, units);
-      this.#state.index.visit(range, this.#when.at, this.#found, (key, leaf, place) => {
+      if (isReading) this.#prefetch(range, units);
+      this.#state.index.visit(range, this.#when.at, this.#found, (key, leaf, index) => {
         this.#count++;
-        left -= this.#note(leaf, place) ? limits.rangeFetchUnits : 1;
+        left -= this.#note(leaf, index) ? limits.rangeFetchUnits : 1;
         if (left > 0 && !this.#hasFetched()) return true;
         this.#next = keyAfter(key());
         return false;
       });
     }
     if (this.#next === undefined || this.#knowsCount() || left <= 0) return;
-    // Behind the last key wanted the others are only counted, which is several times faster.
+    // Keys after the last wanted one are only counted, which is several times faster.
     const rest = { start: this.#next, end: this.#range.end };
     const { count, next } = this.#state.index.count(rest, this.#when.at, left);
     this.#count += count;
     this.#next = next;
   }
 
-  #readAhead(range: KeyRange, units: number): void {
+  #prefetch(range: KeyRange, units: number): void {
     const keysMax = Math.min(units / limits.rangeFetchUnits, this.#fetchMax - this.#kvs.length);
     readAheadRange(this.#state, range, { at: this.#when.at, keysMax });
   }
 
   /** Whether the walk can end because the previous page has already counted the keys. */
   #knowsCount(): boolean {
-    if (this.#rest !== undefined || !this.#readsDirectly || !this.#hasFetched()) return false;
-    this.#rest = { start: this.#next!, end: this.#range.end };
+    if (this.#remainder !== undefined || !this.#readsDirectly || !this.#hasFetched()) return false;
+    this.#remainder = { start: this.#next!, end: this.#range.end };
     const count = this.#rests?.find(this.#when.at, this.#range);
     if (count === undefined) return false;
     this.#count = count;
@@ -270,16 +270,16 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
   }
 
   /** @returns whether the key was fetched, not only counted */
-  #note(leaf: KeyLeaf, place: number): boolean {
+  #note(leaf: KeyLeaf, index: number): boolean {
     const found = this.#found;
     if (this.#items === undefined) {
-      if (this.#request.keysOnly) this.#listBare(encodeIndexedKey(leaf, place, found));
+      if (this.#request.keysOnly) this.#listBare(encodeIndexedKey(leaf, index, found));
       else this.#list(found.main, found.sub);
       return true;
     }
     if (!passesFilters(this.#request, found)) return false;
     this.#noted++;
-    return this.#items.add(found, leaf, place);
+    return this.#items.add(found, leaf, index);
   }
 
   /** Walks, then sorts. @returns whether the keys of the reply and their order are known */
@@ -292,7 +292,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
       return this.#items.sort(Math.ceil(units / limits.rangeFetchUnits));
     }
     this.#more = this.#count > this.#limit;
-    if (this.#more) this.#rests?.note(this.#when.at, this.#rest!, this.#count - this.#limit);
+    if (this.#more) this.#rests?.note(this.#when.at, this.#remainder!, this.#count - this.#limit);
     return true;
   }
 
@@ -300,7 +300,7 @@ export class RangeRead implements SteppedRead<RawRangeResponse> {
     const { keysOnly, sortTarget } = this.#request;
     const from = this.#listed;
     const to = Math.min(items.count, from + units / limits.rangeFetchUnits);
-    const isReading = keysOnly ? sortTarget === SortTarget.VALUE : this.#room.bytesLeft > 0;
+    const isReading = keysOnly ? sortTarget === SortTarget.VALUE : this.#budget.bytesLeft > 0;
     if (isReading && this.#state.records.isCold) {
       const revisions = Array.from({ length: to - from }, (_, i) => items.revisionAt(from + i));
       readAheadRevisions(this.#state, revisions);

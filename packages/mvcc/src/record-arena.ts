@@ -2,7 +2,7 @@ import { limits } from "./limits.js";
 import { RecordBlocks } from "./record-blocks.js";
 import { Slab as CopySlab, MAPPED_BYTES } from "./slab.js";
 
-/** Where a record stands: `bytes[start, end)`, of which `words` are the same memory. */
+/** The location of a record: `bytes[start, end)`. `words` is a view of the same memory. */
 export interface RecordPlace {
   bytes: Buffer;
   words: Int32Array;
@@ -33,13 +33,13 @@ export class RecordArena {
   /** The slab that takes small records, and how much of it is used. */
   #current = 0;
   #used = SLAB_BYTES;
-  readonly #place: RecordPlace = { bytes: EMPTY, words: NO_WORDS, start: 0, end: 0 };
+  readonly #location: RecordPlace = { bytes: EMPTY, words: NO_WORDS, start: 0, end: 0 };
 
   constructor(pool: SlabPool) {
     this.#pool = pool;
   }
 
-  /** Room for a record of `length` bytes. @returns its address; `place` tells where to write it */
+  /** Reserves `length` bytes for a record. @returns its address, which `place` resolves */
   reserve(length: number): number {
     const bytes = (HEAD_BYTES + length + 3) & -4;
     let index = this.#current;
@@ -63,7 +63,7 @@ export class RecordArena {
     // It may have more than 32 bits: one revision may delete any number of long keys.
     const { bytes, words } = this.#slabs[Math.floor(address / SLAB_BYTES)]!;
     const at = address & (SLAB_BYTES - 1);
-    const place = this.#place;
+    const place = this.#location;
     place.bytes = bytes;
     place.words = words;
     place.start = at + HEAD_BYTES;
@@ -77,7 +77,7 @@ export class RecordArena {
     return bytes.subarray(start, end);
   }
 
-  /** The caller's to keep. */
+  /** A copy that the caller owns. */
   copy(address: number): Buffer {
     const { bytes, start, end } = this.place(address);
     const copy = Buffer.allocUnsafe(end - start);
@@ -96,7 +96,7 @@ export class RecordArena {
     return copy;
   }
 
-  /** No record will come any more: a slab that is largely empty goes back to the pool. */
+  /** Call it after the last record. A mostly empty slab is copied and returned to the pool. */
   settle(): void {
     const slab = this.#slabs[this.#current];
     if (slab === undefined || this.#used * 2 > SLAB_BYTES) return;
@@ -114,16 +114,16 @@ export class RecordArena {
   }
 }
 
-/** Slabs that wait for their next use, a few megabytes of them. */
+/** A pool of a few megabytes of spare slabs. */
 export class SlabPool {
-  /** For the lasting copies of its arenas. */
+  /** For the long-lived copies of its arenas. */
   readonly copies = new CopySlab();
   readonly #spare: Slab[] = [];
   readonly #blocks = new RecordBlocks();
   #memory = EMPTY;
   #cutBytes = 0;
 
-  /** Of undefined content. */
+  /** The slab is not zeroed. */
   take(): Slab {
     return this.#spare.pop() ?? this.#cut();
   }
@@ -150,7 +150,7 @@ export class SlabPool {
     this.#spare.push(slab);
   }
 
-  /** Keeps none. */
+  /** Drops all spare slabs. */
   clear(): void {
     this.#spare.length = 0;
     this.#blocks.clear();

@@ -3,23 +3,23 @@ import { limits } from "./limits.js";
 interface Block {
   readonly bytes: Buffer;
   usedBytes: number;
-  /** Pieces that have not been given back. */
+  /** The number of chunks in use. */
   pieces: number;
 }
 
 /**
- * Reused memory for the write buffer's large records. A record waits for its commit, so an
- * allocation of its own would grow old, and only a full garbage collection would free it.
+ * Pooled memory for the write buffer's large records. A record lives until its commit, so its own
+ * allocation would be promoted, and only a full garbage collection would free it.
  *
- * Pieces are cut from a block in order and come back in about that order. A block is used again
- * when all of its pieces are back.
+ * Chunks are cut from a block in order and returned in about that order. A block is reused once all
+ * of its chunks are back.
  */
 export class RecordBlocks {
   readonly #blocks = new WeakMap<ArrayBufferLike, Block>();
   readonly #spare: Block[] = [];
   #current: Block | undefined;
 
-  /** Of undefined content. @param length a multiple of 4, as the piece's offset then is */
+  /** The bytes are not zeroed. @param length a multiple of 4, which keeps chunks aligned */
   take(length: number): Buffer {
     const { bytes: blockBytes } = limits.recordBlocks;
     if (length > blockBytes) return Buffer.allocUnsafeSlow(length);
@@ -32,14 +32,14 @@ export class RecordBlocks {
     return block.bytes.subarray(block.usedBytes - length, block.usedBytes);
   }
 
-  /** Nobody may still hold a view of the piece. @returns false if it is not from a block */
-  giveBack(piece: Buffer): boolean {
-    const block = this.#blocks.get(piece.buffer);
+  /** No view of the chunk may remain in use. @returns false if it is not from a block */
+  giveBack(chunk: Buffer): boolean {
+    const block = this.#blocks.get(chunk.buffer);
     if (block === undefined) return false;
     if (--block.pieces > 0) return true;
     block.usedBytes = 0;
-    const hasRoom = this.#spare.length < limits.recordBlocks.spareMax;
-    if (block !== this.#current && hasRoom) this.#spare.push(block);
+    const canPool = this.#spare.length < limits.recordBlocks.spareMax;
+    if (block !== this.#current && canPool) this.#spare.push(block);
     return true;
   }
 

@@ -1,6 +1,6 @@
 import type { KeyValueReader } from "./key-value.js";
 
-/** What a start needs of a record of bucket "key": all but its value. */
+/** What a restore needs of a record of bucket "key": everything but its value. */
 export interface RecordHead {
   readonly main: number;
   readonly sub: number;
@@ -10,7 +10,7 @@ export interface RecordHead {
   readonly created: number;
   readonly version: number;
   readonly lease: bigint;
-  /** Of the whole record with its key in the engine. */
+  /** The stored size of the whole record, including its engine key. */
   readonly bytes: number;
 }
 

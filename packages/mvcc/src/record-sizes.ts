@@ -34,7 +34,7 @@ export class RecordSizes {
     return Math.max(this.#lastRemovedMain, this.doubtfulUpTo);
   }
 
-  /** Of all records together. */
+  /** The size of all stored records. */
   get heldBytes(): number {
     return this.#put.bytes - this.#removed.bytes;
   }
@@ -73,7 +73,7 @@ export class RecordSizes {
     return this.#byRevision.visitBlock(at, upTo, visitor);
   }
 
-  /** Begins anew, with no record. */
+  /** Forgets all records. */
   clear(): void {
     this.#put = { count: 0, bytes: 0 };
     this.#removed = { count: 0, bytes: 0 };
@@ -91,7 +91,7 @@ export class RecordSizes {
     this.#put.bytes += bytes;
   }
 
-  /** @returns its bytes; 0 for one that was removed already, of which it takes no notice */
+  /** @returns the record's size; 0, with no effect, if it was already removed */
   remove(main: number, sub: number): number {
     const bytes = this.#byRevision.take(main, sub);
     if (bytes === 0) return 0;
@@ -107,8 +107,8 @@ export class RecordSizes {
   }
 
   /**
-   * The most that a view can hold which was taken after `removed` and before now: puts that came
-   * after it count too, deletions that did don't.
+   * An upper bound for a view opened between `removed` and now. Later puts count, and later
+   * deletions don't.
    */
   heldSince(removed: RecordTotal): RecordTotal {
     return { count: this.#put.count - removed.count, bytes: this.#put.bytes - removed.bytes };

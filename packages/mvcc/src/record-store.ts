@@ -15,7 +15,7 @@ export interface RecordStore extends BufferedStore {
   /** `value` is copied. Records come in revision order. */
   putRecord(main: number, sub: number, value: Uint8Array, isTombstone: boolean): void;
   /**
-   * As `putRecord`, of `length` bytes that the caller writes at once to where the result says; the
+   * Like `putRecord`, but reserves `length` bytes, which the caller must fill at once. The returned
    * object is reused.
    */
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordPlace;
@@ -25,29 +25,30 @@ export interface RecordStore extends BufferedStore {
   bufferedRecord(main: number, sub: number): Uint8Array | undefined;
   /** A put's record from the engine; the bytes are the caller's. Sees settled commits only. */
   engineRecord(main: number, sub: number): Uint8Array | undefined;
-  /** The engine's records came from the disk lately, and it can fetch many at once. Cheap. */
+  /** Recent reads went to the disk, and the engine can prefetch. Cheap to call. */
   readonly isCold: boolean;
-  /** Has it fetch these records of puts, which are about to be read. */
+  /** Prefetches the records of these puts. */
   readAhead(revisions: readonly Revision[]): void;
-  /** A frozen view of settled commits; unlike `view` it makes none. */
+  /** A frozen view of the settled commits. Unlike `view`, it does not flush. */
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
-  /** How many records a compaction deletes before it asks for room again. */
+  /** How many records a compaction deletes before it calls `roomForDeletions` again. */
   readonly deletionStep: number;
   /**
-   * Resolves when the commit under way has settled; at once if `CommitBounds` allows more deletions.
-   * It does not wait for all commits: where writes keep many waiting, a compaction would get nowhere.
-   * @param pace a hurried compaction waits only beyond `limits.hurriedDeletions`
+   * Backpressure for compactions. Resolves at once if `CommitBounds` allows more deletions,
+   * otherwise when the commit in flight has settled. Waiting for all commits would starve a
+   * compaction under heavy writes.
+   * @param pace an urgent compaction waits only beyond `limits.hurriedDeletions`
    * @throws MvccError "CLOSED" when the engine has failed
    */
   roomForDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
   /**
-   * Begins no further commit, since what is buffered may be half of a change, and tells the owner. Only
-   * the first call counts.
+   * Stops committing, since the buffer may hold half of a change, and notifies the owner. Only the
+   * first call counts.
    */
   fail(error: unknown): void;
-  /** Gives back the memory that waits for the next records. */
+  /** Releases the memory pooled for future records. */
   releaseSpareMemory(): void;
   /** `listener` may look at each generation that the engine has committed. At most one listener. */
   onCommitted(listener: (generation: WriteGeneration) => void): void;

@@ -1,20 +1,20 @@
 import { repeatedReads } from "./limits.js";
 
 /**
- * Tells whether caching a record would pay, from ids alone. It does if the record itself was missed
- * lately, or if many records are being read again before the cache would have lost them.
+ * The cache's admission policy, based on ids alone. A record is worth caching if it missed
+ * recently, or if many records are being read again before the cache would have evicted them.
  *
- * That share comes from a sample, for which a cache that admits everything is simulated. So it does
- * not depend on what the real cache admits. A record's chance to be sampled grows with its size.
+ * That hit ratio comes from simulating, on a sample, a cache that admits everything. So it does not
+ * depend on what the real cache admits. Larger records are more likely to be sampled.
  */
 export class RepeatedReads {
   readonly #cacheBytes: number;
   readonly #sample: RecentIds;
   readonly #misses: RecentIds;
-  /** What the simulated cache has taken in; ids age by it. */
+  /** Bytes inserted into the simulated cache. This is the clock by which ids age. */
   #clockBytes = 0;
-  /** Of the bytes read lately, those that the simulated cache had. */
-  #share = 0;
+  /** The simulated cache's recent hit ratio, by bytes. */
+  #hitRatio = 0;
 
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
@@ -29,13 +29,15 @@ export class RepeatedReads {
     const isRepeated = this.#sample.visit(id, this.#clockBytes);
     if (!isRepeated) this.#clockBytes += weightBytes;
     const weight = weightBytes / (this.#cacheBytes * repeatedReads.averagedShare);
-    this.#share += (Number(isRepeated) - this.#share) * weight;
+    this.#hitRatio += (Number(isRepeated) - this.#hitRatio) * weight;
   }
 
-  /** As `noteRead`, for a record that the real cache lacks. @returns whether caching it would pay */
+  /**
+   * As `noteRead`, for a record that the real cache lacks. @returns whether caching it would pay
+   */
   noteMiss(id: number, bytes: number): boolean {
     this.noteRead(id, bytes);
-    return this.#share >= repeatedReads.payingShare || this.#misses.visit(id, this.#clockBytes);
+    return this.#hitRatio >= repeatedReads.payingShare || this.#misses.visit(id, this.#clockBytes);
   }
 }
 
@@ -53,7 +55,7 @@ class RecentIds {
     this.#lifeBytes = lifeBytes;
   }
 
-  /** Adds the id. @returns true if it was there; it gets no younger then */
+  /** Adds the id. @returns true if it was present; its age is then not reset */
   visit(id: number, clockBytes: number): boolean {
     const at = 2 * (mix(id) & this.#mask);
     if (this.#slots[at] === id && clockBytes <= this.#slots[at + 1]!) return true;

@@ -2,59 +2,64 @@ import type { ReplyTaker } from "@kvorum/api";
 import { limits } from "./limits.js";
 import type { StoreState } from "./store-state.js";
 
-/** What the lists of one reply may still read at once; their later records stay unread. */
+/** The byte budget for records that one reply reads up front. Later records stay unread. */
 export interface ReplyRoom {
   bytesLeft: number;
-  /** How much of that its taker wants now; all where absent. */
+  /** The consumer's remaining byte allowance; undefined means the whole budget. */
   portionLeft?: number | undefined;
-  /** What was left when the portion ended. It holds the records that a compaction would take. */
+  /** The budget left when the allowance ran out, used to save records from a compaction. */
   sparedBytes?: number;
-  /** The portion ends before a large record. */
+  /** The allowance ends before a large record. */
   readonly defersLarge?: boolean | undefined;
 }
 
-/** The room of a new reply, with the taker's portion as it is now. */
-export function replyRoom(taker: ReplyTaker | undefined): ReplyRoom {
+/** The budget of a new reply, with the consumer's current allowance. */
+export function replyRoom(consumer: ReplyTaker | undefined): ReplyRoom {
   return {
     bytesLeft: limits.replyReadBytes,
-    portionLeft: taker?.portionBytes,
+    portionLeft: consumer?.portionBytes,
     sparedBytes: 0,
-    defersLarge: taker?.defersLarge,
+    defersLarge: consumer?.defersLarge,
   };
 }
 
 /** Whether to read this record now. Once false, it is false for all that follow. */
-export function hasRoomFor(state: StoreState, room: ReplyRoom, main: number, sub: number): boolean {
-  if (room.bytesLeft <= 0) return false;
-  if (!room.defersLarge || state.records.sizes.of(main, sub) <= limits.largeRecordBytes)
+export function hasRoomFor(
+  state: StoreState,
+  budget: ReplyRoom,
+  main: number,
+  sub: number,
+): boolean {
+  if (budget.bytesLeft <= 0) return false;
+  if (!budget.defersLarge || state.records.sizes.of(main, sub) <= limits.largeRecordBytes)
     return true;
-  endPortion(room);
+  endAllowance(budget);
   return false;
 }
 
 /**
- * Whether a batch ends before a record of these bytes, for a taker that defers large ones. Such a
- * record begins a batch, once the taker admits it.
+ * Whether a batch ends before a record of this size, if the consumer defers large records. A large
+ * record starts a new batch once the consumer admits it.
  */
-export function endsBatch(taker: ReplyTaker, batch: readonly unknown[], bytes: number): boolean {
+export function endsBatch(consumer: ReplyTaker, batch: readonly unknown[], bytes: number): boolean {
   if (bytes <= limits.largeRecordBytes) return false;
-  return batch.length > 0 || taker.admitsLarge?.(bytes) === false;
+  return batch.length > 0 || consumer.admitsLarge?.(bytes) === false;
 }
 
-/** Counts the bytes of a record that was read while there was room. */
-export function takeRoom(room: ReplyRoom, bytes: number): void {
-  room.bytesLeft -= bytes;
-  if (room.portionLeft === undefined) return;
-  room.portionLeft -= bytes;
-  if (room.portionLeft <= 0) endPortion(room);
+/** Charges a record that was read to the budget. */
+export function takeRoom(budget: ReplyRoom, bytes: number): void {
+  budget.bytesLeft -= bytes;
+  if (budget.portionLeft === undefined) return;
+  budget.portionLeft -= bytes;
+  if (budget.portionLeft <= 0) endAllowance(budget);
 }
 
-function endPortion(room: ReplyRoom): void {
-  room.sparedBytes = room.bytesLeft;
-  room.bytesLeft = 0;
+function endAllowance(budget: ReplyRoom): void {
+  budget.sparedBytes = budget.bytesLeft;
+  budget.bytesLeft = 0;
 }
 
-/** Bytes to read for the taker now: `usualBytes`, unless its portion is shorter. */
-export function portionOf(taker: ReplyTaker | undefined, usualBytes: number): number {
-  return Math.min(usualBytes, taker?.portionBytes ?? usualBytes);
+/** Bytes to read for the consumer now: `usualBytes`, or its allowance if that is smaller. */
+export function portionOf(consumer: ReplyTaker | undefined, usualBytes: number): number {
+  return Math.min(usualBytes, consumer?.portionBytes ?? usualBytes);
 }

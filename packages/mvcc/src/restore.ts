@@ -155,14 +155,14 @@ async function resume(
     rethrowInvariant(error);
     signal?.throwIfAborted();
     if (isLoss(error)) throw error;
-    // The whole scan meets what else is wrong with the engine again, and says so.
+    // If the engine is at fault, the full scan hits the error again and reports it.
     problem = error;
   }
   log?.("can't use the checkpoint of the index, so the whole store is read", {
     path: checkpoints.path,
     reason: String(problem),
   });
-  // One that could not be read may be sound.
+  // A checkpoint that could not be read may still be intact, so it is kept.
   if (typeof problem === "string") await removeCheckpoint(checkpoints);
   sizes.clear();
   return undefined;
@@ -187,12 +187,13 @@ async function scanRest(
     revision > scheduled && !restorer.hasNewestKnown && restorer.lastMain === revision;
   if (isOlder) return undefined;
   if (Math.max(restorer.lastMain, scheduled) < loaded.engineRevision) return undefined;
-  // What has gone since is still in the checkpoint.
+  // The checkpoint still holds revisions that were compacted after it was written.
   const dead = { count: 0, add: (main: number, sub: number) => sizes.remove(main, sub) };
   const unitsMax = limits.indexCompactionUnits;
   for (const _ of index.compact({ at: finished, unitsMax, dead }));
   if (scheduled > finished) sizes.doubtfulUpTo = scheduled;
-  // A key that has changed since fits any engine now; so also then, unless that is compacted.
+  // A key changed since the checkpoint now matches any engine. So the keys are also checked at the
+  // checkpoint's revisions, unless those are compacted.
   const moments = [header.revision, revision, Number.MAX_SAFE_INTEGER];
   const uncompacted = moments.filter((at) => at >= scheduled);
   const isOwn = fits(records, index, loaded.someKeys, uncompacted);

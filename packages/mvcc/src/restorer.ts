@@ -38,7 +38,7 @@ export class Restorer {
   readonly #reader = new KeyValueReader();
   /** Undefined before the first block. */
   #index: TreeIndex | undefined;
-  /** Not met yet by the scan. */
+  /** Tombstones from the checkpoint's log, which are replayed as the scan passes them. */
   readonly #deletedSince: readonly Tombstone[];
   #nextDeleted = 0;
   /** Records up to here are known from the checkpoint and its appendix. */
@@ -79,7 +79,7 @@ export class Restorer {
     return this.end();
   }
 
-  /** The next records of bucket "key"; gives their memory back. @throws MvccError "CORRUPT" */
+  /** Adds the next records of bucket "key" and recycles the batch. @throws MvccError "CORRUPT" */
   add(batch: FastBatch): void {
     const cursor = new BatchCursor(batch);
     for (let i = 0; i < cursor.count; i++) {
@@ -101,7 +101,9 @@ export class Restorer {
     cursor.recycle();
   }
 
-  /** No more records come. The index has the lease that each newest record names, even a lost one. */
+  /**
+   * No more records come. The index has the lease that each newest record names, even a lost one.
+   */
   end(): TreeIndex {
     this.#gatherDeleted(Number.POSITIVE_INFINITY, 0);
     return this.#enterBlock();
@@ -119,7 +121,7 @@ export class Restorer {
       const deleted = this.#deletedSince[this.#nextDeleted]!;
       if (deleted.main > main || (deleted.main === main && deleted.sub > sub)) return;
       this.#nextDeleted++;
-      // Noted, and not deleted yet.
+      // This tombstone was logged, but is still stored.
       if (deleted.main === main && deleted.sub === sub) return;
       this.#push(deleted.key, tombstoneAt(deleted));
     }
@@ -148,8 +150,8 @@ export class Restorer {
     const { main, sub, lease } = record;
     if (handle === undefined) return entries.add(undefined, record, lease);
     const isTombstone = record.created === DELETED;
-    // A second tombstone in a row says nothing new: etcd warns and goes on. But behind a
-    // checkpoint, a compaction has deleted what stood between the two.
+    // A second tombstone in a row is redundant: etcd warns and continues. After a checkpoint,
+    // though, it means that a compaction deleted the records between the two.
     if (isTombstone && !entries.isLive(handle) && this.#knownUpTo === -1) {
       this.strays.push({ main, sub, isTombstone });
       return handle;
@@ -158,7 +160,7 @@ export class Restorer {
     if (isTombstone || main > this.#compactRevision || !isOnePut) {
       return entries.add(handle, record, lease);
     }
-    // Most changes behind a checkpoint are compacted, and their keys need no history.
+    // Most changes after a checkpoint are compacted, so their keys need no history.
     const replaced = entries.newest(handle);
     this.#sizes.remove(replaced.main, replaced.sub);
     entries.free(handle);

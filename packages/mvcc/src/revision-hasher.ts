@@ -37,7 +37,7 @@ export class RevisionHasher {
     this.#gather.addRecord(cursor);
   }
 
-  /** Nothing of the batch is needed any more. Call it before its memory is let go of. */
+  /** Call it before the batch's memory is released. */
   endBatch(): void {
     this.#gather.endBatch();
   }
@@ -48,8 +48,7 @@ export class RevisionHasher {
 }
 
 /**
- * CRC-32C over many small pieces. Records that lie side by side in a batch are taken as one piece,
- * where they are.
+ * CRC-32C over many small chunks. Adjacent records of a batch are hashed in place, as one chunk.
  */
 export class CrcGatherer {
   readonly #buffer = Buffer.allocUnsafe(GATHER_BYTES);
@@ -72,7 +71,7 @@ export class CrcGatherer {
     this.#extendRun(recordBytes, recordStart, recordEnd);
   }
 
-  /** Nothing of the records is needed any more. Call it before their memory is let go of. */
+  /** Consumes the pending records. Call it before their memory is released. */
   endBatch(): void {
     this.#addAt(this.#run, this.#runStart, this.#runEnd);
     this.#run = EMPTY;
@@ -98,8 +97,8 @@ export class CrcGatherer {
   #addAt(bytes: Buffer, start: number, end: number): void {
     const length = end - start;
     if (length === 0) return;
-    if (length > PIECE_BYTES || this.#length + length > GATHER_BYTES) this.#flush();
-    if (length > PIECE_BYTES) {
+    if (length > COPIED_BYTES_MAX || this.#length + length > GATHER_BYTES) this.#flush();
+    if (length > COPIED_BYTES_MAX) {
       this.#update(bytes.subarray(start, end));
       return;
     }
@@ -122,4 +121,4 @@ const BUCKET_NAME = utf8("key");
 const EMPTY = Buffer.alloc(0);
 const GATHER_BYTES = 64 * 1024;
 /** Above this a call costs less than copying. */
-const PIECE_BYTES = 8 * 1024;
+const COPIED_BYTES_MAX = 8 * 1024;

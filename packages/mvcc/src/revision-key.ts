@@ -29,12 +29,12 @@ export function writeRevisionKey(into: Buffer, main: number, sub: number): void 
   into.writeUInt32BE(sub % WORD, 13);
 }
 
-/** Of the key that begins at `at`. */
+/** The main revision of the key that begins at `at`. */
 export function revisionKeyMain(bytes: Uint8Array, at = 0): number {
   return readWord(bytes, at) * WORD + readWord(bytes, at + 4);
 }
 
-/** Of the key that begins at `at`. */
+/** The sub revision of the key that begins at `at`. */
 export function revisionKeySub(bytes: Uint8Array, at = 0): number {
   return readWord(bytes, at + 9) * WORD + readWord(bytes, at + 13);
 }

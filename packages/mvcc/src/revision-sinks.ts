@@ -6,7 +6,7 @@ export interface DeadRevisionSink {
 /** Takes the revisions in `[from, to)` of some keys; positional, because they are many. */
 export interface ChangeSink {
   readonly from: number;
-  /** It may become lower with each one. */
+  /** The sink may lower it with each `add`. */
   readonly to: number;
   /** No further key is wanted. */
   readonly isDone: boolean;

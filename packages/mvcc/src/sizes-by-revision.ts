@@ -39,7 +39,8 @@ export class SizesByRevision {
   }
 
   /**
-   * The main revision before which the records from `from` on reach `bytes`; infinity if they don't.
+   * The main revision before which the records from `from` on reach `bytes`; infinity if they
+   * don't.
    * @param weight.extraBytes are counted for each record beside its size
    */
   endOf(from: Revision, { bytes, extraBytes }: Weight): number {
@@ -69,7 +70,7 @@ export class SizesByRevision {
   }
 
   /**
-   * Tells `visitor` those of one block up to revision `upTo`, in order. No more than 4,096.
+   * Visits one block's records up to revision `upTo`, in order: at most 4,096.
    * @param at 0, then what the last call returned @returns undefined at the end
    */
   visitBlock(
@@ -122,7 +123,7 @@ class Block {
   readonly firstMain: number;
   readonly firstSub: number;
   readonly #offsets: Uint32Array;
-  /** Only if one isn't 0. */
+  /** Allocated only once a sub revision is not 0. */
   #subs: Uint32Array | undefined;
   /** 0 for what was taken. */
   readonly #sizes: Uint32Array;
@@ -152,12 +153,12 @@ class Block {
   }
 
   of(main: number, sub: number): number {
-    const at = this.#placeOf(main, sub);
+    const at = this.#indexOf(main, sub);
     return at === -1 ? 0 : this.#sizes[at]!;
   }
 
   take(main: number, sub: number): number {
-    const at = this.#placeOf(main, sub);
+    const at = this.#indexOf(main, sub);
     if (at === -1) return 0;
     const bytes = this.#sizes[at]!;
     this.#sizes[at] = 0;
@@ -174,13 +175,13 @@ class Block {
     return left;
   }
 
-  #placeOf(main: number, sub: number): number {
+  #indexOf(main: number, sub: number): number {
     const at = this.#firstFrom(main, sub);
     const isThere = at < this.count && this.#offsets[at] === main - this.firstMain;
     return isThere && this.#subAt(at) === sub ? at : -1;
   }
 
-  /** The place of the first revision at or above this one; `count` if there is none. */
+  /** The index of the first revision at or above this one; `count` if there is none. */
   #firstFrom(main: number, sub: number): number {
     const offset = main - this.firstMain;
     let low = 0;

@@ -13,7 +13,7 @@ export class Slab {
     this.#slabBytes = slabBytes;
   }
 
-  /** Bytes of undefined content, the caller's to keep. */
+  /** Uninitialized bytes that the caller owns. */
   take(length: number): Buffer {
     if (length > LARGE_BYTES) return Buffer.allocUnsafeSlow(length);
     if (this.#used + length > this.#bytes.length) {
@@ -35,9 +35,8 @@ export class Slab {
 }
 
 /**
- * From here on the C library asks the system for memory of its own, and gives it back as soon as it
- * is free. Of smaller pieces a load leaves holes in its heap. Source: the limit that
- * bin/kvorum.js sets.
+ * From this size on, the C library maps an allocation separately and unmaps it when it is freed.
+ * Smaller allocations fragment its heap under load. Source: the limit that bin/kvorum.js sets.
  */
 export const MAPPED_BYTES = 1024 * 1024;
 

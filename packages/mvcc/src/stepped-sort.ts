@@ -29,7 +29,7 @@ export class SteppedSort {
     return this.#items;
   }
 
-  /** Brings about `most` items to a new place. @returns whether all are in order */
+  /** Moves about `most` items. @returns whether all are in order */
   step(most: number): boolean {
     let left = most;
     while (left > 0) {

@@ -18,11 +18,9 @@ export interface StoreOptions {
   /** Records that a compaction deletes between two pauses. */
   readonly compactionBatchLimit?: number;
   readonly compactionSleepMs?: number;
-  /** Stored bytes up to which a compaction makes its hash, for which it reads them all. */
+  /** A compaction computes its hash, which reads everything, in stores up to this size. */
   readonly compactionHashBytes?: number;
-  /**
-   * Where a large store saves its index, so that a start needn't read all values; absent: nowhere.
-   */
+  /** Where a large store saves its index, so that a start needn't read all values. Optional. */
   readonly checkpoints?: CheckpointOptions | undefined;
   /** The counters of the store that this one replaces; new ones when absent. */
   readonly counters?: StoreCounters | undefined;

@@ -15,9 +15,9 @@ export function storedEvent(
 }
 
 /**
- * A class, not a literal: once the first hundred objects of a literal have survived a collection, as
- * those of one read do, V8 allocates all later ones in the old generation. The records that they hold
- * would then be freed only by full collections.
+ * A class, not a literal: once the first hundred objects of a literal have survived a collection,
+ * as those of one read do, V8 allocates all later ones in the old generation. The records that they
+ * hold would then be freed only by full collections.
  */
 class StoredPut implements StoreEvent {
   readonly type = "put";

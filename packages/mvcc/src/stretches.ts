@@ -6,16 +6,18 @@ import type { StoreState } from "./store-state.js";
 
 /** A read that can be interrupted between any two steps. */
 export interface SteppedRead<Response> extends GrowingRead {
-  /** Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the reply is ready */
+  /**
+   * Works for about `units`; see `limits.rangeChunkUnits`. @returns true when the reply is ready
+   */
   step(units: number): boolean;
   response(): Response;
 }
 
-/** Who waits for a read. */
+/** The consumer of a read. */
 export interface RangeReader extends ReplyTaker {
-  /** Once it is true, nothing more is read and the reply is not whole. */
+  /** Once true, the read stops and its reply is incomplete. */
   readonly cancelled: boolean;
-  /** The read should take only its `TurnShare`, even if it is as short as a page. */
+  /** Limits the read to the `TurnShare` time slice, even if it is as short as a list page. */
   readonly sharesTurns?: boolean;
 }
 
@@ -28,7 +30,7 @@ export function readAtOnce<Response>(read: SteppedRead<Response>): Response {
 /**
  * Completes a short read at once. A longer read takes several turns, with the revisions from
  * `oldest` on pinned against compaction, and ends early if the reader is gone.
- * @throws what a step throws; after the first stretch the promise is rejected with it
+ * @throws what a step throws; after the first time slice the promise is rejected with it
  */
 export function readInStretches<Response>(
   state: StoreState,
@@ -37,20 +39,20 @@ export function readInStretches<Response>(
   reader?: RangeReader,
 ): Response | Promise<Response> {
   const { pins, largeReads, turnShare } = state;
-  const stretches = new Stretches(state, read, reader);
-  if (stretches.work()) return read.response();
+  const slicer = new TimeSlicer(state, read, reader);
+  if (slicer.work()) return read.response();
   const release = pins.hold(oldest);
   return new Promise<Response>((resolve, reject) => {
-    const goOn = (): void => {
+    const resume = (): void => {
       try {
         const isGone = reader?.cancelled === true;
-        if (isGone || (largeReads.admits(read) && stretches.work())) resolve(read.response());
-        else turnShare.soon(goOn);
+        if (isGone || (largeReads.admits(read) && slicer.work())) resolve(read.response());
+        else turnShare.soon(resume);
       } catch (error) {
         reject(error);
       }
     };
-    turnShare.soon(goOn);
+    turnShare.soon(resume);
   }).finally(() => {
     largeReads.leave(read);
     release();
@@ -58,14 +60,14 @@ export function readInStretches<Response>(
 }
 
 /**
- * Goes on without a turn for others until a few milliseconds are over: a record costs a tenth of a
- * microsecond from a cache and many from a disk, and every turn may last long on a busy server.
+ * Runs a read for one time slice of a few milliseconds. The bound is time, since a record costs 0.1
+ * us from a cache and far more from a disk, and a turn can be long on a busy server.
  * @returns true when the reply is ready
  */
 export function workAStretch(clock: Clock, read: SteppedRead<unknown>): boolean {
   const startMs = clock.nowMs();
-  for (let done = 0, tookMs = 0; !isStretchOver({ done, tookMs }); ) {
-    const step = done < STRETCH_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
+  for (let done = 0, tookMs = 0; !isSliceOver({ done, tookMs }); ) {
+    const step = done < SLICE_UNITS_MIN ? FIRST_STEP_UNITS : STEP_UNITS;
     if (read.step(step)) return true;
     done += step;
     tookMs = clock.nowMs() - startMs;
@@ -73,7 +75,7 @@ export function workAStretch(clock: Clock, read: SteppedRead<unknown>): boolean 
   return false;
 }
 
-function isStretchOver({
+function isSliceOver({
   done,
   tookMs,
 }: {
@@ -81,11 +83,13 @@ function isStretchOver({
   readonly tookMs: number;
 }): boolean {
   if (done >= limits.rangeChunkUnits) return true;
-  return tookMs >= (done < STRETCH_UNITS_MIN ? limits.rangeStallMs : STRETCH_MS);
+  return tookMs >= (done < SLICE_UNITS_MIN ? limits.rangeStallMs : SLICE_MS);
 }
 
-/** Gives one read its time in each turn: its share if its reader wants that, else a whole stretch. */
-class Stretches {
+/**
+ * Gives one read a time slice per turn: that of `TurnShare` if its reader asks, else a full one.
+ */
+class TimeSlicer {
   readonly #state: StoreState;
   readonly #read: SteppedRead<unknown>;
   readonly #reader: RangeReader | undefined;
@@ -101,22 +105,22 @@ class Stretches {
   work(): boolean {
     const { clock, turnShare } = this.#state;
     const startMs = clock.nowMs();
-    // Otherwise all pages under way would be completed in one turn as soon as more reads arrive.
-    const isSharedPage = this.#sharedUnits > 0 && this.#sharedUnits < STRETCH_UNITS_MIN;
+    // Otherwise all pages in flight would complete in one turn as soon as more reads arrive.
+    const isSharedPage = this.#sharedUnits > 0 && this.#sharedUnits < SLICE_UNITS_MIN;
     const isShared = isSharedPage || this.#reader?.sharesTurns;
-    const isReady = isShared ? this.#workAShare(startMs) : workAStretch(clock, this.#read);
+    const isReady = isShared ? this.#runSharedSlice(startMs) : workAStretch(clock, this.#read);
     turnShare.notePiece(startMs);
     return isReady;
   }
 
-  #workAShare(startMs: number): boolean {
+  #runSharedSlice(startMs: number): boolean {
     const { clock, records, turnShare } = this.#state;
-    const shareMs = turnShare.ms;
+    const sliceMs = turnShare.ms;
     // The records of one step are fetched from the disk together.
     const unitsMin = records.isCold ? FIRST_STEP_UNITS : SHARED_STEP_UNITS_MIN;
-    for (let done = 0, tookMs = 0; tookMs < shareMs && !isStretchOver({ done, tookMs }); ) {
+    for (let done = 0, tookMs = 0; tookMs < sliceMs && !isSliceOver({ done, tookMs }); ) {
       // Steps double while there is time for that.
-      const units = tookMs < shareMs / 2 ? done : done / 4;
+      const units = tookMs < sliceMs / 2 ? done : done / 4;
       const step = Math.min(STEP_UNITS, unitsMin * Math.max(1, Math.floor(units / unitsMin)));
       if (this.#read.step(step)) return true;
       done += step;
@@ -127,15 +131,13 @@ class Stretches {
   }
 }
 
-/** The shortest step of a share. Source: leveldb takes some 0.3 ms for ten of a cluster's objects. */
+/** The smallest step in a shared slice. Source: leveldb takes 0.3 ms for ten cluster objects. */
 const SHARED_STEP_UNITS_MIN = 10 * limits.rangeFetchUnits;
-/** How long a read keeps others waiting at one time, about. */
-const STRETCH_MS = 3;
-/**
- * The least work in one stretch unless it stalls, even if the process was descheduled meanwhile.
- */
-const STRETCH_UNITS_MIN = 1_000 * limits.rangeFetchUnits;
-/** Work between two looks at the clock until then. */
+/** The approximate length of a full time slice. */
+const SLICE_MS = 3;
+/** The least work in one time slice unless it stalls, even if the process was descheduled. */
+const SLICE_UNITS_MIN = 1_000 * limits.rangeFetchUnits;
+/** Work between two clock checks, until that minimum is reached. */
 const FIRST_STEP_UNITS = limits.rangeStallRecords * limits.rangeFetchUnits;
-/** The same from then on: about 0.1 ms from a cache, 1 ms from an engine. */
+/** Work between later clock checks: about 0.1 ms from a cache, 1 ms from an engine. */
 const STEP_UNITS = 250 * limits.rangeFetchUnits;

@@ -20,8 +20,8 @@ export interface PutOutcome {
 }
 
 /**
- * Finds a key without a search, until the key is deleted: a negative handle of `EntryTable`, of 32
- * bits. It may still claim a tombstone that was compacted since, which does no harm.
+ * A handle that finds a key without a search, valid until the key is deleted. It is a negative
+ * 32-bit handle of `EntryTable`. It may still claim a compacted tombstone, which is harmless.
  */
 export type LiveEntry = number;
 
@@ -238,8 +238,8 @@ export class TreeIndex {
   }
 
   /**
-   * The tombstones above `above` that a compaction at `at` will forget, before it does. Yields some
-   * thousand at a time; an earlier compaction may go on meanwhile.
+   * Lists the tombstones above `above` that a compaction at `at` will drop, a few thousand at a
+   * time. Call it before that compaction; an earlier one may run meanwhile.
    */
   deadTombstones(range: {
     readonly above: number;

@@ -30,7 +30,7 @@ export function chooseBranches(state: StoreState, request: etcdserverpb.TxnReque
 }
 
 /**
- * Everything that can refuse the transaction, on the chosen path, before its first write.
+ * Runs every check that can refuse the transaction, on the chosen path, before its first write.
  * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound
  */
 export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): void {
@@ -53,8 +53,8 @@ export function checkTxn(state: StoreState, { requests, nested }: ChosenTxn): vo
 }
 
 /**
- * Whether a writing transaction is one for the metrics: etcd takes its compares and its operations
- * apart, so one of each is none. A nested transaction counts as many operations.
+ * Whether a write counts as a transaction in the metrics. etcd counts compares and operations
+ * separately, so one of each does not. A nested transaction counts as many operations.
  */
 export function hasManyOperations(
   { compare }: etcdserverpb.TxnRequest,
@@ -64,8 +64,8 @@ export function hasManyOperations(
 }
 
 /**
- * Runs the chosen path; later operations see earlier ones. `checkTxn` has passed. Ranges are left out
- * where nobody is answered, as in etcd, and beyond what `TxnLists` admits.
+ * Runs the chosen path after `checkTxn` has passed. Later operations see earlier ones. Ranges are
+ * skipped if no client awaits the reply, as in etcd, or if `TxnLists` does not admit them.
  */
 export function applyTxn(
   state: StoreState,

@@ -18,7 +18,7 @@ export function holdAll(state: StoreState, compares: readonly etcdserverpb.Compa
   return true;
 }
 
-/** See `CompareRead`; at the current revision, in one go. */
+/** Evaluates a compare at the current revision, without yielding; see `CompareRead`. */
 export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
   if (compare.rangeEnd.length > 0) {
     return readAtOnce(new CompareRead(state, compare, state.currentRevision));
@@ -27,13 +27,16 @@ export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean
   return isSatisfiedBy(compare, orderOfFound(state, compare, false));
 }
 
-/** Finds whether every key that a compare names satisfies it at `at`, which the caller keeps readable. */
+/**
+ * Finds whether every key that a compare names satisfies it at `at`, which the caller keeps
+ * readable.
+ */
 export class CompareRead implements SteppedRead<boolean> {
   readonly #state: StoreState;
   readonly #compare: etcdserverpb.Compare;
   readonly #at: number;
   /** Undefined once the walk is over. */
-  #rest: KeyRange | undefined;
+  #remainder: KeyRange | undefined;
   #matched = 0;
   #isSatisfied = true;
 
@@ -41,23 +44,23 @@ export class CompareRead implements SteppedRead<boolean> {
     this.#state = state;
     this.#compare = compare;
     this.#at = at;
-    this.#rest = toKeyOrRange(compare.key, compare.rangeEnd);
+    this.#remainder = toKeyOrRange(compare.key, compare.rangeEnd);
   }
 
   step(units: number): boolean {
-    const [state, compare, at, range] = [this.#state, this.#compare, this.#at, this.#rest!];
+    const [state, compare, at, range] = [this.#state, this.#compare, this.#at, this.#remainder!];
     const isReading = compare.target === Target.VALUE || compare.target === Target.LEASE;
     let left = isReading ? units / limits.rangeFetchUnits : units;
     if (isReading) readAheadRange(state, range, { at, keysMax: left });
-    this.#rest = undefined;
+    this.#remainder = undefined;
     state.index.visit(range, at, found, (key) => {
       const isScan = this.#matched++ >= limits.rangeScanKeys;
       this.#isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare, isScan));
       if (!this.#isSatisfied || --left > 0) return this.#isSatisfied;
-      this.#rest = { start: keyAfter(key()), end: range.end };
+      this.#remainder = { start: keyAfter(key()), end: range.end };
       return false;
     });
-    return this.#rest === undefined;
+    return this.#remainder === undefined;
   }
 
   response(): boolean {

@@ -16,16 +16,16 @@ import { CompareRead, holds } from "./txn-compare.js";
 import { TxnLists } from "./txn-lists.js";
 
 /**
- * A transaction of ranges only, under way: its compares, then the chosen ranges. All of it sees the
- * store as it was at the beginning, whatever is written or compacted between two steps. A step throws
- * ApiError futureRevision | compacted | keyNotFound once the branch is chosen. The request is borrowed
- * until the last step.
+ * A read-only transaction in progress: first its compares, then the chosen ranges. It sees the
+ * store as it was at the start, whatever is written or compacted between steps. A step throws
+ * ApiError futureRevision | compacted | keyNotFound once the branch is chosen. The request is
+ * borrowed until the last step.
  */
 export class TxnRead implements SteppedRead<RawTxnResponse> {
   readonly #state: StoreState;
   readonly #request: etcdserverpb.TxnRequest;
   readonly #begun: Pick<StoreState, "currentRevision" | "compactRevision">;
-  readonly #room: ReplyRoom;
+  readonly #budget: ReplyRoom;
   readonly #lists: TxnLists;
   readonly #responses: RawResponse[] = [];
   #succeeded = true;
@@ -35,8 +35,8 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   #ranges: etcdserverpb.RangeRequest[] | undefined;
   #range: RangeRead | undefined;
 
-  constructor(state: StoreState, request: etcdserverpb.TxnRequest, taker?: ReplyTaker) {
-    this.#room = replyRoom(taker);
+  constructor(state: StoreState, request: etcdserverpb.TxnRequest, consumer?: ReplyTaker) {
+    this.#budget = replyRoom(consumer);
     this.#state = state;
     this.#request = request;
     const { currentRevision, compactRevision } = state;
@@ -67,7 +67,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       this.#ranges = this.#chooseRanges();
     }
     if (!this.#stepRanges(this.#ranges, units)) return false;
-    // Counted at the end: a read that is given up may be made again.
+    // Counted at the end, since an abandoned read may be retried.
     const { counters } = this.#state;
     counters.ranges += this.#responses.length;
     if (this.#request.compare.length + this.#ranges.length > 1) counters.txns++;
@@ -85,7 +85,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   }
 
   /**
-   * A range walk uses up the step, a single key only its share.
+   * A range walk uses the whole step; a single key costs only its own units.
    * @returns whether the compares are done
    */
   #stepCompares(units: number): boolean {
@@ -128,11 +128,11 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
       if (!this.#lists.admit(request)) break;
       const when = { at: request.revision > 0 ? request.revision : headerRevision, headerRevision };
       if (request.rangeEnd.length > 0) {
-        this.#range ??= new RangeRead(state, request, when, { room: this.#room });
+        this.#range ??= new RangeRead(state, request, when, { room: this.#budget });
         if (!this.#range.step(units)) return false;
       }
       left -= this.#range === undefined ? limits.rangeFetchUnits : units;
-      const response = this.#range?.response() ?? rangeNow(state, request, when, this.#room);
+      const response = this.#range?.response() ?? rangeNow(state, request, when, this.#budget);
       this.#range = undefined;
       this.#lists.add(request, response);
       this.#responses.push(response);

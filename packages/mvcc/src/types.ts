@@ -13,7 +13,7 @@ export interface Tombstone extends Revision {
   readonly key: string;
 }
 
-/** A record that says nothing, so that the index doesn't know it; a compaction deletes it, too. */
+/** A redundant record that is not in the index. A compaction deletes it too. */
 export interface StrayRecord {
   readonly main: number;
   readonly sub: number;
@@ -55,7 +55,9 @@ export interface KeyAt {
 
 /** The KeyValues that some keys had at one revision, named now and read later. */
 export interface UnreadKeyValues extends UnreadList {
-  /** @returns the length of its KeyValue; undefined, and nothing is added, when absent or compacted */
+  /**
+   * @returns the length of its KeyValue; undefined, and nothing is added, when absent or compacted
+   */
   addKey(key: string): number | undefined;
 }
 
@@ -72,29 +74,29 @@ export interface WatchSource {
    */
   history(from: MainRevision, revisionsMax: number): Promise<History>;
   /**
-   * The same with only the events of some keys, at once, and as far as one response goes.
-   * @returns undefined where these are so many that `history` is about as quick
+   * Like `history`, but synchronous, for one range, and bounded to about one response.
+   * @returns undefined if the events are so dense that `history` is about as quick
    */
   historyOf(range: KeyRange, from: MainRevision): History | undefined;
   /** The KeyValue of `key` as of `main`; undefined when absent or compacted. Synchronous. */
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined;
   /** An empty list of KeyValues as of `main`. */
   unreadAt(main: MainRevision): UnreadKeyValues;
-  /** Records came from the disk lately, so that `readAhead` pays. Cheap. */
+  /** Recent reads went to the disk, so `readAhead` pays. Cheap to call. */
   readonly isCold: boolean;
-  /** That of its long reads. Two shares would each take the other's work for load, and grow. */
+  /** The time slice of the store's long reads. Two would each see the other as load, and grow. */
   readonly turnShare?: TurnShare;
   /**
-   * Fetches from the disk, all at once, what `keyValueAt` is about to be asked for. Only a hint: absent
-   * and compacted keys do no harm.
-   * @throws BackendError when the engine has failed or is damaged
+   * Prefetches, in one batch, what `keyValueAt` is about to be asked for. It is only a hint: absent
+   * and compacted keys are harmless.
+   * @throws BackendError when the engine has failed or is corrupt
    */
   readAhead(wanted: readonly KeyAt[]): void;
 }
 
-/** What the store tells after each write transaction, synchronously, in revision order. */
+/** The store notifies this after each write transaction, synchronously and in revision order. */
 export interface WatchSink {
-  /** False while nobody watches: then `passed` is told in place of `notify`. */
+  /** False while nobody watches. The store then calls `passed` instead of `notify`. */
   readonly isWatched: boolean;
   /** Whether any watcher selects the key, wherever it stands in the history. */
   wants(key: string): boolean;

@@ -12,29 +12,29 @@ import type { StoreState } from "./store-state.js";
 import type { Revision, UnreadKeyValues } from "./types.js";
 
 /**
- * The later records of a long reply, known by revision and length alone. They are read as the client
- * takes them, so that a reply needs memory for its keys and not for its values.
+ * The later records of a long reply, known only by revision and length. They are read as the client
+ * consumes them, so a reply needs memory for its keys but not for its values.
  */
 export class UnreadRecords implements UnreadKeyValues {
   readonly #state: StoreState;
   readonly #at: number;
   readonly #mains = new NumberList();
   readonly #subs = new NumberList();
-  readonly #room: ReplyRoom | undefined;
+  readonly #budget: ReplyRoom | undefined;
   #listBytes = 0;
   /** How many records have left in batches. */
   #taken = 0;
-  /** Records that were read before a compaction deleted them, by their places. */
+  /** Records read before a compaction deleted them, by index in this list. */
   #saved: Map<number, RawKeyValue> | undefined;
 
   /**
    * @param at the revision that is read
-   * @param room of a reply that takes the records once
+   * @param budget the budget of a reply that consumes the records once
    */
-  constructor(state: StoreState, at: number, room?: ReplyRoom) {
-    this.#room = room;
+  constructor(state: StoreState, at: number, budget?: ReplyRoom) {
+    this.#budget = budget;
     this.#state = state;
-    // What a transaction reads it may replace later, so that a compaction at its revision deletes it.
+    // A transaction may overwrite what it read. A compaction at its revision then deletes that.
     this.#at = Math.min(at, state.currentRevision);
   }
 
@@ -73,10 +73,10 @@ export class UnreadRecords implements UnreadKeyValues {
     };
   }
 
-  *batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void> {
+  *batches(consumer?: ReplyTaker): Generator<RawKeyValue[], void, void> {
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
-      const batch = this.#readFrom(from, taker);
+      const batch = this.#readFrom(from, consumer);
       from += batch.length;
       this.#taken = from;
       yield batch;
@@ -88,9 +88,9 @@ export class UnreadRecords implements UnreadKeyValues {
     return this.count > 1;
   }
 
-  #readFrom(from: number, taker: ReplyTaker | undefined): RawKeyValue[] {
-    const bytesMax = portionOf(taker, limits.unreadBatchBytes);
-    const defersLarge = taker?.defersLarge;
+  #readFrom(from: number, consumer: ReplyTaker | undefined): RawKeyValue[] {
+    const bytesMax = portionOf(consumer, limits.unreadBatchBytes);
+    const defersLarge = consumer?.defersLarge;
     const { reader, records, compactRevision } = this.#state;
     const timer = new BatchTimer(this.#state);
     const mayBeGone = this.#at < compactRevision;
@@ -100,8 +100,9 @@ export class UnreadRecords implements UnreadKeyValues {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const saved = this.#saved?.get(i);
       if (mayBeGone && !saved && this.#lengthOf(main, sub) < 0) throw apiError("compacted");
-      if (defersLarge && endsBatch(taker, batch, saved?.length ?? this.#lengthOf(main, sub))) break;
-      if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#fetchFrom(i, bytesMax - bytes);
+      if (defersLarge && endsBatch(consumer, batch, saved?.length ?? this.#lengthOf(main, sub)))
+        break;
+      if (i >= fetchedEnd && records.isCold) fetchedEnd = this.#prefetchFrom(i, bytesMax - bytes);
       const record = saved ?? reader.read(main, sub, this.#isScan);
       batch.push(record);
       bytes += record.length;
@@ -111,11 +112,11 @@ export class UnreadRecords implements UnreadKeyValues {
     return batch;
   }
 
-  /** A short portion must not break a reply that would otherwise have been read at once. */
+  /** Saves dead records, so that a small allowance doesn't break a reply that fits the budget. */
   *#save(dead: DeadRevisions): Generator<void, void, void> {
-    const room = this.#room;
-    if (room?.sparedBytes === undefined || this.#at >= this.#state.compactRevision) return;
-    for (let i = this.#taken; i < this.count && room.sparedBytes > 0; i++) {
+    const budget = this.#budget;
+    if (budget?.sparedBytes === undefined || this.#at >= this.#state.compactRevision) return;
+    for (let i = this.#taken; i < this.count && budget.sparedBytes > 0; i++) {
       const [main, sub] = [this.#mains.at(i), this.#subs.at(i)];
       const isDead = dead.hasPut(main, sub);
       if (isDead) {
@@ -123,17 +124,17 @@ export class UnreadRecords implements UnreadKeyValues {
         const record = this.#isScan ? reader.readOnce(main, sub) : reader.read(main, sub);
         this.#saved ??= new Map();
         this.#saved.set(i, record);
-        room.sparedBytes -= record.length;
+        budget.sparedBytes -= record.length;
       }
       if (isDead || i % limits.indexCompactionUnits === 0) yield;
     }
   }
 
   /**
-   * Fetches no more than the batch takes: among many replies the rest would be evicted unread.
-   * @returns the first record that it has left on the disk
+   * Prefetches only what the batch needs: with many replies, more would be evicted unread.
+   * @returns the index of the first record that was not prefetched
    */
-  #fetchFrom(from: number, bytesMax: number): number {
+  #prefetchFrom(from: number, bytesMax: number): number {
     const end = Math.min(this.count, from + limits.readAheadRecords);
     const revisions: Revision[] = [];
     for (let i = from, bytes = 0; i < end && bytes < bytesMax; i++) {

@@ -22,9 +22,9 @@ export interface ValueCacheOptions {
  *
  * Whatever *read* evicts is left to a full garbage collection. So scans and large records evict
  * others only while they are being read repeatedly, as when several clients list at once
- * (`RepeatedReads`). Otherwise they fill the cache once, and a scan larger than the cache finds that
- * part again. So that nothing stays forever, they get another map whenever the bytes refused to
- * them reach a multiple of this part's size.
+ * (`RepeatedReads`). Otherwise they fill the cache once, and a scan larger than the cache finds
+ * that part again. So that nothing stays forever, they get another map whenever the bytes refused
+ * to them reach a multiple of this part's size.
  */
 export class ValueCache {
   readonly #recentBytesMax: number;
@@ -134,7 +134,7 @@ export class ValueCache {
     return recent[lastFrom(recent, main)];
   }
 
-  /** For a record that is unlikely to be read again; counts it if not. */
+  /** Whether to admit a record that is unlikely to be read again. Counts its bytes if refused. */
   #admitsAnyway(bytes: number): boolean {
     if (this.#old.size === 0 || (this.#isOpenToAll && this.#fits(bytes))) return true;
     this.#deniedBytes += bytes;
@@ -144,7 +144,7 @@ export class ValueCache {
     return true;
   }
 
-  /** Into the young map; each map may hold half of this part. */
+  /** Whether the bytes fit into the young map. Each map may hold half of the read cache. */
   #fits(bytes: number): boolean {
     return (this.#youngBytes + bytes) * 2 <= this.#readBytesMax;
   }

@@ -8,7 +8,7 @@ export interface ValueSortOptions {
   /** The record of an item, by its number. */
   readonly read: (item: number) => RawKeyValue;
   readonly isDescending: boolean;
-  /** Of the first items, so many are wanted. */
+  /** Only this many items from the start of the order are wanted. */
   readonly itemsMax: number;
 }
 
@@ -31,7 +31,7 @@ export class ValueSort {
   readonly #runs: Uint32Array[] = [];
   #unsorted: { readonly item: number; readonly value: Uint8Array }[] = [];
   #unsortedBytes = 0;
-  /** The next one stands last. */
+  /** Sorted so that the next item is last. */
   readonly #heads: Head[] = [];
   /** Runs that the merge has begun. */
   #begun = 0;
@@ -77,7 +77,7 @@ export class ValueSort {
     this.#unsortedBytes = 0;
   }
 
-  /** Puts an item among the heads, if there is one. Of equal ones the earlier run's comes first. */
+  /** Inserts a run's item, if it exists, among the heads. On a tie the earlier run comes first. */
   #lineUp(run: number, at: number): void {
     const item = this.#runs[run]![at];
     if (item === undefined) return;

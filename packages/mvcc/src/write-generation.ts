@@ -26,20 +26,20 @@ interface BufferedChange {
 export class WriteGeneration {
   #firstMain = 0;
   readonly #starts: number[] = [];
-  /** In the arena, multiples of 4; 1 more for a tombstone. */
+  /** Arena addresses, which are multiples of 4, plus 1 for a tombstone. */
   readonly #addresses: number[] = [];
   readonly #arena: RecordArena;
   /** Once settled: copies of the records that were already read, indexed like `#addresses`. */
   #copies: (Uint8Array | undefined)[] | undefined;
   /**
-   * Records that a compaction deletes, two numbers each: main, then 2 * sub, and 1 more for a
-   * tombstone. In a list, because they are many and never read.
+   * Records that a compaction deletes, two numbers each: main, then 2 * sub plus 1 for a tombstone.
+   * A plain list, because they are many and never read.
    */
   readonly #deletedRecords: number[] = [];
   /** By bucket, then by latin1 key. */
   readonly #changes = new Map<Bucket, Map<string, BufferedChange>>();
   #changeCount = 0;
-  /** Of the records that it deletes. */
+  /** The stored size of the records that this generation deletes. */
   deletedBytes = 0;
   #bytes = 0;
   #isSettled = false;
@@ -62,7 +62,7 @@ export class WriteGeneration {
     return this.#addresses.length;
   }
 
-  /** Bytes that it keeps from the garbage collector, about. */
+  /** The approximate memory that this generation retains. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -78,8 +78,8 @@ export class WriteGeneration {
   }
 
   /**
-   * Records come in revision order, subs of a main without gaps.
-   * @returns where to write the record, at once: the object is reused
+   * Records must come in revision order, with no gaps between the subs of a main.
+   * @returns where to write the record. Write it at once: the object is reused.
    */
   addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordPlace {
     const starts = this.#starts;
@@ -113,8 +113,8 @@ export class WriteGeneration {
   }
 
   /**
-   * A copy, which outlives the generation.
-   * @param isLastRead a new copy need not be kept for the next read, and may die young
+   * Returns a copy that outlives the generation.
+   * @param isLastRead don't cache a new copy for the next read, so it can die young
    */
   record(main: number, sub: number, isLastRead = false): Uint8Array | undefined {
     const i = main - this.#firstMain;
@@ -130,7 +130,7 @@ export class WriteGeneration {
     return copy;
   }
 
-  /** A record that it has, in its own memory: valid until `settle`. */
+  /** Returns a record of this generation without copying it. Valid until `settle`. */
   storedAt(main: number, sub: number): StoredRecord {
     const at = this.#starts[main - this.#firstMain]! + sub;
     const isTombstone = this.#isTombstoneAt(at);
@@ -164,18 +164,18 @@ export class WriteGeneration {
     this.#bytes += changeBytes({ key, value });
   }
 
-  /** @returns undefined when nothing is known here; a change without value is a deletion */
+  /** @returns undefined if this generation has no change; a change without value is a deletion */
   changed(bucket: Bucket, key: Uint8Array): { readonly value: Uint8Array | undefined } | undefined {
     return this.#changes.get(bucket)?.get(bytesToLatin1(key));
   }
 
-  /** What a bucket (never "key") holds in an engine that is empty before this generation. */
+  /** The contents of a bucket (never "key"), assuming the engine was empty before this commit. */
   puts(bucket: Bucket): (readonly [Uint8Array, Uint8Array])[] {
     const changes = [...(this.#changes.get(bucket) ?? [])].sort(([a], [b]) => (a < b ? -1 : 1));
     return changes.flatMap(([, { key, value }]) => (value === undefined ? [] : [[key, value]]));
   }
 
-  /** For a whole key of bucket "key", where `record` takes a revision. */
+  /** Like `record`, but takes a full key of bucket "key" instead of a revision. */
   recordOfKey(key: Uint8Array): Uint8Array | undefined {
     const main = revisionKeyMain(key);
     const sub = revisionKeySub(key);
@@ -185,9 +185,9 @@ export class WriteGeneration {
   }
 
   /**
-   * The operations of the commit from the one at `from` on, about `most` of them: records, then
-   * deletions of records, then the changes of other buckets. They may be used until `settle`.
-   * @returns where to go on; `this.ops` at the end
+   * Adds about `most` operations of the commit to `ops`, starting at index `from`. The order is:
+   * records, record deletions, changes of other buckets. They are valid until `settle`.
+   * @returns the next index; `this.ops` at the end
    */
   addOps(ops: CommitOps, from: number, most: number): number {
     const end = Math.min(this.ops, from + most);
@@ -207,7 +207,7 @@ export class WriteGeneration {
     return this.ops;
   }
 
-  /** Once committed only the records are of use, for the value cache. */
+  /** Call it after the commit. Only the records are kept, for the value cache. */
   settle(): void {
     this.#isSettled = true;
     this.#arena.settle();
@@ -216,7 +216,7 @@ export class WriteGeneration {
     this.#deletedRecords.length = 0;
   }
 
-  /** Nobody uses the generation any more, which has settled. */
+  /** Frees the memory of a settled generation that is no longer used. */
   release(): void {
     this.#arena.release();
   }

@@ -29,8 +29,8 @@ import type { Revision, StoreEvent } from "./types.js";
  * Nothing here is undone: whatever can be refused is refused before the first change.
  */
 export class WriteTransaction {
-  readonly #taker: WriteTaker;
-  #room: ReplyRoom | undefined;
+  readonly #consumer: WriteTaker;
+  #budget: ReplyRoom | undefined;
   readonly #state: StoreState;
   readonly #main: number;
   readonly #isWatched: boolean;
@@ -40,8 +40,8 @@ export class WriteTransaction {
   #sub = 0;
   #deletedKeyBytes = 0;
 
-  constructor(state: StoreState, taker: WriteTaker = {}) {
-    this.#taker = taker;
+  constructor(state: StoreState, consumer: WriteTaker = {}) {
+    this.#consumer = consumer;
     this.#state = state;
     this.#main = state.currentRevision + 1;
     this.#isWatched = state.watchSink?.isWatched ?? false;
@@ -49,13 +49,13 @@ export class WriteTransaction {
 
   /** If false, nobody waits for the reply, so no records are read for it. */
   get isAnswered(): boolean {
-    return this.#taker !== false;
+    return this.#consumer !== false;
   }
 
-  /** For the records of the reply; most have none. */
+  /** The budget for the reply's records. Created on demand, since most replies have none. */
   get room(): ReplyRoom {
-    this.#room ??= replyRoom(this.#taker || undefined);
-    return this.#room;
+    this.#budget ??= replyRoom(this.#consumer || undefined);
+    return this.#budget;
   }
 
   /** The revision that reads in the transaction see and report; one higher after any change. */
@@ -63,7 +63,7 @@ export class WriteTransaction {
     return this.#sub === 0 ? this.#main - 1 : this.#main;
   }
 
-  /** `checkPut` has passed. The request's bytes are copied. */
+  /** Call it after `checkPut` has passed. The request's bytes are copied. */
   put(request: etcdserverpb.PutRequest): RawPutResponse {
     let { value, lease } = request;
     const old =
@@ -132,14 +132,14 @@ export class WriteTransaction {
     }
   }
 
-  /** What is left to do once the index holds the tombstone at the next sub. */
+  /** Completes a deletion, once the index holds the tombstone at the next sub. */
   #deleted(key: string, lease: bigint): void {
     const { records, reader, leases, watchSink } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
     const keyStart = writeKeyAlone(key, bytes, start);
-    // That also forgets the key's `LiveEntry`, whose row may go to another key.
+    // This also drops the key's `LiveEntry`, whose row may be reused for another key.
     reader.latest.remove(bytes, keyStart, end);
     if (lease !== 0n) leases.detach({ key, lease });
     if (!this.#isWatched) return;
@@ -164,9 +164,9 @@ export class WriteTransaction {
         : index.put(bytesToLatin1(key), main, sub, attached);
     const { created, version, previousLease } = outcome;
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
-    const place = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
-    writeKeyValue(fields, place.bytes, place.start);
-    reader.latest.putSought(key, place, outcome.entry);
+    const location = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
+    writeKeyValue(fields, location.bytes, location.start);
+    reader.latest.putSought(key, location, outcome.entry);
     counters.puts++;
     counters.putBytes += key.length + value.length;
     if (attached === 0n && previousLease === 0n && !this.#isWatched) return;

@@ -15,7 +15,7 @@ export interface AppendixFrame {
   readonly payload: Buffer;
 }
 
-/** @param payload was checked */
+/** @param payload has passed its checksum */
 export function appendixFrameOf(payload: Buffer): AppendixFrame {
   const reader = new PayloadReader(payload);
   return { after: reader.number(), upTo: reader.number(), payload };
@@ -36,17 +36,17 @@ export function* headsIn({ payload }: AppendixFrame): Generator<RecordHead, void
   }
 }
 
-/** Makes one frame after the other. */
+/** Builds consecutive frames. */
 export class AppendixFrameWriter {
   readonly #heads = new PayloadWriter();
   #after: number;
 
-  /** @param after the revision behind which the first frame begins */
+  /** @param after the first frame begins after this revision */
   constructor(after: number) {
     this.#after = after;
   }
 
-  /** Of the heads that wait. */
+  /** The size of the pending heads. */
   get lengthBytes(): number {
     return this.#heads.length;
   }
@@ -62,7 +62,7 @@ export class AppendixFrameWriter {
     heads.text(key);
   }
 
-  /** @param upTo no record of this revision or an earlier one is left to add */
+  /** @param upTo all records up to this revision have been added */
   take(upTo: number): AppendixFrame {
     const after = this.#after;
     const bounds = new PayloadWriter();

@@ -14,7 +14,7 @@ import type { SettledHeads } from "./settled-heads.js";
 export interface AppendixEnd {
   /** Where the next frame goes. */
   readonly position: number;
-  /** A start reads the records behind it from the engine. */
+  /** A start reads the records after this revision from the engine. */
   readonly revision: number;
   /** `RecordSizes.totalPut` at about that revision. */
   readonly put: RecordTotal;
@@ -24,9 +24,9 @@ export interface AppendixEnd {
 export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
 
 /**
- * The heads (records without their values) of all that was stored since a checkpoint, kept after
- * its end mark in the same file. A start reads the heads instead of the records, so its time
- * depends on their number and not their size.
+ * The checkpoint delta: the heads (records without their values) of everything stored since a
+ * checkpoint, kept after its end mark in the same file. A start reads the heads instead of the
+ * records, so its time depends on their number and not their size.
  *
  *     | checkpoint at 100 | end | heads (100, 180] | heads (180, 260] |        engine: 261 ...
  *
@@ -35,13 +35,13 @@ export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
  * start reads that part from the engine too.
  */
 export class Appendix {
-  readonly #place: CheckpointPlace;
+  readonly #location: CheckpointPlace;
   /** Where the checkpoint ends in the file. */
   readonly #start: number;
   #end: AppendixEnd;
 
-  constructor(place: CheckpointPlace, start: number, end: AppendixEnd) {
-    this.#place = place;
+  constructor(location: CheckpointPlace, start: number, end: AppendixEnd) {
+    this.#location = location;
     this.#start = start;
     this.#end = end;
   }
@@ -64,7 +64,7 @@ export class Appendix {
     const put = records.sizes.totalPut;
     await records.flush();
     const atHand = settled.take();
-    const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read-write");
+    const file = await this.#location.fs.open(this.#location.path + INDEX_ENDING, "read-write");
     try {
       const upTo = atHand[0]?.after ?? currentRevision;
       if (upTo > this.#end.revision) await this.#readBack(file, state, { ...options, upTo });
@@ -82,7 +82,7 @@ export class Appendix {
   /** The frames that a new checkpoint at `revision` inherits. Must not run during `extend`. */
   async *framesAbove(revision: number): AsyncGenerator<AppendixFrame, void> {
     if (this.#end.revision <= revision) return;
-    const file = await this.#place.fs.open(this.#place.path + INDEX_ENDING, "read");
+    const file = await this.#location.fs.open(this.#location.path + INDEX_ENDING, "read");
     try {
       let known = revision;
       for await (const { payload, end } of readFrames(file, this.#start)) {

@@ -21,10 +21,10 @@ export class ArrivingIndex {
   readonly #leases = new Set<LeaseId>();
   /** By key, of bucket "meta". */
   readonly #meta = new Map<string, Uint8Array>();
-  #isDamaged = false;
+  #isCorrupt = false;
 
   /**
-   * Records in the order of a view's scans; nothing of their memory is kept.
+   * Records must come in scan order. Their memory is not retained.
    * @throws MvccError "CORRUPT"
    */
   add(bucket: Bucket, batch: ScanBatch): void {
@@ -41,15 +41,15 @@ export class ArrivingIndex {
   }
 
   /**
-   * As `add`, but a damaged record only loses the checkpoint: the next start then reads all records
-   * and reports the damage.
+   * Like `add`, but a corrupt record only cancels the checkpoint. The next start then reads all
+   * records and reports the corruption.
    */
   offer(bucket: Bucket, batch: ScanBatch): void {
     try {
-      if (!this.#isDamaged) this.add(bucket, batch);
+      if (!this.#isCorrupt) this.add(bucket, batch);
     } catch (error) {
       if (!(error instanceof MvccError)) throw error;
-      this.#isDamaged = true;
+      this.#isCorrupt = true;
     }
   }
 
@@ -58,10 +58,10 @@ export class ArrivingIndex {
    * @returns false if the store gets no checkpoint: it is small, or has state that a start must
    *   find and that the checkpoint files can't represent
    */
-  async write(place: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
-    if (this.#isDamaged || readingBytes(this.#sizes.totalPut) < heldBytesMin) return false;
+  async write(location: CheckpointPlace, heldBytesMin = limits.sinceBytesMin): Promise<boolean> {
+    if (this.#isCorrupt || readingBytes(this.#sizes.totalPut) < heldBytesMin) return false;
     const index = this.#restorer.end();
-    // A compaction under way needs no notes: the index has all that it has yet to delete.
+    // A compaction in progress needs no tombstone log: the index has all it has yet to delete.
     const compactRevision = decodeMetaRevision(this.#meta.get(textOf(SCHEDULED_COMPACT_KEY)));
     const { lastMain, strays } = this.#restorer;
     const { keyOfLostLease } = new KeysByLease(index, (lease) => this.#leases.has(lease));
@@ -72,7 +72,7 @@ export class ArrivingIndex {
       work();
       return true;
     };
-    await writeCheckpoint(place, { index, sizes: this.#sizes, header, slice });
+    await writeCheckpoint(location, { index, sizes: this.#sizes, header, slice });
     return true;
   }
 }

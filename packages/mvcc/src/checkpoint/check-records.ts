@@ -6,11 +6,11 @@ import { limits } from "./limits.js";
 import { pacedScan } from "./paced-scan.js";
 
 export interface DamageOptions {
-  /** A record that the start did not read turned out to be damaged or lost. */
+  /** Called when a record that the start skipped turns out to be corrupt or lost. */
   readonly onDamage?: (error: unknown) => void;
   /**
-   * Tells damage from a transient error, such as a lack of descriptors. By default every error
-   * counts as damage.
+   * Tells corruption from a transient error, such as a lack of file descriptors. By default every
+   * error counts as corruption.
    */
   readonly isDamage?: (error: unknown) => boolean;
 }
@@ -24,7 +24,7 @@ interface CheckOptions {
   readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
 }
 
-/** Reads the records that the start skipped, so that damage is found even if no client asks. */
+/** Scrubs the records that the start skipped, to find corruption even if no client reads them. */
 export async function checkRecords(
   { records, clock }: StoreState,
   { place, upTo, isStopped, isCompacting, log }: CheckOptions,
@@ -52,8 +52,8 @@ export async function checkRecords(
         if (failures++ === 0) log?.(text, { error: String(error) });
         continue;
       }
-      // The next start reads everything, and ends at once with what is wrong. But without the
-      // checkpoint it could not notice lost records.
+      // Without the checkpoint, the next start reads everything and fails with the cause. Keep it
+      // after a loss, though: only the checkpoint reveals lost records.
       if (!isLoss(error)) await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
       onDamage?.(error);
       return;

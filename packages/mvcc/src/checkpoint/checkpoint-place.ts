@@ -15,11 +15,11 @@ export interface CheckpointHeader {
   readonly version: typeof FORMAT_VERSION;
   /** The checkpoint holds the index as it was at this revision. */
   readonly revision: number;
-  /** Of the last compaction by then; -1 for none. */
+  /** The revision of the last compaction at that time; -1 for none. */
   readonly compactRevision: number;
 }
 
-/** Raised when the files change: those of another version are not used. */
+/** Increment it when the file format changes. Files of another version are ignored. */
 export const FORMAT_VERSION = 1;
 
 export const INDEX_ENDING = ".index";
@@ -29,7 +29,7 @@ export function encodeHeader(header: CheckpointHeader): Buffer {
   return Buffer.from(JSON.stringify(header));
 }
 
-/** @returns undefined for one of another version; the bytes were checked */
+/** Decodes a payload that has passed its checksum. @returns undefined for another version */
 export function decodeHeader(payload: Buffer): CheckpointHeader | undefined {
   const header = JSON.parse(payload.toString("utf8")) as CheckpointHeader;
   return header.version === FORMAT_VERSION ? header : undefined;
@@ -44,7 +44,7 @@ export async function removeCheckpoint({ fs, path }: CheckpointPlace): Promise<v
   await fs.syncDirectory(dirname(path));
 }
 
-/** A file that may be there or not. */
+/** Removes the file if it exists. */
 export async function removeIfPresent(fs: FileSystem, path: string): Promise<void> {
   if ((await fs.stat(path)) !== undefined) await fs.remove(path);
 }

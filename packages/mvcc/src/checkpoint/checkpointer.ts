@@ -30,7 +30,7 @@ export interface CurrentCheckpoint {
   readonly header: CheckpointHeader;
   /** Without the appendix. */
   readonly sizeBytes: number;
-  /** The file position at which the next tombstone notes are written. */
+  /** The offset of the next write to the tombstone log. */
   readonly tombstonesEnd: number;
   /** `RecordSizes.totalPut` at its revision. */
   readonly put: RecordTotal;
@@ -52,28 +52,28 @@ export interface CheckpointerOptions {
 }
 
 /**
- * Writes the index of a large store beside the engine from time to time, so that a start reads only
- * this checkpoint and the later records, not every value:
+ * Periodically saves the index of a large store beside the engine. A start then reads only this
+ * checkpoint and the later records, not every value:
  *
  *     <path>.index        the keys with their revisions, and the records' sizes, at one revision;
- *                         behind them the `Appendix`
- *     <path>.tombstones   what compactions have deleted since, noted before each deletes anything
+ *                         then the delta (`Appendix`)
+ *     <path>.tombstones   a log of what compactions have deleted since, written ahead of each
  *
- * The checkpoint is a cache. A start uses it only if the tombstone notes reach the last compaction
- * that the engine knows of; any failure here leaves that chain of notes broken.
+ * The checkpoint is a cache. A start uses it only if the tombstone log reaches the last compaction
+ * that the engine knows of. Any failure here leaves a gap in that log.
  */
 export class Checkpointer {
   readonly #state: StoreState;
   readonly #options: CheckpointerOptions;
   readonly #timer: Timer;
   #current: (CurrentCheckpoint & { readonly notes: TombstoneNotes }) | undefined;
-  #underWay: Promise<void> | undefined;
-  /** Notes are written one after the other. */
-  #noting: Promise<unknown> = Promise.resolve();
+  #inFlight: Promise<void> | undefined;
+  /** Serializes the writes to the tombstone log. */
+  #tombstoneWrites: Promise<unknown> = Promise.resolve();
   #appendix: Appendix | undefined;
   readonly #settled = new SettledHeads();
   #extending: Promise<void> | undefined;
-  /** A new checkpoint is about to take the file's place, so nothing may be appended. */
+  /** A new checkpoint is about to replace the file, so nothing may be appended. */
   #isReplacing = false;
   /** The background check of the records that the start did not read. */
   readonly #check: Promise<void> | undefined;
@@ -82,15 +82,15 @@ export class Checkpointer {
    * less, or run ahead of the compaction.
    */
   #passedOver = 0;
-  /** `RecordSizes.totalPut` at the last failure: as much must come again before the next try. */
+  /** `RecordSizes.totalPut` at the last failure. A retry is due only after as much new data. */
   #failedAtPut: RecordTotal = { count: 0, bytes: 0 };
-  /** The same of the current notes. */
+  /** The size of the tombstone log at the last failure, used in the same way. */
   #failedAtNotesBytes = 0;
   #isStopped = false;
-  /** Aborts the work under way, because the stop has a better use for its time. */
+  /** Aborts the work in progress, because the stop has a better use for its time. */
   #isOutdated = false;
   /** Deadline of an orderly stop: a checkpoint skips its pauses, and is aborted at this time. */
-  #hurryUntilMs: number | undefined;
+  #stopDeadlineMs: number | undefined;
 
   constructor(state: StoreState, options: CheckpointerOptions) {
     this.#state = state;
@@ -102,23 +102,23 @@ export class Checkpointer {
       this.#check = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
     }
     state.records.onCommitted((generation) => {
-      if (this.#appendix === undefined && this.#underWay === undefined) this.#settled.forget();
+      if (this.#appendix === undefined && this.#inFlight === undefined) this.#settled.forget();
       else this.#settled.add(generation);
     });
     const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
-    this.#timer = state.clock.every(periodMs, () => this.#look());
+    this.#timer = state.clock.every(periodMs, () => this.#startDueWork());
   }
 
   /**
    * Call it before a compaction changes the index or deletes anything. `compactRevision` has
-   * already moved by then, which aborts a checkpoint under way.
+   * already moved by then, which aborts a checkpoint in progress.
    *
    * Compactions in close succession would leave no time for a checkpoint, and a start would replay
-   * all changes since the last one. So a checkpoint that was already put off is written now. It
-   * still contains all that this compaction deletes, so it needs no notes for it.
+   * all changes since the last one. So a checkpoint that was already deferred is written now. It
+   * still contains all that this compaction deletes, so no tombstones need to be logged for it.
    */
   async compactionBegins(): Promise<void> {
-    await this.#underWay;
+    await this.#inFlight;
     await this.noteCompactions();
     const isDue = this.#options.isPossible() && isCheckpointDue(this.#standing());
     if (!isDue || this.#isStopped) return;
@@ -126,27 +126,27 @@ export class Checkpointer {
   }
 
   /**
-   * Notes what the requested compactions will delete. Call it right after the request: the engine
-   * records a compaction with its next commit, and if the process ends after that commit but before
-   * the notes, the next start has to read the whole store.
-   * Resolves when the notes are durable or were given up; rejects with a broken invariant only.
+   * Logs the tombstones that the requested compactions will delete. Call it right after the
+   * request. The engine records a compaction with its next commit, and a crash between that commit
+   * and this write makes the next start read the whole store.
+   * Resolves when the log is durable or was abandoned; rejects only on a broken invariant.
    */
   noteCompactions(): Promise<void> {
-    const noted = this.#noting.then(() => this.#note());
-    this.#noting = Promise.allSettled([noted]);
+    const noted = this.#tombstoneWrites.then(() => this.#logTombstones());
+    this.#tombstoneWrites = Promise.allSettled([noted]);
     return noted;
   }
 
   /**
-   * Before an orderly stop, when nobody writes any more: leaves the next start little to read, if
-   * that is worth the time. Takes `limits.stopMsMax` at most.
+   * Call it before an orderly stop, once writes have ended. It leaves the next start little to
+   * read, if that is worth the time. Takes at most `limits.stopMsMax`.
    */
   async beforeStop(): Promise<void> {
     this.#timer.clear();
-    this.#hurryUntilMs = this.#state.clock.nowMs() + limits.stopMsMax;
-    // A checkpoint under way may be a minute old; the appendix or a new one gains more, sooner.
+    this.#stopDeadlineMs = this.#state.clock.nowMs() + limits.stopMsMax;
+    // A running checkpoint may be a minute old; the appendix or a new one gains more, sooner.
     this.#isOutdated = isAppendixDue(this.#standing(), 0) || this.#isDueBeforeStop();
-    await this.#underWay;
+    await this.#inFlight;
     await this.#extending;
     this.#isOutdated = false;
     const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
@@ -159,17 +159,17 @@ export class Checkpointer {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer.clear();
-    await this.#underWay;
+    await this.#inFlight;
     await this.#extending;
     await this.#check;
   }
 
-  /** Once no compaction runs any more. */
+  /** Call it once no compaction is running. */
   async close(): Promise<void> {
     await this.#current?.notes.close();
   }
 
-  async #note(): Promise<void> {
+  async #logTombstones(): Promise<void> {
     const { index, clock, compactRevision } = this.#state;
     const current = this.#current;
     if (current === undefined || current.notes.revision >= compactRevision) return;
@@ -185,7 +185,7 @@ export class Checkpointer {
       await current.notes.write(compactRevision, tombstones());
     } catch (error) {
       rethrowInvariant(error);
-      // Without this link no start uses the checkpoint any more.
+      // With this gap in the tombstone log, no start will use the checkpoint.
       this.#current = undefined;
       this.#appendix = undefined;
       this.#failed("failed to note what a compaction deletes", error);
@@ -201,7 +201,7 @@ export class Checkpointer {
     this.#failedAtNotesBytes = 0;
   }
 
-  #look(): void {
+  #startDueWork(): void {
     if (this.#isStopped) return;
     const { place } = this.#options;
     const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = place;
@@ -210,26 +210,26 @@ export class Checkpointer {
     if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
       void this.#extend(() => appendixPauseFactor(this.#standing()));
     }
-    const mayBegin = this.#underWay === undefined && this.#isFree();
+    const mayBegin = this.#inFlight === undefined && this.#isFree();
     if (mayBegin && isCheckpointDue(standing)) void this.#begin();
   }
 
   /** @param goesFirst a compaction waits for this checkpoint, and no compaction aborts it */
   #begin({ goesFirst = false } = {}): Promise<void> {
-    this.#underWay = this.#write({ goesFirst })
+    this.#inFlight = this.#write({ goesFirst })
       .catch((error: unknown) => {
         rethrowInvariant(error);
         this.#failedAtPut = this.#state.records.sizes.totalPut;
         this.#failedAtNotesBytes = this.#current?.notes.sizeBytes ?? 0;
-        // Which of the two files has the name is not known then.
+        // It is unknown whether the rename happened.
         if (this.#isReplacing) this.#appendix = undefined;
         if (!this.#isStopped) this.#failed("failed to write a checkpoint of the index", error);
       })
       .finally(() => {
-        this.#underWay = undefined;
+        this.#inFlight = undefined;
         this.#isReplacing = false;
       });
-    return this.#underWay;
+    return this.#inFlight;
   }
 
   /** After a failure the appendix is dropped, and the next checkpoint is due as if it had none. */
@@ -270,10 +270,10 @@ export class Checkpointer {
 
   #hasToEnd(): boolean {
     if (this.#isStopped || this.#isOutdated) return true;
-    return this.#state.clock.nowMs() > (this.#hurryUntilMs ?? Number.POSITIVE_INFINITY);
+    return this.#state.clock.nowMs() > (this.#stopDeadlineMs ?? Number.POSITIVE_INFINITY);
   }
 
-  /** The part of the appendix that a new checkpoint at `revision` lacks; it is extended no further. */
+  /** Closes the appendix to writes, and yields what a new checkpoint at `revision` lacks of it. */
   async *#handOver(revision: number): AsyncGenerator<AppendixFrame, void> {
     this.#isReplacing = true;
     await this.#extending;
@@ -290,7 +290,7 @@ export class Checkpointer {
     const slice = async (work: () => void): Promise<boolean> => {
       const sliceStartMs = clock.nowMs();
       work();
-      if (this.#hurryUntilMs !== undefined) await turn(clock);
+      if (this.#stopDeadlineMs !== undefined) await turn(clock);
       else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
       return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
     };
@@ -309,7 +309,7 @@ export class Checkpointer {
     const { sizeBytes, ...end } = written;
     const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
     this.#use({ header, sizeBytes, put, tombstonesEnd: 0, appendixEnd });
-    // Compactions that were asked for meanwhile stand in the notes of the old one.
+    // Compactions requested meanwhile are only in the old checkpoint's tombstone log.
     await this.noteCompactions();
     await replaced?.notes.close();
     this.#options.log?.("wrote a checkpoint of the index", {

@@ -13,14 +13,14 @@ export interface DueOptions {
   readonly appendixRecordBytesMin?: number;
 }
 
-/** What the next start would find. */
+/** The state that the next start would find. */
 export interface Standing {
   readonly sizes: RecordSizes;
   /** Of the checkpoint without its appendix; 0 when there is none. */
   readonly checkpointBytes: number;
   /** `RecordSizes.totalPut` at its revision, or at the last failure: as much must come again. */
   readonly checkpointPut: RecordTotal;
-  /** Of the notes on deleted keys, without those that were there at the last failure. */
+  /** The size of the tombstone log, minus its size at the last failure. */
   readonly notesBytes: number;
   readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
   readonly options: DueOptions;
@@ -57,7 +57,8 @@ export function appendixPauseFactor(standing: Standing): number {
 }
 
 /**
- * Before an orderly stop: whether a checkpoint takes less time than the next start would without it.
+ * Before an orderly stop: whether a checkpoint takes less time than the next start would without
+ * it.
  * @param keys that are alive
  */
 export function isDueBeforeStop(standing: Standing, keys: number): boolean {
@@ -71,7 +72,7 @@ export function isDueBeforeStop(standing: Standing, keys: number): boolean {
   return readingBytes(unreadOf(standing)) >= Math.max(stopSinceBytesMin, worthwhileBytes);
 }
 
-/** What records cost a start, in bytes of large ones: small records count by their number. */
+/** What records cost a start, in equivalent bytes. Small records count by their number. */
 export function readingBytes({ count, bytes }: RecordTotal): number {
   return Math.max(bytes, count * limits.readRecordBytesMin);
 }

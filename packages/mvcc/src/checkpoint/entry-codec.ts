@@ -23,9 +23,9 @@ export class EntryWriter {
   readonly #at: number;
   /** The three numbers that begin each life of the key that is being written. */
   readonly #heads: number[] = [];
-  /** Where the key stands that was written last. */
+  /** The position of the key written last. */
   #leaf: KeyLeaf | undefined;
-  #place = 0;
+  #index = 0;
 
   /**
    * A writer is valid only while the index does not change; after that, make a new one.
@@ -87,14 +87,14 @@ export class EntryWriter {
     }
   }
 
-  /** The first of a leaf is written whole. */
+  /** The first key of a leaf is written in full. */
   #key(leaf: KeyLeaf, i: number): void {
-    const shared = leaf === this.#leaf ? leaf.sharedLength(i, { earlier: this.#place }) : 0;
+    const shared = leaf === this.#leaf ? leaf.sharedLength(i, { earlier: this.#index }) : 0;
     this.#into.number(shared);
     this.#into.number(leaf.keyLengthAt(i) - shared);
     leaf.copyKey(i, this.#into.characters, shared);
     this.#leaf = leaf;
-    this.#place = i;
+    this.#index = i;
   }
 }
 

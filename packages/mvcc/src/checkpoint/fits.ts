@@ -6,10 +6,10 @@ import type { RecordStore } from "../record-store.js";
 import type { TreeIndex } from "../tree-index.js";
 
 /**
- * Whether the engine holds these keys where the index says, as of each revision. False when somebody
- * has put the engine's files of another history beside the checkpoint.
- * @throws MvccError "LOST" if most are there and the others are missing. To drop the checkpoint then
- *   would hide the loss.
+ * Whether the engine holds these keys where the index says, as of each revision. False if the
+ * engine's files were replaced by those of another history.
+ * @throws MvccError "LOST" if most are there and the others are missing. Dropping the checkpoint
+ * would then hide the loss.
  */
 export function fits(
   records: Pick<RecordStore, "engineRecord">,

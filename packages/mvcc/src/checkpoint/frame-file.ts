@@ -13,7 +13,7 @@ export interface Frame {
 }
 
 /**
- * A file of checked pieces:
+ * Writes a file of checksummed frames:
  *
  *     | payload bytes u32 | CRC-32C of the rest u32 | kind u8 | payload | ...       little-endian
  */
@@ -42,7 +42,7 @@ export class FrameWriter {
   }
 }
 
-/** The frames from `start` on, where one begins, up to the first that is not whole. */
+/** Yields the frames from offset `start` on, and stops at the first torn or corrupt one. */
 export async function* readFrames(file: File, start = 0): AsyncGenerator<Frame, void, undefined> {
   const input = new Input(file, { start, end: await file.sizeBytes() });
   for (let end = start; ; ) {
@@ -99,5 +99,5 @@ class Input {
 }
 
 const HEADER_BYTES = 9;
-/** The place of each is stored: new ones come last. */
+/** Each kind is stored as its index, so add new ones at the end. */
 const KINDS: readonly FrameKind[] = ["header", "keys", "sizes", "tombstones", "end", "heads"];

@@ -1,4 +1,4 @@
-/** Some keys from all over a checkpoint that is read, and the one that was changed last. */
+/** Samples keys evenly from a checkpoint as it is read, plus the most recently changed key. */
 export class KeySample {
   readonly #reading: { readonly key: string };
   #keys: string[] = [];

@@ -22,7 +22,7 @@ export const limits = {
   stopSinceBytesMin: 32 * 1024 ** 2,
   stopSinceOfCheckpoint: 5,
   /**
-   * Stored bytes behind the appendix at which it is extended: about what a start after a crash reads.
+   * The appendix is extended after this many stored bytes: about what a start after a crash reads.
    * Source: an estimated second from the disk, where SQLite has them in scattered pages.
    */
   appendixSinceBytesMin: 32 * 1024 ** 2,
@@ -39,11 +39,11 @@ export const limits = {
    */
   stopAppendixShareMax: 1 / 4,
   /**
-   * The checkpoint is rewritten when its notes reach this share of its size. Source: an estimate;
-   * the notes then cover a fifth of its keys, and take a start as long as all of its keys do.
+   * The checkpoint is rewritten when its tombstone log reaches this fraction of its size. Source:
+   * an estimate; the log then covers a fifth of its keys, and takes as long to load as all of them.
    */
   notesShareMax: 1 / 2,
-  /** Notes smaller than this never trigger a checkpoint. Source: an estimated 0.1 s of a start. */
+  /** A smaller tombstone log never triggers a checkpoint. Source: an estimated 0.1 s of a start. */
   notesBytesMin: 1024 ** 2,
   /**
    * Frames of heads that wait in memory for the appendix.
@@ -75,15 +75,15 @@ export const limits = {
   stopMsMax: 8_000,
   /** How often to check whether a checkpoint is due. */
   lookIntervalMs: 1_000,
-  /** Keys that one synchronous stretch of writing looks at: some 2 ms. */
+  /** Keys written in one time slice: about 2 ms. */
   sliceKeys: 4_000,
-  /** A stretch also ends at this many bytes (long keys or histories). A key is never split. */
+  /** A time slice also ends at this many bytes (long keys or histories). A key is never split. */
   sliceBytes: 128 * 1024,
-  /** Blocks of record sizes written in one stretch; each holds up to 4,096 records. */
+  /** Blocks of record sizes written in one time slice; each holds up to 4,096 records. */
   sliceSizeBlocks: 4,
   /** Pause time per unit of work: a checkpoint is never urgent. */
   pauseFactor: 9,
-  /** The processor time of a scanned batch, in all threads. Source: 1 (lmdb) to 2 (leveldb). */
+  /** The CPU time of a scanned batch, in all threads. Source: 1 (lmdb) to 2 (leveldb). */
   batchWorkMs: 1.5,
   /**
    * How many compactions may begin while a checkpoint is due. The next compaction waits for the
@@ -98,7 +98,7 @@ export const limits = {
   viewBatches: 32,
   /** Payload of a frame, which one write brings to the file. */
   frameBytes: 256 * 1024,
-  /** The file is synced after this many bytes, so the log's own syncs never wait for more. */
+  /** The file is synced after this many bytes, so a WAL sync never waits for more. */
   syncBytes: 4 * 1024 ** 2,
   /** Bytes that a start reads at once. */
   readBytes: 4 * 1024 ** 2,

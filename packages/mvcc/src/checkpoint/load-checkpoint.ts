@@ -26,7 +26,7 @@ export interface LoadedCheckpoint {
   /** Without the appendix. */
   readonly sizeBytes: number;
   readonly appendix: LoadedAppendix;
-  /** Where the next tombstones are noted; 0 when there are none yet. */
+  /** The end of the tombstone log; 0 if there is none yet. */
   readonly tombstonesEnd: number;
 }
 
@@ -39,8 +39,8 @@ export interface LoadedAppendix {
 }
 
 /**
- * Reads the checkpoint and what was noted since.
- * @param scheduled the last compaction that the engine knows of: the notes must reach up to it
+ * Reads the checkpoint and its tombstone log.
+ * @param scheduled the last compaction that the engine knows of, which the log must reach
  * @param sizes takes the sizes of all records up to the checkpoint's revision
  * @returns the checkpoint, or a text that says why it can't be used; undefined when there is none
  */
@@ -134,8 +134,8 @@ interface Notes {
 }
 
 /**
- * The notes up to the last compaction that the engine knows of: one may be noted that the engine had
- * not heard of when the process ended. @returns undefined for the notes of an earlier checkpoint
+ * Reads the tombstone log up to the last compaction that the engine knows of. After a crash the log
+ * may have a later one. @returns undefined if the log belongs to an earlier checkpoint
  */
 async function readTombstones(
   file: File,
@@ -167,7 +167,9 @@ async function readTombstones(
   return notes === undefined ? undefined : { ...notes, tombstones: inOrder(tombstones) };
 }
 
-/** Its key stays in the file's bytes, outside the heap: the member that noted it never held all keys. */
+/**
+ * The key stays in the file's bytes, off the heap: the member that logged it never held all keys.
+ */
 class NotedTombstone implements Tombstone {
   readonly main: number;
   readonly sub: number;

@@ -11,19 +11,20 @@ export interface PacedScanOptions {
   /** The first and the last main revision to read; the engine has committed them. */
   readonly from: number;
   readonly upTo: number;
-  /** Pauses are so many times as long as the reading before them; asked for each. */
+  /** The ratio of pause to reading time. Called before each pause. */
   readonly pauseFactor: () => number;
   /** True ends the scan early. */
   readonly isStopped: () => boolean;
 }
 
 /**
- * The records of bucket "key" that the engine has committed, for work in the background. A batch is
- * valid until the next is asked for: fresh memory for a whole store would keep the collector busy.
+ * A throttled background scan of the committed records of bucket "key". A batch is valid until the
+ * next is requested: fresh memory for a whole store would keep the collector busy.
  *
  * Each view serves a few batches and is closed before the pause, since an engine can't reuse what a
  * view pins, and its own checks wait for scans. So a compaction may delete records in between.
- * Under a CPU limit it also rests briefly between batches, and at least as long without a view.
+ * Under a CPU limit the scan also sleeps briefly between batches, and at least as long between
+ * views.
  * @throws (while iterating) BackendError "CORRUPT" naming the file; MvccError "LOST"
  */
 export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<BatchCursor, void> {
@@ -31,16 +32,16 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
   for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
     const startMs = clock.nowMs();
     const pace = new ProcessorPace(clock);
-    let restedMs = 0;
+    let sleptMs = 0;
     const next = yield* scanSome(options, start, async () => {
-      const restMs = pauseFactor() > 0 ? pace.restMs(limits.batchWorkMs) : 0;
-      restedMs += restMs;
-      if (restMs > 0) await pause(clock, restMs);
-      return restedMs < limits.pauseMsMax;
+      const sleepMs = pauseFactor() > 0 ? pace.restMs(limits.batchWorkMs) : 0;
+      sleptMs += sleepMs;
+      if (sleepMs > 0) await pause(clock, sleepMs);
+      return sleptMs < limits.pauseMsMax;
     });
     if (next === undefined) return;
     start = next;
-    let leftMs = Math.max(restedMs, (clock.nowMs() - startMs - restedMs) * pauseFactor());
+    let leftMs = Math.max(sleptMs, (clock.nowMs() - startMs - sleptMs) * pauseFactor());
     for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
       await pause(clock, Math.min(leftMs, limits.pauseMsMax));
     }

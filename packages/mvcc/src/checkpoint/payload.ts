@@ -7,7 +7,7 @@ import {
 } from "@kvorum/base";
 import { ByteRun } from "../packed/byte-run.js";
 
-/** Numbers and texts, one behind the other, for `PayloadReader`. */
+/** Encodes a sequence of numbers and texts for `PayloadReader`. */
 export class PayloadWriter {
   /** For whoever writes a text in pieces, behind its length. */
   readonly characters = new ByteRun();

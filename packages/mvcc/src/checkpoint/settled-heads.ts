@@ -5,8 +5,8 @@ import { type AppendixFrame, AppendixFrameWriter } from "./appendix-frame.js";
 import { limits } from "./limits.js";
 
 /**
- * The heads of the newest records that the engine has committed, without a gap, as frames for the
- * appendix. Taken from the write buffer, they spare reading all values back from the engine.
+ * Collects the heads of the latest committed records, without a gap, as frames for the appendix.
+ * Taking them from the write buffer avoids reading all values back from the engine.
  */
 export class SettledHeads {
   #full: AppendixFrame[] = [];

@@ -13,20 +13,19 @@ import { limits } from "./limits.js";
 import { PayloadWriter } from "./payload.js";
 
 /**
- * The tombstones that compactions delete after a checkpoint. A key that was deleted and compacted
- * leaves no trace in the engine, so without these notes a start would trust the checkpoint and
- * consider the key alive.
+ * A log of the tombstones that compactions delete after a checkpoint. A key that was deleted and
+ * compacted leaves no trace in the engine, so without this log a start would consider it alive.
  */
 export class TombstoneNotes {
-  readonly #place: CheckpointPlace;
+  readonly #location: CheckpointPlace;
   readonly #header: CheckpointHeader;
   /** Where the next ones go; 0 while there is no file for this checkpoint. */
   #end: number;
   #file: File | undefined;
   #revision: number;
 
-  constructor(place: CheckpointPlace, header: CheckpointHeader, end: number) {
-    this.#place = place;
+  constructor(location: CheckpointPlace, header: CheckpointHeader, end: number) {
+    this.#location = location;
     this.#header = header;
     this.#end = end;
     this.#revision = header.compactRevision;
@@ -60,7 +59,7 @@ export class TombstoneNotes {
     payload.number(revision);
     await frames.write("end", payload.take());
     await this.#file.sync();
-    if (isNew) await this.#place.fs.syncDirectory(dirname(this.#place.path));
+    if (isNew) await this.#location.fs.syncDirectory(dirname(this.#location.path));
     this.#end = frames.position;
     this.#revision = revision;
   }
@@ -71,12 +70,12 @@ export class TombstoneNotes {
   }
 
   async #open(isNew: boolean): Promise<File> {
-    const { fs, path } = this.#place;
+    const { fs, path } = this.#location;
     const name = path + TOMBSTONES_ENDING;
     if (!isNew) {
       // Kept at once, so that `close` finds it if the next step fails.
       this.#file = await fs.open(name, "read-write");
-      // Behind may stand the notes of a compaction that the engine never heard of.
+      // The tail may log a compaction that the engine never recorded.
       await this.#file.truncate(this.#end);
       return this.#file;
     }

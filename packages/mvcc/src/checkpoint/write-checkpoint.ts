@@ -45,26 +45,26 @@ export interface WrittenCheckpoint {
 }
 
 /**
- * Writes the index as it was at the header's revision, whatever is put and deleted meanwhile. The
- * engine must hold all of that durably. @returns undefined when it was ended
+ * Writes the index as of the header's revision, whatever is put and deleted meanwhile. That
+ * revision must be durable in the engine. @returns undefined if it was aborted
  */
 export async function writeCheckpoint(
   { fs, path }: CheckpointPlace,
   source: CheckpointSource,
 ): Promise<WrittenCheckpoint | undefined> {
-  const place = path + INDEX_ENDING;
-  const temporary = `${place}.tmp`;
+  const target = path + INDEX_ENDING;
+  const temporary = `${target}.tmp`;
   await removeIfPresent(fs, temporary);
   const file = await fs.open(temporary, "create");
   try {
     const written = await writeAll(file, source).finally(() => file.close());
     if (written !== undefined && (await source.slice(() => {}))) {
-      await fs.rename(temporary, place);
+      await fs.rename(temporary, target);
       await fs.syncDirectory(dirname(path));
       return written;
     }
   } catch (error) {
-    // On a full disk its space is wanted. Of two errors the first says what is wrong.
+    // Free the space, in case the disk is full. If that fails too, report the first error.
     await removeIfPresent(fs, temporary).catch(() => {});
     throw error;
   }
@@ -95,7 +95,7 @@ async function writeAll(
   return { sizeBytes, position: output.sizeBytes, revision };
 }
 
-/** Syncs from time to time, because a disk that syncs much at once lets the log wait. */
+/** Syncs periodically, because one large sync would delay the WAL. */
 class Output {
   readonly #file: File;
   readonly #frames: FrameWriter;
@@ -118,7 +118,9 @@ class Output {
   }
 }
 
-/** Adds a slice to the payload, which is empty where a frame begins. @returns whether more is left */
+/**
+ * Adds a slice to the payload, which is empty where a frame begins. @returns whether more is left
+ */
 type Slice = (payload: PayloadWriter) => boolean;
 
 async function writeSlices(

@@ -4,8 +4,8 @@ import type { Lease } from "./lease.js";
 import { leaseLimits } from "./limits.js";
 
 /**
- * The leases in order of expiry. A renewal only moves `lease.expiryMs`; the heap learns of it when
- * the lease's entry comes to the top, once a TTL at most. So a renewal costs nothing here, however
+ * The leases in order of expiry. A renewal only updates `lease.expiryMs`. The heap catches up when
+ * the lease's entry reaches the top, at most once per TTL. So a renewal costs nothing here, however
  * many leases there are.
  */
 export class ExpiryQueue {

@@ -8,11 +8,11 @@ import type { TreeIndex } from "../tree-index.js";
  * restore finds the keys in key order, but the lessor needs them grouped by lease.
  */
 export class KeysByLease {
-  /** The first key that named a lease that doesn't exist: one of that name may be granted yet. */
+  /** The first key whose lease doesn't exist. A lease with that id may still be granted. */
   keyOfLostLease: string | undefined;
   readonly #leaves: KeyLeaf[] = [];
   /** Each is a leaf's number times `LEAF_KEYS_MAX`, plus the key's place in it. */
-  readonly #places = new Map<LeaseId, number[]>();
+  readonly #positions = new Map<LeaseId, number[]>();
 
   /** A key whose lease doesn't exist has none in the index afterwards. */
   constructor(index: TreeIndex, exists: (lease: LeaseId) => boolean) {
@@ -20,10 +20,10 @@ export class KeysByLease {
       const lease = entries.leaseOf(leaf.valueAt(i));
       if (lease === 0n) return;
       if (this.#leaves.at(-1) !== leaf) this.#leaves.push(leaf);
-      const place = (this.#leaves.length - 1) * LEAF_KEYS_MAX + i;
-      const places = this.#places.get(lease);
-      if (places !== undefined) places.push(place);
-      else if (exists(lease)) this.#places.set(lease, [place]);
+      const position = (this.#leaves.length - 1) * LEAF_KEYS_MAX + i;
+      const positions = this.#positions.get(lease);
+      if (positions !== undefined) positions.push(position);
+      else if (exists(lease)) this.#positions.set(lease, [position]);
       else {
         this.keyOfLostLease ??= leaf.keyAt(i);
         entries.setLease(leaf.valueAt(i), 0n);
@@ -33,15 +33,15 @@ export class KeysByLease {
 
   /** Those that have keys, in no order. */
   get leases(): Iterable<LeaseId> {
-    return this.#places.keys();
+    return this.#positions.keys();
   }
 
   /** The lease's keys in order, for `copyKey`. */
   placesOf(lease: LeaseId): readonly number[] {
-    return this.#places.get(lease) ?? [];
+    return this.#positions.get(lease) ?? [];
   }
 
-  copyKey(place: number, into: ByteRun): void {
-    this.#leaves[Math.floor(place / LEAF_KEYS_MAX)]!.copyKey(place % LEAF_KEYS_MAX, into);
+  copyKey(position: number, into: ByteRun): void {
+    this.#leaves[Math.floor(position / LEAF_KEYS_MAX)]!.copyKey(position % LEAF_KEYS_MAX, into);
   }
 }

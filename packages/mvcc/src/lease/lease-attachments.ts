@@ -4,7 +4,7 @@ import type { KeysByLease } from "./keys-by-lease.js";
 /** What the store asks of the lessor at a restore, and while it applies writes. */
 export interface LeaseAttachments {
   has(lease: LeaseId): boolean;
-  /** These are all that is attached from now on; for a restore. */
+  /** Replaces all attachments, during a restore. */
   attachAll(keys: KeysByLease): void;
   /** `key` is attached to `lease` from now on; it was attached to `previous` (0n: to none). */
   attach(options: {

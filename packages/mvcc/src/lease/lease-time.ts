@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 
-/** Ask for the time more often than this, or it counts as a pause. */
+/** A longer gap between two readings of the time counts as a pause. */
 const PAUSE_MS = 1_000;
 /** How much of a pause counts as elapsed time: the process may have run for part of it. */
 const COUNTED_MS = 500;

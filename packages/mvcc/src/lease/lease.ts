@@ -9,7 +9,7 @@ export interface Lease {
   remainingSeconds: number;
   /** Infinity on a member that isn't the primary. */
   expiryMs: number;
-  /** Where its entry stands in the expiry heap, at most `expiryMs`; Infinity: it has none. */
+  /** The time of its entry in the expiry heap, at most `expiryMs`; Infinity if it has none. */
   queuedMs: number;
   /** The same in the checkpoint heap. */
   checkpointMs: number;

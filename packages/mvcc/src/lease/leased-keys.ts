@@ -39,16 +39,16 @@ export class LeasedKeys {
   }
 
   /**
-   * In byte order; a key may be deleted once it was given. They are read in portions, since the
-   * strings of all might not fit into the heap, and a revocation is replayed at every start.
+   * Yields the lease's keys in byte order; each may be deleted once yielded. Reads them in chunks,
+   * since all strings might not fit into the heap, and a revocation is replayed at every start.
    */
   *of(lease: LeaseId): Generator<string, void, void> {
     const { start, end } = this.#rangeOf(lease);
     for (let from = start; ; ) {
-      const portion = this.#portion({ start: from, end }, leaseLimits.visitedKeyBytesMax);
-      if (portion.length === 0) return;
-      for (const key of portion) yield key.slice(HEAD_LENGTH);
-      from = keyAfter(portion.at(-1)!);
+      const chunk = this.#readChunk({ start: from, end }, leaseLimits.visitedKeyBytesMax);
+      if (chunk.length === 0) return;
+      for (const key of chunk) yield key.slice(HEAD_LENGTH);
+      from = keyAfter(chunk.at(-1)!);
     }
   }
 
@@ -60,14 +60,14 @@ export class LeasedKeys {
   /** Of the lease's keys from `from` on; undefined if there are none. */
   spanOf(lease: LeaseId, from = ""): KeySpan | undefined {
     const { start, end } = this.#rangeOf(lease);
-    const [first] = this.#portion({ start: start + from, end }, 1);
+    const [first] = this.#readChunk({ start: start + from, end }, 1);
     if (first === undefined) return undefined;
     const last = this.#tree.lastBelow(end)!;
     return { first: first.slice(HEAD_LENGTH), last: last.slice(HEAD_LENGTH) };
   }
 
   /** The first keys of the range, with their heads, until they have `bytes`. */
-  #portion(range: KeyRange, bytes: number): string[] {
+  #readChunk(range: KeyRange, bytes: number): string[] {
     const keys: string[] = [];
     let left = bytes;
     this.#tree.walk(range, (leaf, from, to) => {
@@ -104,9 +104,9 @@ function treeOf(keys: KeysByLease): KeyTree {
   // Without their sign the ids have the order of their bytes.
   for (const unsigned of BigUint64Array.from(keys.leases).sort()) {
     const head = headOf(unsigned);
-    for (const place of keys.placesOf(BigInt.asIntN(64, unsigned))) {
+    for (const position of keys.placesOf(BigInt.asIntN(64, unsigned))) {
       filler.characters.addText(head);
-      keys.copyKey(place, filler.characters);
+      keys.copyKey(position, filler.characters);
       filler.endKey(0);
     }
   }

@@ -35,7 +35,7 @@ export interface LeaseStatus {
   readonly grantedTtlSeconds: number;
 }
 
-/** Figures for the metrics page; the last three only grow, since the member started. */
+/** Lease metrics. The last three are counters since the member started. */
 export interface LessorCounters {
   readonly leases: number;
   readonly granted: number;
@@ -43,7 +43,9 @@ export interface LessorCounters {
   readonly renewed: number;
 }
 
-/** What Go's `time.Duration` calls forever, in seconds: the TTL of a lease that isn't counted here. */
+/**
+ * What Go's `time.Duration` calls forever, in seconds: the TTL of a lease that isn't counted here.
+ */
 const FOREVER_SECONDS = 9_223_372_036;
 const MS_PER_SECOND = 1_000;
 
@@ -64,7 +66,7 @@ export class Lessor implements LeaseAttachments {
   #keys = new LeasedKeys();
   readonly #expiry = new ExpiryQueue();
   readonly #checkpoints: CheckpointSchedule;
-  /** Renewals of expired leases that wait for the revoke or for the end of the primacy. */
+  /** Renewals of expired leases, waiting for the revoke or for a demotion. */
   readonly #waiting = new Map<Lease, RenewCallback[]>();
   readonly #counters: { granted: number; revoked: number; renewed: number };
   #isPrimary = false;
@@ -148,10 +150,10 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Gives a lease its full time again; only the primary can. `done` is called before this returns,
-   * but for a lease that has expired: then once it is revoked, or this is no longer the primary.
-   * A lease with a checkpoint (`hasCheckpoint`) must be given checkpoint 0 through the log first,
-   * otherwise it gets no more than that.
+   * Renews a lease; only the primary can. `done` is normally called before this returns. For an
+   * expired lease it is called once the lease is revoked, or this member is demoted.
+   * If the lease has a checkpoint (`hasCheckpoint`), checkpoint 0 must go through the Raft log
+   * first. Otherwise the lease gets only its checkpointed time.
    */
   renew(id: LeaseId, done: RenewCallback): void {
     if (!this.#isPrimary) {
@@ -207,7 +209,7 @@ export class Lessor implements LeaseAttachments {
     return this.#keys.spanOf(id, from);
   }
 
-  /** All leases, those that expire first first. */
+  /** All leases, earliest expiry first. */
   leases(): LeaseId[] {
     const sorted = [...this.#leases.values()].sort(byExpiry);
     return sorted.map((lease) => lease.id);
@@ -239,9 +241,9 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * This member became the leader: every lease has its checkpointed or full time again, and
-   * `extendMs` (an election timeout) more. Many leases are spread out, so that they don't all
-   * expire at once.
+   * Call it when this member becomes the leader. Every lease gets its checkpointed or full TTL
+   * again, plus `extendMs` (an election timeout). Many leases are spread out, so that they don't
+   * all expire at once.
    */
   promote(extendMs: number): void {
     this.#isPrimary = true;
@@ -252,7 +254,7 @@ export class Lessor implements LeaseAttachments {
     this.#expiry.adoptSorted(timesMs, sorted);
   }
 
-  /** This member is the leader no more: no lease expires here. */
+  /** Call it when this member stops being the leader. No lease expires here afterwards. */
   demote(): void {
     this.#isPrimary = false;
     this.#expiry.clear();
@@ -319,7 +321,7 @@ function newLease(id: LeaseId, ttlSeconds: number): Lease {
 }
 
 function byExpiry(left: Lease, right: Lease): number {
-  // Infinity minus Infinity is no number, and all leases of a follower are alike.
+  // Infinity minus Infinity is NaN, and on a follower every expiry is Infinity.
   if (left.expiryMs === right.expiryMs) return 0;
   return left.expiryMs < right.expiryMs ? -1 : 1;
 }

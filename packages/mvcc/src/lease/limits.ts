@@ -2,7 +2,9 @@
 export const leaseLimits = {
   /** From this many leases on, a promotion spreads their expiry. etcd: defaultLeaseRevokeRate */
   spreadFrom: 1_000,
-  /** Leases that may expire within a second after a promotion: three quarters of the revoke rate. */
+  /**
+   * Leases that may expire within a second after a promotion: three quarters of the revoke rate.
+   */
   expiriesPerSecondMax: 750,
   /** An expired lease is handed out again after this. etcd: defaultExpiredleaseRetryInterval */
   expiredRetryMs: 3_000,

@@ -7,7 +7,8 @@ const MS_PER_SECOND = 1_000;
 /**
  * Gives each lease its expiry, counted from `fromMs` and spread out if there are many, and returns
  * the leases and their expiries in that order, for the expiry queue. Leases are many and their TTLs
- * few, so this is a counting sort: comparing a million leases takes longer than an election time-out.
+ * few, so this is a counting sort: comparing a million leases takes longer than an election
+ * time-out.
  */
 export function orderByExpiry(
   leases: readonly Lease[],
@@ -30,12 +31,12 @@ export function orderByExpiry(
   }
   if (leases.length >= leaseLimits.spreadFrom) spreadExpiries(timesMs);
   const sorted = new Array<Lease>(leases.length);
-  // In the order of their making, which is that of their memory: twice as fast as the sorted order.
+  // Creation order is memory order, and is twice as fast to walk as the sorted order.
   for (let i = 0; i < leases.length; i++) {
     const lease = leases[i]!;
-    const place = groups.get(secondsLeft(lease))!.nextPlace++;
-    sorted[place] = lease;
-    lease.expiryMs = timesMs[place]!;
+    const index = groups.get(secondsLeft(lease))!.nextPlace++;
+    sorted[index] = lease;
+    lease.expiryMs = timesMs[index]!;
     lease.queuedMs = lease.expiryMs;
     lease.checkpointMs = Number.POSITIVE_INFINITY;
   }

@@ -1,10 +1,10 @@
 /**
- * A byte buffer that grows piece by piece. The pieces are parts of keys, which a loop copies faster
- * than a call into Node would.
+ * A growable byte buffer. It appends parts of keys, which are so short that a loop copies them
+ * faster than a call into Node.
  */
 export class ByteRun {
-  /** Those before `length` count. It is replaced when it grows. */
-  bytes = Buffer.allocUnsafeSlow(FIRST_ROOM_BYTES);
+  /** Valid up to `length`. The Buffer is replaced when it grows. */
+  bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   length = 0;
 
   /** Copies `from[start, end)`. */
@@ -29,7 +29,7 @@ export class ByteRun {
     this.length += end - start;
   }
 
-  /** @returns `bytes`, with room for so many more */
+  /** @returns `bytes`, with space for `count` more */
   reserve(count: number): Buffer {
     if (this.length + count <= this.bytes.length) return this.bytes;
     const grown = Buffer.allocUnsafeSlow(Math.max(2 * this.bytes.length, this.length + count));
@@ -39,4 +39,4 @@ export class ByteRun {
   }
 }
 
-const FIRST_ROOM_BYTES = 1_024;
+const INITIAL_BYTES = 1_024;

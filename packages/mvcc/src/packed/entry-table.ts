@@ -12,7 +12,7 @@ import { RevisionCursor } from "./revision-cursor.js";
 import { NO_SLOT } from "./slot-pool.js";
 
 /**
- * What the index knows of each key, by a handle, which is the key's number in the tree:
+ * The index entry of each key, found by a handle, which is the key's value in the tree:
  *
  *     0 and above   the main revision of a key that was put once, at sub 0 and without a lease
  *     ~(2n)         row n of `KeyRows`, which names a history if the key has several revisions
@@ -120,7 +120,7 @@ export class EntryTable {
     return this.find(handle, at, this.#found);
   }
 
-  /** A revision behind which the key was neither created nor deleted. */
+  /** A revision after which the key was neither created nor deleted. */
   steadySince(handle: number): number {
     if (handle >= 0) return handle;
     if (!this.hasTombstone(handle)) return this.#rowsExistFrom;
@@ -184,7 +184,7 @@ export class EntryTable {
     this.#rows.setHistory(row, this.#histories.compact(this.#rows.historyOf(row), at, dead));
   }
 
-  /** Like a tombstone if there is none. */
+  /** The key's last revision up to `at`. Looks like a tombstone if there is none. */
   #lastUpTo(handle: number, at: number): FoundRevision {
     const last = this.#found;
     last.created = DELETED;

@@ -91,7 +91,7 @@ export class KeyHistories {
       copyRevision(cursor, kept);
     }
     this.#pool.free(history);
-    // The cursor must not keep a large block that was given back.
+    // The cursor must not retain a large block that was freed.
     cursor.openAlone(kept);
     return rest;
   }

@@ -68,7 +68,7 @@ export class KeyLeaf {
     into.add(this.#suffixes, this.#starts[i]! + Math.max(0, ofSuffix), this.#starts[i + 1]!);
   }
 
-  /** Copies a key to `at` of `into`, which has room for it. */
+  /** Copies a key to `at` of `into`, where it must fit. */
   writeKey(i: number, into: Uint8Array, at: number): void {
     const prefix = this.#prefix;
     const suffixes = this.#suffixes;
@@ -78,7 +78,7 @@ export class KeyLeaf {
     for (let from = this.#starts[i]!; from < end; from++) into[to++] = suffixes[from]!;
   }
 
-  /** How many characters a key shares with one at an earlier place. */
+  /** The length of the prefix that a key shares with the one at index `earlier`. */
   sharedLength(i: number, { earlier }: { readonly earlier: number }): number {
     const suffixes = this.#suffixes;
     const start = this.#starts[i]!;
@@ -98,7 +98,7 @@ export class KeyLeaf {
     this.#values[i] = value;
   }
 
-  /** The place of a key that the leaf covers; if it is absent, `~place` of the next higher one. */
+  /** The index of a key that the leaf covers; if it is absent, `~index` of the next higher key. */
   search(key: string): number {
     const suffixes = this.#suffixes;
     const starts = this.#starts;
@@ -160,8 +160,8 @@ export class KeyLeaf {
   }
 
   /**
-   * Makes these all that it holds, in no more memory than they need.
-   * @param source with a prefix no longer than its bounds share; it may be its own
+   * Replaces the leaf's contents with these keys, in memory of exactly their size.
+   * @param source its prefix must be no longer than this leaf's; it may be this leaf's own data
    */
   take(source: PackedKeys, { from, to }: { readonly from: number; readonly to: number }): void {
     const prefix = sharedPrefix(this.low, this.high ?? "");
@@ -182,7 +182,7 @@ export class KeyLeaf {
     this.census = undefined;
   }
 
-  /** Gives the keys from place `from` on to a new leaf behind this one, and returns that. */
+  /** Moves the keys from index `from` on to a new next leaf, and returns it. */
   split(from: number): KeyLeaf {
     const next = new KeyLeaf({ low: this.keyAt(from), high: this.high });
     next.next = this.next;
@@ -242,7 +242,7 @@ export interface PackedKeys {
   readonly values: Float64Array;
 }
 
-/** So many keys of a leaf exist at every revision from `since` on. */
+/** A leaf has `liveKeys` live keys at every revision from `since` on. */
 export interface Census {
   readonly liveKeys: number;
   readonly since: number;

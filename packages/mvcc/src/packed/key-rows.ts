@@ -11,7 +11,9 @@ export class KeyRows {
   readonly #pool = new SlotPool();
   /** By the number of the rows' block; made with its first lease. */
   readonly #leases: (BigInt64Array | undefined)[] = [];
-  /** One bit a row, set if it has a history: a compaction finds those without reading the others. */
+  /**
+   * One bit a row, set if it has a history: a compaction finds those without reading the others.
+   */
   #withHistory = new Int32Array(0);
 
   /** Every row is below this. */

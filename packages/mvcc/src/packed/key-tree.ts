@@ -5,17 +5,19 @@ import { KeyLeaf } from "./key-leaf.js";
 /**
  * An ordered map from keys to numbers: a B-tree of leaves that hold their keys outside the heap.
  *
- * Rejected: the B-tree alone, with a string for each key. V8 marks its whole heap for every few dozen
- * megabytes of values that pass through the process; with 450,000 keys that took 30 % of the
- * processor time of a cluster's changes.
+ * Rejected: the B-tree alone, with a string for each key. V8 marks its whole heap for every few
+ * dozen megabytes of values that pass through the process; with 450,000 keys that took 30 % of the
+ * CPU time of a cluster's changes.
  */
 export class KeyTree {
   /** By their lower bounds; together they cover all keys. */
   readonly #leaves = new BTree<string, KeyLeaf>(undefined, compareKeys);
-  /** The last search: a transaction compares a key, then puts it; a restore goes in key order. */
+  /**
+   * Caches the last search: a transaction compares a key, then puts it; a restore goes in order.
+   */
   #key: string | undefined;
   #leaf = new KeyLeaf({ low: "", high: undefined });
-  #place = 0;
+  #index = 0;
   readonly #pair: [string, KeyLeaf] = ["", this.#leaf];
 
   constructor() {
@@ -33,14 +35,14 @@ export class KeyTree {
   }
 
   get(key: string): number | undefined {
-    return this.#seek(key) ? this.#leaf.valueAt(this.#place) : undefined;
+    return this.#seek(key) ? this.#leaf.valueAt(this.#index) : undefined;
   }
 
   /** The highest key below `key`, if any. */
   lastBelow(key: string): string | undefined {
     this.#seek(key);
     let leaf: KeyLeaf | undefined = this.#leaf;
-    let count = firstFrom(this.#place);
+    let count = firstFrom(this.#index);
     while (leaf !== undefined && count === 0) {
       leaf = this.#leaves.nextLowerPair(leaf.low, this.#pair)?.[1];
       count = leaf?.count ?? 0;
@@ -50,21 +52,21 @@ export class KeyTree {
 
   set(key: string, value: number): void {
     if (this.#seek(key)) {
-      this.#leaf.setValue(this.#place, value);
+      this.#leaf.setValue(this.#index, value);
       return;
     }
     if (this.#leaf.isFull) {
       this.#split();
       this.#seek(key);
     }
-    this.#place = ~this.#place;
-    this.#leaf.insert(this.#place, key, value);
+    this.#index = ~this.#index;
+    this.#leaf.insert(this.#index, key, value);
   }
 
   delete(key: string): void {
     if (!this.#seek(key)) return;
     const leaf = this.#leaf;
-    leaf.remove(this.#place);
+    leaf.remove(this.#index);
     this.#key = undefined;
     if (!leaf.isSparse) return;
     const before = this.#leaves.nextLowerPair(leaf.low, this.#pair)?.[1];
@@ -72,7 +74,10 @@ export class KeyTree {
     else if (leaf.next?.isSparse) this.#join(leaf);
   }
 
-  /** For `TreeFiller`: a leaf whose keys are above all others, and which begins where the last one ends. */
+  /**
+   * For `TreeFiller`: a leaf whose keys are above all others, and which begins where the last one
+   * ends.
+   */
   append(leaf: KeyLeaf): void {
     const last = this.#leaf;
     const isBehind = last.count === 0 || last.keyAt(last.count - 1) < leaf.low;
@@ -94,8 +99,8 @@ export class KeyTree {
   }
 
   /**
-   * Tells `visitor` the places `[from, to)` of the range's keys, leaf by leaf, until it returns false.
-   * It may change values, and nothing else.
+   * Calls `visitor` with the indexes `[from, to)` of the range's keys in each leaf, until it
+   * returns false. The visitor may change values, and nothing else.
    */
   walk(
     { start, end }: KeyRange,
@@ -103,7 +108,7 @@ export class KeyTree {
   ): void {
     if (end !== undefined && end <= start) return;
     this.#seek(start);
-    let from = firstFrom(this.#place);
+    let from = firstFrom(this.#index);
     for (let leaf: KeyLeaf | undefined = this.#leaf; leaf !== undefined; leaf = leaf.next) {
       const isLast = end !== undefined && leaf.covers(end);
       const to = isLast ? firstFrom(leaf.search(end)) : leaf.count;
@@ -117,17 +122,17 @@ export class KeyTree {
     if (key !== this.#key) {
       if (!this.#leaf.covers(key))
         this.#leaf = this.#leaves.getPairOrNextLower(key, this.#pair)![1];
-      this.#place = this.#leaf.search(key);
+      this.#index = this.#leaf.search(key);
       this.#key = key;
     }
-    return this.#place >= 0;
+    return this.#index >= 0;
   }
 
-  /** In the middle, or near the end if the new key goes there: ascending keys leave full leaves. */
+  /** Splits in the middle, or near the end if the new key goes there, so appends fill leaves. */
   #split(): void {
     const { count } = this.#leaf;
     const nearEnd = Math.floor(count * ASCENDING_FILL);
-    const next = this.#leaf.split(~this.#place > nearEnd ? nearEnd : count >> 1);
+    const next = this.#leaf.split(~this.#index > nearEnd ? nearEnd : count >> 1);
     this.#leaves.set(next.low, next);
     this.#key = undefined;
   }
@@ -145,12 +150,12 @@ export interface KeyRange {
   readonly end: string | undefined;
 }
 
-/** How full ascending keys leave a leaf: there is room for some that come late. */
+/** The fill factor for ascending keys. It leaves free space for keys that arrive late. */
 export const ASCENDING_FILL = 7 / 8;
 
-/** The place of a key that was searched, or of the next higher one. */
-function firstFrom(place: number): number {
-  return place < 0 ? ~place : place;
+/** The index of a key that was searched, or of the next higher one. */
+function firstFrom(index: number): number {
+  return index < 0 ? ~index : index;
 }
 
 function compareKeys(left: string, right: string): number {

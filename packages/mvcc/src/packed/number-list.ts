@@ -1,6 +1,6 @@
 /**
- * A growing list of whole numbers from 0 on. Full blocks lie outside the heap, each in the narrowest
- * type that holds it; a short list is a plain array.
+ * A growing list of whole numbers from 0 on. Full blocks lie outside the heap, each in the
+ * narrowest type that holds it; a short list is a plain array.
  */
 export class NumberList {
   readonly #blocks: (Uint8Array | Uint32Array | Float64Array)[] = [];
@@ -25,8 +25,8 @@ export class NumberList {
   /** @param index from 0 to below `length` */
   at(index: number): number {
     const number = index >>> BLOCK_BITS;
-    const place = index % BLOCK_NUMBERS;
-    return number < this.#blocks.length ? this.#blocks[number]![place]! : this.#last[place]!;
+    const offset = index % BLOCK_NUMBERS;
+    return number < this.#blocks.length ? this.#blocks[number]![offset]! : this.#last[offset]!;
   }
 }
 

@@ -105,7 +105,8 @@ export class RevisionCursor implements FoundRevision {
 }
 
 /**
- * Writes a revision at the start of `into`, in less than a page. Positional, since each put does it.
+ * Writes a revision at the start of `into`, in less than a page. Positional, since each put does
+ * it.
  * @param before undefined for the first of a page
  * @returns its length
  */

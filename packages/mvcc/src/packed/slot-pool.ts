@@ -1,52 +1,52 @@
 import { assert } from "@kvorum/base";
 
 /**
- * Pieces of memory outside the heap, each named by a small integer. A slot has 32 bytes times a
+ * An off-heap allocator whose slots are identified by small integers. A slot has 32 bytes times a
  * power of two. A block holds slots of one size, or a single slot of 64 KiB or more:
  *
  *     slot = | number of the block (19 bits) | offset in it, in units of 32 bytes (11 bits) |
  *
- * An empty block is given back, unless no other one has room for its size.
+ * An empty block is freed, unless it is the last one with free slots of its size.
  */
 export class SlotPool {
   /** Number 0 is not used, so that no slot is `NO_SLOT`. */
   readonly #blocks: (Block | undefined)[] = [undefined];
   readonly #freeNumbers: number[] = [];
   /** The blocks that have a free slot, by the power of two of their slots. */
-  readonly #withRoom: Block[][] = [];
+  readonly #withFreeSlots: Block[][] = [];
 
   /** Every slot is below this. */
   get end(): number {
     return this.#blocks.length * BLOCK_UNITS;
   }
 
-  /** A slot of at least `bytes`. But for its first word it is zero, or as it was when freed. */
+  /** A slot of at least `bytes`. Except for its first word, it is zero or as it was when freed. */
   take(bytes: number): number {
     const power = powerOf(bytes);
-    this.#withRoom[power] ??= [];
-    const withRoom = this.#withRoom[power];
-    if (withRoom.length === 0) withRoom.push(this.#addBlock(2 ** power));
-    const block = withRoom[withRoom.length - 1]!;
+    this.#withFreeSlots[power] ??= [];
+    const withFreeSlots = this.#withFreeSlots[power];
+    if (withFreeSlots.length === 0) withFreeSlots.push(this.#addBlock(2 ** power));
+    const block = withFreeSlots[withFreeSlots.length - 1]!;
     let slot = block.freed;
     if (slot === NO_SLOT) slot = block.first + (block.usedBytes >> UNIT_BITS);
     else block.freed = block.words[offsetOf(slot) >> 2]!;
     block.usedBytes += block.slotBytes;
-    if (block.usedBytes === block.bytes.length) withRoom.pop();
+    if (block.usedBytes === block.bytes.length) withFreeSlots.pop();
     return slot;
   }
 
-  /** @returns whether its block was given back */
+  /** @returns whether its block was freed too */
   free(slot: number): boolean {
     const block = this.#blocks[blockNumberOf(slot)]!;
-    const withRoom = this.#withRoom[powerOf(block.slotBytes)]!;
-    if (block.usedBytes === block.bytes.length) block.place = withRoom.push(block) - 1;
+    const withFreeSlots = this.#withFreeSlots[powerOf(block.slotBytes)]!;
+    if (block.usedBytes === block.bytes.length) block.place = withFreeSlots.push(block) - 1;
     block.words[offsetOf(slot) >> 2] = block.freed;
     block.freed = slot;
     block.usedBytes -= block.slotBytes;
-    const isSpare = withRoom.length === 1 && block.slotBytes < BLOCK_BYTES;
+    const isSpare = withFreeSlots.length === 1 && block.slotBytes < BLOCK_BYTES;
     if (block.usedBytes > 0 || isSpare) return false;
-    const last = withRoom.pop()!;
-    if (last !== block) withRoom[block.place] = last;
+    const last = withFreeSlots.pop()!;
+    if (last !== block) withFreeSlots[block.place] = last;
     last.place = block.place;
     this.#blocks[blockNumberOf(slot)] = undefined;
     this.#freeNumbers.push(blockNumberOf(slot));
@@ -89,7 +89,7 @@ interface Block extends SlotMemory {
   usedBytes: number;
   /** The slot that was freed last; its first word names the one before. */
   freed: number;
-  /** In its list of blocks with room, while it has any. */
+  /** The block's index in its list of blocks with free slots, while it has any. */
   place: number;
 }
 

@@ -1,13 +1,13 @@
 /** Records of bucket "key" whose key and value together have at most `atMostBytes`. */
 export interface SizeClass {
-  /** Those of the class before have at most what that one says, all others more. */
+  /** The inclusive upper bound of the class. Its records exceed that of the previous class. */
   readonly atMostBytes: number;
   readonly count: number;
   /** Of all their keys and values. */
   readonly bytes: number;
 }
 
-/** What was removed until a moment; see `RecordSizes.heldSince`. */
+/** The totals removed up to some moment; see `RecordSizes.heldSince`. */
 export interface RemovedSizes {
   readonly counts: Float64Array;
   readonly bytes: Float64Array;
@@ -41,8 +41,8 @@ export class RecordSizes {
   }
 
   /**
-   * The most that a view can hold which was taken after `removed` and before now, by ascending
-   * size: puts that came after it count too, deletions that did don't.
+   * An upper bound, by ascending size, for a view opened between `removed` and now. Later puts
+   * count, and later deletions don't.
    */
   heldSince(removed: RemovedSizes): SizeClass[] {
     return Array.from({ length: CLASSES }, (_, at) => ({

@@ -2,18 +2,18 @@ import { lastingCopy, type MainRevision } from "@kvorum/base";
 import { watchLimits } from "./limits.js";
 import type { UnreadEvents } from "./unread-events.js";
 
-/** The events of one response, for any number of watchers that were given everything up to `from`. */
+/** The events of one response, shared by any number of watchers whose next revision is `from`. */
 export class Batch {
   readonly from: MainRevision;
-  /** Where a watcher stands that got this. */
+  /** A watcher's next revision after this batch. */
   readonly next: MainRevision;
   /** The encoded header field. */
   readonly head: Uint8Array;
   /** Encoded elements of `WatchResponse.events`; never empty. */
   events: readonly Uint8Array[];
-  /** What follows them in a long response. `parts` and `body` are of batches without. */
+  /** The remaining events of a long response. `parts` and `body` apply only without them. */
   readonly unread: UnreadEvents | undefined;
-  /** Of all events, the unread ones too. */
+  /** The number of events, including unread ones. */
   readonly count: number;
   readonly bodyLength: number;
   /** Length of a response to watcher 0, whose id field is left out. */
@@ -22,10 +22,10 @@ export class Batch {
   readonly isShared: boolean;
   /** Belongs to the hub's `RepeatRing`. */
   readonly repeats: BatchRepeats = { newest: -1, count: 0 };
-  /** The deliveries of it that wait in queues; theirs to count. */
+  /** The number of queued deliveries of this batch, maintained by the queues. */
   queued = 0;
   #body: Uint8Array | undefined;
-  #isLasting = false;
+  #isUnpooled = false;
 
   constructor(options: {
     readonly from: MainRevision;
@@ -47,8 +47,8 @@ export class Batch {
   }
 
   /**
-   * The events as they go to an output. Large ones stay apart: their bytes are shared with the
-   * responses of all watchers that are behind, each of which would hold a copy of a mebibyte.
+   * The events as they go to an output. Large ones are not joined: all lagging watchers share their
+   * bytes, and each would otherwise hold its own copy of a mebibyte.
    */
   get parts(): readonly Uint8Array[] {
     return areLarge(this.events, this.bodyLength) ? this.events : [this.body];
@@ -63,11 +63,11 @@ export class Batch {
     return this.#body;
   }
 
-  /** It may wait for long: a short one leaves Node's pool, all of which it would hold. */
+  /** Before a long wait, copies a short batch out of Node's buffer pool, which it would retain. */
   makeLasting(): void {
     const isLong = this.unread !== undefined || this.bodyLength > watchLimits.copiedBodyBytesMax;
-    if (this.#isLasting || isLong) return;
-    this.#isLasting = true;
+    if (this.#isUnpooled || isLong) return;
+    this.#isUnpooled = true;
     const body = lastingCopy(...this.events);
     let end = 0;
     this.events = this.events.map(({ length }) => {
@@ -78,14 +78,14 @@ export class Batch {
   }
 }
 
-/** Whether events of these bytes in all are better handed over one by one than joined. */
+/** Whether events of this total size are better handed over one by one than joined. */
 export function areLarge(events: readonly Uint8Array[], bytes: number): boolean {
   return bytes >= events.length * watchLimits.joinedEventBytesMax;
 }
 
 /** What a `RepeatRing` knows of a batch. */
 export interface BatchRepeats {
-  /** The number of the entry made last, -1 before; it may be gone. */
+  /** The number of its newest entry, which may have been evicted; -1 if there was none. */
   newest: number;
   /** How many were made. */
   count: number;

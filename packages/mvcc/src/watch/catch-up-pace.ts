@@ -5,13 +5,13 @@ import { watchLimits } from "./limits.js";
 import type { WatchCore } from "./watch-core.js";
 
 /**
- * Keeps the turns of a catch-up short while few watchers are behind and little is written. All
- * watchers of a turn stop at the same revision, so that they go on sharing reads and responses.
+ * Keeps catch-up time slices short while few watchers lag and little is written. All watchers of a
+ * turn stop at the same revision, so that they keep sharing reads and responses.
  */
 export class CatchUpPace {
   readonly #ownShare: TurnShare;
   readonly #core: WatchCore;
-  /** The store's revision in the last turn, and that turn's time for a byte of the history. */
+  /** The store's revision in the last turn, and that turn's time per byte of history. */
   #lastRevision: MainRevision = 0;
   #msPerByte = 0;
 

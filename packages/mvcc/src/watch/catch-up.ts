@@ -13,8 +13,8 @@ import type { HubStream, Selector, Watcher } from "./watcher.js";
  * ```
  * choose watchers of streams that take events, in rotation; end those that compaction overtook
  *   -> those that the log reaches back to: served from it, synced in the same turn
- *   -> those whose keys have a small part of the changes: the index finds these, selector by selector
- *   -> the others: one read of the whole history; everyone within what was read gets a portion of it;
+ *   -> those whose keys have few of the changes: served from the index, selector by selector
+ *   -> the others: one read of the whole history; each watcher within it gets its part;
  *      where the read meets the log, the log completes it
  * ```
  * A read is kept for later turns, so thousands of watchers at the same revision share it. Reads
@@ -25,16 +25,16 @@ import type { HubStream, Selector, Watcher } from "./watcher.js";
 export class CatchUp {
   readonly #core: WatchCore;
   readonly #onError: (error: unknown) => void;
-  /** Streams that may have lagging watchers and take events, in order of service. */
+  /** Writable streams that may have lagging watchers, in round-robin order. */
   readonly #ready = new Set<HubStream>();
   #isRunning = false;
   #isClosed = false;
   readonly #slices: SliceCache;
-  /** Apart from the others, which they would displace. */
+  /** A separate cache, so that indexed reads don't evict the others. */
   readonly #indexedSlices: SliceCache;
   readonly #pace: CatchUpPace;
   #isTurnOfNearest = false;
-  /** Changes when the store's content is replaced; a read from before is worth nothing. */
+  /** Changes when the store's content is replaced, which invalidates earlier reads. */
   #epoch = 0;
 
   constructor(core: WatchCore, onError: (error: unknown) => void) {
@@ -86,7 +86,7 @@ export class CatchUp {
       if (this.#isRunning) this.#core.clock.soon(this.#turn);
       return;
     }
-    const from = this.#placeToRead(scanning);
+    const from = this.#revisionToRead(scanning);
     const slice = this.#slices.find(from, this.#core.source);
     if (slice !== undefined) {
       this.#serveFromHistory(chosen, slice, from);
@@ -98,15 +98,15 @@ export class CatchUp {
   };
 
   /**
-   * Kept any longer, the bytes of a long catch-up would be freed only by full collections. Among many
-   * lagging watchers all reads are kept, since more of them may be about to arrive.
+   * Drops reads that the watchers have passed; if kept longer, only a full collection would free
+   * them. With many lagging watchers all reads are kept, since more may be about to arrive.
    */
   #dropPassedSlices(): void {
     const { streams, counters, source } = this.#core;
     if (counters.slowWatchers > watchLimits.pacedWatchersMax) return;
-    const places: MainRevision[] = [];
-    for (const { lagging } of streams) for (const { next } of lagging) places.push(next);
-    this.#slices.keepAwaited(places, source.currentRevision);
+    const positions: MainRevision[] = [];
+    for (const { lagging } of streams) for (const { next } of lagging) positions.push(next);
+    this.#slices.keepAwaited(positions, source.currentRevision);
   }
 
   /** Watchers to serve in this turn; streams that need no service are taken off the list. */
@@ -160,11 +160,11 @@ export class CatchUp {
     for (const [selector, watchers] of bySelector(
       behind.filter((watcher) => !isScanning(watcher)),
     )) {
-      const from = this.#placeToRead(watchers);
+      const from = this.#revisionToRead(watchers);
       const slice = this.#readIndexed(selector, from);
       if (slice !== undefined) this.#serve(watchers, slice);
       else {
-        // The index refuses the compacted revision for itself alone, not for what follows.
+        // The index refuses only the compacted revision itself, not the later ones.
         const isCompacted = from === source.compactRevision;
         const scansUntil = from + (isCompacted ? 1 : watchLimits.scannedRevisionsMin);
         for (const watcher of watchers) if (watcher.next >= from) watcher.scansUntil = scansUntil;
@@ -188,9 +188,9 @@ export class CatchUp {
     }
   }
 
-  #placeToRead(watchers: readonly Watcher[]): MainRevision {
-    const places = watchers.map(({ next }) => next);
-    return this.#isTurnOfNearest ? Math.max(...places) : Math.min(...places);
+  #revisionToRead(watchers: readonly Watcher[]): MainRevision {
+    const positions = watchers.map(({ next }) => next);
+    return this.#isTurnOfNearest ? Math.max(...positions) : Math.min(...positions);
   }
 
   async #readHistory(from: MainRevision, chosen: readonly Watcher[]): Promise<void> {
@@ -223,7 +223,7 @@ export class CatchUp {
     this.#core.clock.after(watchLimits.resyncPeriodMs, this.#turn);
   }
 
-  /** The slice with what the log has behind it, if they meet. */
+  /** Extends the slice with the later revisions in the log, if there is no gap between them. */
   #completed(slice: LogSlice): LogSlice {
     const { log, source } = this.#core;
     const recent = log.since(slice.next, source);
@@ -240,12 +240,12 @@ export class CatchUp {
     let previous: HubStream | undefined;
     for (const watcher of watchers) {
       const { stream } = watcher;
-      // What one stream was given may crowd the connection of the next, or even end it.
+      // One stream's output may congest, or even close, the connection of the next.
       if (stream !== previous) previous?.flush();
       previous = stream;
       while (this.#advance(watcher, reader)) {
         streams.add(stream);
-        // Writes would outrun one response a turn. Many long ones would hold up the writes instead.
+        // Writes would outrun one response per turn, but many long responses would delay writes.
         if (!stream.isCrowded && !areFew) break;
         stream.flush();
       }
@@ -256,7 +256,7 @@ export class CatchUp {
     }
   }
 
-  /** @returns whether the watcher was given a portion of the reader's slice */
+  /** @returns whether the watcher got a part of the reader's slice */
   #advance(watcher: Watcher, reader: SliceReader): boolean {
     const { stream, kind, next } = watcher;
     const isWithin = reader.slice.from <= next && next < reader.slice.next;

@@ -39,7 +39,7 @@ export class CohortSet {
     cohort.ids.set(watcher.idField, end - cohort.idLength);
   }
 
-  /** Only while the stream has no undelivered events: deliveries name watchers by place. */
+  /** Call it only while the stream has no undelivered events: deliveries name watchers by index. */
   leave(watcher: Watcher): void {
     const { cohort } = watcher;
     if (cohort === undefined) return;

@@ -13,8 +13,8 @@ const EMPTY_RANGE = "mvcc: watcher range is empty";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 /**
- * What a create request asks for, or the cancel_reason of its refusal; the checks are made in
- * etcd's order. An empty key stands for the least one, "\0".
+ * Returns the range that a create request asks for, or the cancel_reason of its refusal. The checks
+ * run in etcd's order. An empty key stands for the smallest one, "\0".
  */
 export function readCreateRequest(
   request: etcdserverpb.WatchCreateRequest,

@@ -19,8 +19,8 @@ export interface FlushOptions {
 }
 
 /**
- * What a stream still has to send, as references to shared batches: bytes are made when they are
- * handed over, so that a thousand watchers of one event cost one entry.
+ * A stream's send queue. It holds references to shared batches and encodes responses only when it
+ * hands them over, so a thousand watchers of one event cost one entry.
  */
 export class DeliveryQueue {
   readonly #counters: WatchCounters;
@@ -43,18 +43,18 @@ export class DeliveryQueue {
     return this.#head === this.#batches.length;
   }
 
-  /** More than may stay in the memory that they were encoded in. */
+  /** The queue is too long for its batches to stay in Node's buffer pool. */
   get isLong(): boolean {
     return this.#batches.length - this.#head >= watchLimits.uncopiedDeliveriesMax;
   }
 
-  /** It has enough for now. */
+  /** Backpressure: the queue has reached its bound in deliveries or bytes. */
   get isFull(): boolean {
     const count = this.#batches.length - this.#head;
     return count > watchLimits.deliveriesMax || this.#bytes > watchLimits.deliveryBytesMax;
   }
 
-  /** More than a blocked stream may keep: a full one keeps a short burst, as in etcd. */
+  /** The queue exceeds what a blocked stream may keep. As in etcd, a short burst is allowed. */
   get isOverfull(): boolean {
     const count = this.#batches.length - this.#head;
     const { burstDeliveriesMax, burstBytesMax } = watchLimits;
@@ -74,12 +74,12 @@ export class DeliveryQueue {
     const newest = this.#batches.length - 1;
     if (newest < 0 || this.#batches[newest] !== batch) return false;
     const last = this.#recipients[newest]!;
-    const sameForm =
+    const sameFormat =
       last.isOwn &&
       last.idLength === watcher.idField.length &&
       last.fragment === watcher.fragment &&
       last.progressNotify === watcher.progressNotify;
-    if (!sameForm) return false;
+    if (!sameFormat) return false;
     last.watchers.push(watcher);
     last.count++;
     this.#counters.pendingEvents += batch.count;
@@ -126,7 +126,7 @@ export class DeliveryQueue {
     return taken;
   }
 
-  /** Drops everything, also under a `flush` that is on the stack. */
+  /** Drops everything. Safe to call during a `flush`. */
   close(): void {
     this.takeAll();
     this.#isClosed = true;
@@ -212,7 +212,7 @@ export class DeliveryQueue {
   }
 }
 
-/** Each response is handed over alone. */
+/** Whether each response must be handed over separately. */
 function isSingle(recipients: Recipients, batch: Batch, options: FlushOptions): boolean {
   return (
     options.output.writeFramed === undefined ||

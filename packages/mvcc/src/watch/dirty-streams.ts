@@ -6,9 +6,9 @@ import type { HubStream } from "./watcher.js";
  */
 export class DirtyStreams {
   readonly #groups = new Map<object, HubStream[]>();
-  /** Kept while it has more: a new one would pass over all deleted entries again. */
+  /** Round-robin cursor. Reused, since a new Map iterator would rescan deleted entries. */
   #order: Iterator<[object, HubStream[]]> | undefined;
-  /** The group under way. */
+  /** The group being served. */
   #serving: HubStream[] = [];
   #next = 0;
 
@@ -16,7 +16,7 @@ export class DirtyStreams {
     return this.#next === this.#serving.length && this.#groups.size === 0;
   }
 
-  /** A no-op for a stream that is there. One of the group under way comes with the group's next turn. */
+  /** A no-op for a queued stream. A stream of the group being served waits for its next round. */
   add(stream: HubStream): void {
     if (stream.isDirty) return;
     stream.isDirty = true;

@@ -11,7 +11,7 @@ export class EncodedEvents {
   /** Elements of `WatchResponse.events`. */
   readonly events: Uint8Array[] = [];
   bytes = 0;
-  /** What follows them, once they are long or many. */
+  /** The remaining events, once the encoded ones are too long or too many. */
   unread: UnreadEvents | undefined;
 
   /** No later revision should be added; once there are unread events, none may. */
@@ -23,7 +23,7 @@ export class EncodedEvents {
     );
   }
 
-  /** The revision that is being added is a long one, and can still be taken back. */
+  /** The revision being added is too long to share a response, and can still be removed. */
   get isTooLongToJoin(): boolean {
     const isLong = this.bytes > watchLimits.joinedRevisionsBytesMax;
     return (
@@ -31,7 +31,7 @@ export class EncodedEvents {
     );
   }
 
-  /** Takes back all other events. Not with unread ones. */
+  /** Removes all but the first `count` events. Must not be used once there are unread events. */
   keepFirst(count: number): void {
     for (const { length } of this.events.splice(count)) this.bytes -= length;
   }
@@ -50,13 +50,13 @@ export class EncodedEvents {
     this.bytes += encoded.length;
   }
 
-  /** The same events, for `add`; the old values that it will read are fetched before. */
+  /** Yields the same events, prefetching the old values that `add` will read. */
   ahead(events: Iterable<LoggedEvent>, source: WatchSource): Iterable<LoggedEvent> {
     return withPreviousAhead(events, source, () => this.unread === undefined);
   }
 }
 
-/** Those of one revision's `events` that `kind` lets through. */
+/** Encodes the events of one revision that pass the filters of `kind`. */
 export function encodeEvents(
   kind: ResponseKind,
   events: readonly LoggedEvent[],

@@ -10,16 +10,16 @@ export interface KeptBytes {
   bytes: number;
 }
 
-/** An event and its wire bytes, made at first use and kept within `watchLimits`. */
+/** An event and its wire bytes, encoded on first use and cached within `watchLimits`. */
 export class LoggedEvent {
   readonly event: StoreEvent;
-  /** Its previous value was read, or asked of the disk. */
+  /** Its previous value was read or prefetched. */
   isPreviousFetched = false;
   readonly #kept: KeptBytes | undefined;
   #plain: Uint8Array | undefined;
   #withPrevious: Uint8Array | WeakRef<Uint8Array> | undefined;
 
-  /** @param kept of the group that it is kept in; a live event has none */
+  /** @param kept the byte count of its group; undefined for a live event */
   constructor(event: StoreEvent, kept?: KeptBytes) {
     this.event = event;
     this.#kept = kept;
@@ -53,10 +53,10 @@ export class LoggedEvent {
       return this.#withPrevious;
     }
     const bytes = encodeEventField(event, previous);
-    const hasRoom =
+    const fitsBudget =
       previous.length <= watchLimits.keptPreviousBytesMax &&
       (this.#kept?.bytes ?? 0) < watchLimits.keptWireBytesMax;
-    this.#withPrevious = hasRoom ? this.#counted(bytes) : new WeakRef(bytes);
+    this.#withPrevious = fitsBudget ? this.#counted(bytes) : new WeakRef(bytes);
     return bytes;
   }
 
@@ -104,12 +104,12 @@ export interface LogSlice {
  */
 export class EventLog {
   readonly #revisions: (RevisionEvents | undefined)[] = [];
-  /** By the same places, those that were asked for, with the wire bytes made since. */
+  /** The requested revisions with their cached wire bytes, indexed like `#revisions`. */
   readonly #asked: (LoggedRevision | undefined)[] = [];
   #kept: KeptBytes = { bytes: 0 };
-  /** The compaction they know of: one after it takes previous values away. */
+  /** The compact revision at encoding time. A later compaction removes previous values. */
   #compactRevision: MainRevision = 0;
-  /** Counts that only grow; a revision's place is its count modulo the ring's size. */
+  /** Ever-growing sequence numbers. A revision's slot is its number modulo the ring's size. */
   #first = 0;
   #end = 0;
   #bytes = 0;
@@ -126,7 +126,7 @@ export class EventLog {
     while (this.#bytes > bytesMax && this.#end - this.#first > 1) this.#evict();
   }
 
-  /** It is likely to be asked for soon. */
+  /** Keeps the log at full length for a while, because it is likely to be read soon. */
   keepLong(): void {
     this.#shortFrom = this.#end + watchLimits.unasked.revisions;
   }
@@ -136,7 +136,7 @@ export class EventLog {
     while (this.#first < this.#end) this.#evict();
   }
 
-  /** Nothing from `from` on is missing; of an empty log nothing is known. */
+  /** Whether the log has every revision from `from` on. False for an empty log. */
   reaches(from: MainRevision): boolean {
     const first = this.#revisions[this.#first % SIZE];
     return first !== undefined && first.main <= from;
@@ -157,28 +157,28 @@ export class EventLog {
     while (start > this.#first && this.#revisions[(start - 1) % SIZE]!.main >= from) start--;
     const revisions: LoggedRevision[] = [];
     for (let i = start; i < this.#end; i++) {
-      const place = i % SIZE;
-      this.#asked[place] ??= new LoggedRevision(this.#revisions[place]!, this.#kept);
-      revisions.push(this.#asked[place]);
+      const slot = i % SIZE;
+      this.#asked[slot] ??= new LoggedRevision(this.#revisions[slot]!, this.#kept);
+      revisions.push(this.#asked[slot]);
     }
     return { from, next: current + 1, revisions };
   }
 
-  /** Nobody is behind any more. */
+  /** Drops the cached wire bytes. Call it when no watcher lags any more. */
   forgetBytes(): void {
     this.#asked.length = 0;
     this.#kept = { bytes: 0 };
   }
 
   #evict(): void {
-    const place = this.#first % SIZE;
-    this.#bytes -= revisionBytes(this.#revisions[place]!);
-    this.#revisions[place] = undefined;
+    const slot = this.#first % SIZE;
+    this.#bytes -= revisionBytes(this.#revisions[slot]!);
+    this.#revisions[slot] = undefined;
     this.#first++;
-    const asked = this.#asked.length > 0 ? this.#asked[place] : undefined;
+    const asked = this.#asked.length > 0 ? this.#asked[slot] : undefined;
     if (asked === undefined) return;
     for (const { keptBytes } of asked.events) this.#kept.bytes -= keptBytes;
-    this.#asked[place] = undefined;
+    this.#asked[slot] = undefined;
   }
 }
 

@@ -1,17 +1,14 @@
 import type { KeyRange } from "../packed/key-tree.js";
 
-/**
- * Many events in the order of their keys, so that each of many watchers finds its few without
- * reading all.
- */
+/** Indexes many events by key, so that each of many watchers finds its few without a full scan. */
 export class EventsByKey<Logged extends { readonly event: { readonly key: string } }> {
   readonly #events: readonly Logged[];
-  /** Places in `#events`; undefined where these are in order, as those of a deletion are. */
+  /** Indexes into `#events`; undefined if they are already sorted, as a deletion's are. */
   readonly #order: Uint32Array | undefined;
 
   constructor(events: readonly Logged[]) {
     this.#events = events;
-    const keyAt = (place: number) => events[place]!.event.key;
+    const keyAt = (index: number) => events[index]!.event.key;
     const isSorted = events.every(({ event }, i) => i === 0 || keyAt(i - 1) <= event.key);
     const byKey = (a: number, b: number) => (keyAt(a) < keyAt(b) ? -1 : +(keyAt(a) > keyAt(b)));
     this.#order = isSorted ? undefined : Uint32Array.from(events.keys()).sort(byKey);
@@ -28,7 +25,7 @@ export class EventsByKey<Logged extends { readonly event: { readonly key: string
     const end = this.#endOf(range);
     if (end - start === this.#events.length) return this.#events;
     if (this.#order === undefined) return this.#events.slice(start, end);
-    return Array.from(this.#order.slice(start, end).sort(), (place) => this.#events[place]!);
+    return Array.from(this.#order.slice(start, end).sort(), (index) => this.#events[index]!);
   }
 
   #endOf({ end }: KeyRange): number {

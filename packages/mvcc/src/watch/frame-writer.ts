@@ -23,23 +23,23 @@ export class FrameWriter {
   #at = 0;
 
   /**
-   * Writes those of the next `count` watchers; they are there after the next `finish`. The writes
-   * before it go to one target, each to where the one before has ended.
-   * @returns the offset behind them
+   * Writes the responses of the next `count` watchers. The copy may be deferred until `finish`.
+   * Until then, all writes must go to one target, back to back.
+   * @returns the offset after the responses
    */
   write(target: Uint8Array, offset: number, delivery: Delivery, count: number): number {
     const { recipients, batch, sent } = delivery;
     const stride = PREFIX_BYTES + responseSize(recipients, batch);
     const length = count * stride;
-    const place = this.#placeOf(recipients, batch, recipients.count * stride);
-    if (place < 0) {
+    const ringOffset = this.#ringOffsetOf(recipients, batch, recipients.count * stride);
+    if (ringOffset < 0) {
       this.finish();
       writeAll(target, offset, delivery, count);
-    } else if (place + sent * stride === this.#to && this.#from < this.#to) {
+    } else if (ringOffset + sent * stride === this.#to && this.#from < this.#to) {
       this.#to += length;
     } else {
       this.finish();
-      this.#from = place + sent * stride;
+      this.#from = ringOffset + sent * stride;
       this.#to = this.#from + length;
       this.#target = target;
       this.#at = offset;
@@ -47,7 +47,7 @@ export class FrameWriter {
     return offset + length;
   }
 
-  /** Nothing that was written is outstanding any more. */
+  /** Completes the deferred copy. */
   finish(): void {
     if (this.#from === this.#to) return;
     this.#target.set(this.#ring.bytes.subarray(this.#from, this.#to), this.#at);
@@ -60,26 +60,26 @@ export class FrameWriter {
     this.#ring.clear();
   }
 
-  /** Where all `length` bytes for the recipients are in the ring; -1: it is not worth that. */
-  #placeOf(recipients: Recipients, batch: Batch, length: number): number {
+  /** The ring offset of all `length` bytes for the recipients; -1 if caching would not pay. */
+  #ringOffsetOf(recipients: Recipients, batch: Batch, length: number): number {
     const { ids } = recipients;
     if (!batch.isShared || ids === undefined || length > watchLimits.repeatedBytesMax) return -1;
     const found = this.#ring.find(recipients, batch, length);
     if (found >= 0) return found;
-    const place = this.#ring.add(ids, batch, length);
-    // What is outstanding may lie where the new entry is going to be written.
-    if (place !== this.#to) this.finish();
-    if (place >= 0) {
-      writeAll(this.#ring.bytes, place, { recipients, batch, sent: 0 }, recipients.count);
+    const ringOffset = this.#ring.add(ids, batch, length);
+    // The new entry may overwrite the source of the deferred copy.
+    if (ringOffset !== this.#to) this.finish();
+    if (ringOffset >= 0) {
+      writeAll(this.#ring.bytes, ringOffset, { recipients, batch, sent: 0 }, recipients.count);
     }
-    return place;
+    return ringOffset;
   }
 }
 
 const PREFIX_BYTES = 5;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Writes the responses to the `count` recipients behind those that have theirs. */
+/** Writes the responses for the next `count` recipients that have none yet. */
 function writeAll(target: Uint8Array, offset: number, delivery: Delivery, count: number): void {
   const { batch, recipients, sent } = delivery;
   const { idLength, ids } = recipients;
@@ -123,7 +123,7 @@ function patchFromWatchers(target: Uint8Array, idAt: number, patch: Patch): void
   }
 }
 
-/** A table in one piece is read ahead by the processor; watchers lie all over the heap. */
+/** The CPU prefetches a contiguous table, whereas watchers are scattered over the heap. */
 function patchFromTable(
   target: Uint8Array,
   idAt: number,

@@ -1,10 +1,10 @@
 import type { MainRevision } from "@kvorum/base";
 import type { Watcher } from "./watcher.js";
 
-/** Watchers whose first revision is yet to come; looked through only when one may be due. */
+/** Watchers whose start revision is in the future. Scanned only when one may be due. */
 export class FutureWatchers {
   readonly #watchers = new Set<Watcher>();
-  /** No watcher waits for less. */
+  /** A lower bound on the revisions that the watchers wait for. */
   #nextMin = Number.POSITIVE_INFINITY;
 
   add(watcher: Watcher): void {

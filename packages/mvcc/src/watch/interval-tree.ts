@@ -16,9 +16,9 @@ interface Node<Value extends Interval> {
 }
 
 /**
- * Distinct intervals, asked for those that hold a string. A treap (a search tree by start and end
- * that is also a heap by random priority, hence balanced whatever the order of insertion) in which
- * each node knows the highest end below it, so that a search leaves out whole subtrees.
+ * A set of distinct intervals that finds those containing a string. It is a treap: a search tree by
+ * start and end that is also a heap by random priority, so it stays balanced in any insertion
+ * order. Each node stores the highest end in its subtree, so a search skips whole subtrees.
  * Stab: O(log n + hits) for prefixes and disjoint ranges.
  */
 export class IntervalTree<Value extends Interval> {
@@ -44,7 +44,9 @@ export class IntervalTree<Value extends Interval> {
     this.#size--;
   }
 
-  /** Removes the values that `keeps` rejects, in one pass: much faster than many single removals. */
+  /**
+   * Removes the values that `keeps` rejects, in one pass: much faster than many single removals.
+   */
   sweep(keeps: (value: Value) => boolean): void {
     const sweepNode = (node: Node<Value> | undefined): Node<Value> | undefined => {
       if (node === undefined) return undefined;
@@ -73,7 +75,8 @@ export class IntervalTree<Value extends Interval> {
     let node = this.#root;
     while (node !== undefined) {
       if (node.value.key <= point && isAbove(endOf(node.value), point)) return true;
-      // One on the left that ends behind the point holds it, or begins behind it as all on the right do.
+      // If a left interval ends after the point, either it holds the point, or it starts after the
+      // point and so does everything on the right.
       node = node.left !== undefined && isAbove(node.left.endMax, point) ? node.left : node.right;
     }
     return false;

@@ -4,18 +4,18 @@ export const watchLimits = {
   watchersPerRoundMax: 512,
   /** Revisions of one catch-up response, and of one history read. etcd: watchBatchMaxRevs */
   revisionsPerBatchMax: 1_000,
-  /** How long the index is asked for the events of one selector after the other, in one turn. */
+  /** The time slice for index lookups in one turn, across all selectors. */
   indexedTurnMs: 3,
   /**
-   * Revisions that a watcher takes from reads of the whole history once the index was of no use to it.
-   * Source: an estimate of ten times what asking may cost.
+   * Revisions that a watcher reads by full scans after the index proved useless for it. Source: an
+   * estimate of ten times the cost of a lookup.
    */
   scannedRevisionsMin: 20_000,
   /** Wait before a failed history read is tried again. etcd: watchResyncPeriod */
   resyncPeriodMs: 100,
   /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
-  /** The same while its connection is crowded, where each of thousands of streams may hold one. */
+  /** The same on a congested connection, where each of thousands of streams may hold one. */
   crowdedResponseBytesMax: 32 * 1024,
   /**
    * Events, and bytes of them, after which a turn of the catch-up builds no further response.
@@ -25,16 +25,17 @@ export const watchLimits = {
   turnEventsMax: 50_000,
   turnEventBytesMax: 16 << 20,
   /**
-   * A turn that `CatchUpPace` cuts short still covers so many bytes of records, and so many times the
-   * revisions written since the last one. Source: beside 100 writers a watch then got its events
-   * about as fast as without cuts.
+   * A turn that `CatchUpPace` cuts short still covers `bytesMin` of records, and `gainFactor` times
+   * the revisions written since the last turn. Source: beside 100 writers a watch then got its
+   * events about as fast as without cuts.
    */
   shortTurn: { bytesMin: 128 * 1024, gainFactor: 16 },
-  /** No response of several revisions has more: many clients take no message above 4 MiB. */
+  /** The largest response of several revisions. Many clients accept no message above 4 MiB. */
   joinedRevisionsBytesMax: 2 << 20,
   /**
-   * Deliveries that a blocked stream may keep before its watchers fall behind: one for each revision
-   * and length of ids. etcd keeps 128 responses (chanBufLen) for each stream, one per watcher and revision.
+   * Deliveries that a blocked stream may keep before its watchers fall behind: one for each
+   * revision and length of ids. etcd keeps 128 responses (chanBufLen) for each stream, one per
+   * watcher and revision.
    */
   deliveriesMax: 1_024,
   /** Deliveries of a blocked stream that stay in Node's pool, of which each may hold 64 KiB. */
@@ -43,18 +44,19 @@ export const watchLimits = {
   deliveryBytesMax: 1 << 20,
   /** Deliveries that a blocked stream may keep whatever their bytes: a burst. etcd: chanBufLen */
   burstDeliveriesMax: 128,
-  /** Bytes in the queues of all streams above which bursts are dropped, those that wait longest first. */
+  /** Above this many queued bytes in all streams, bursts are dropped, longest waiting first. */
   burstBytesMax: 16 << 20,
   /**
-   * Events of one revision above which their old values are fetched together. Fewer wait for the disk
-   * some milliseconds in all, and most were fetched when their entry was logged.
+   * Old values are prefetched for a revision with more events than this. Fewer cost only a few
+   * milliseconds of disk waits, and most were prefetched when their Raft entry was logged.
    */
   fetchedEventsMax: 16,
-  /** Keys of one batch of the log whose old values are fetched ahead: some 40 ms of a cluster's objects. */
+  /** Keys per Raft log batch whose old values are prefetched: 40 ms for a cluster's objects. */
   keysAheadMax: 1_024,
   /**
-   * Watchers of a stream up to which it sends all that a turn brings; also lagging watchers up to
-   * which each gets several responses a turn. Source: an estimate, measured with one watcher a stream.
+   * A stream with at most this many watchers sends all that a turn produces. With at most this many
+   * lagging watchers, each gets several responses per turn. Source: an estimate, measured with one
+   * watcher per stream.
    */
   pacedWatchersMax: 16,
   /** Recent revisions kept for watchers that fall behind for a moment. */
@@ -62,8 +64,9 @@ export const watchLimits = {
   /** Their KeyValue bytes. */
   recentBytesMax: 4 << 20,
   /**
-   * The share of both that is kept once nobody has asked for so many revisions. Source: keeping all
-   * took watched updates of 2 kB 35 MB more, and five times the full garbage collections.
+   * The fraction of both bounds that applies after the log went unread for this many revisions.
+   * Source: keeping all took watched updates of 2 kB 35 MB more, and five times the full garbage
+   * collections.
    */
   unasked: { share: 1 / 64, revisions: 8_192 },
   /** With more in the queues of all streams, watchers may be about to fall behind. */
@@ -79,21 +82,23 @@ export const watchLimits = {
    * Source: a long revision of 8 MiB, encoded with and without old values of the same size.
    */
   keptWireBytesMax: 24 << 20,
-  /** Reads of the history that are kept for watchers at different places; up to 2 MiB of records each. */
+  /** Cached history reads, for watchers at different revisions; up to 2 MiB of records each. */
   slicesMax: 3,
-  /** More are kept while they are short: this many, with this many bytes in all, encodings included. */
+  /**
+   * More are kept while they are short: this many, with this many bytes in all, encodings included.
+   */
   shortSlicesMax: 64,
   shortSlicesBytesMax: 48 << 20,
-  /** They go when none was asked for in this time, or at most twice that. */
+  /** Cached reads are dropped after this long without use, or at most twice that. */
   sliceIdleMs: 1_000,
   /** Events of this mean size and more are not joined for a response, see `Batch.parts`. */
   joinedEventBytesMax: 1_024,
   /**
-   * Events of a response that are encoded at once, and of a longer one at a time while it is sent.
+   * Events of a response that are encoded up front, and per chunk while a longer one is sent.
    * Source: an estimate of twenty milliseconds of work.
    */
   pieceEventsMax: 10_000,
-  /** Of a response with unread events, so much goes to the output at a time. */
+  /** The chunk size in which a response with unread events goes to the output. */
   pieceBytes: 1 << 20,
   /** Responses are handed to the transport in chunks of at most this. */
   chunkBytes: 64 * 1024,
@@ -104,15 +109,15 @@ export const watchLimits = {
    * fraction of a millisecond. What one output takes at a time may come on top.
    */
   turnBytesMax: 512 * 1024,
-  /** Events of a revision that each of many watchers that are behind reads through; more are indexed. */
+  /** Lagging watchers scan a revision of up to this many events. Longer revisions are indexed. */
   scannedEventsMax: 256,
-  /** Responses of one revision to one stream that are kept for the next stream with the same ids. */
+  /** The most bytes of responses to one stream that are cached for streams with the same ids. */
   repeatedBytesMax: 8 * 1024,
-  /** Memory for those that are kept, of a hub with such streams; half a processor's second cache. */
+  /** The size of that cache, allocated on first use: half of a CPU's L2 cache. */
   repeatRingBytes: 512 * 1024,
-  /** How many of those are kept. */
+  /** The most entries in that cache. */
   repeatsMax: 2_048,
-  /** Streams with other ids, and lengths of ids, after which a revision is not kept again. */
+  /** The most entries for one batch, across different sets of ids and id lengths. */
   repeatsOfBatchMax: 8,
   /** Ranges without a watcher are swept out when they exceed this share of all. Own figure. */
   deadRangesShareMax: 0.75,

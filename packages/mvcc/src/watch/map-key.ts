@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 const HASHED_LENGTH_MAX = 16_383;
 
 /**
- * What stands for a key in a `Map`. Very long keys of equal length would all collide there, and each
- * lookup would compare with all of them.
+ * The key to use in a `Map`. Very long keys are hashed: those of equal length would otherwise all
+ * collide, and each lookup would compare with all of them.
  */
 export function mapKeyOf(key: string): string {
   if (key.length <= HASHED_LENGTH_MAX) return key;

@@ -5,30 +5,31 @@ export interface FrameSpace {
   readonly end: number;
 }
 
-/** The next bytes of what is long to send. */
+/** The next chunk of a long response. */
 export interface ResponsePiece {
-  /** Set where a response begins: the length of all of it. */
+  /** The total length of the response. Set only on its first chunk. */
   readonly responseBytes?: number;
-  /** May be none, when much was read for a response that is not complete yet. */
+  /** May be empty, if much was read for a response that is not complete yet. */
   readonly parts: readonly Uint8Array[];
 }
 
 /**
- * Where a watch stream's encoded WatchResponses go: one gRPC call, one JSON stream, or a test.
- * The methods queue what they are given even when they return false, which asks the stream to wait
- * until its `drained` is called. None may call back into the stream before it returns, except to
- * close it.
+ * The destination of a watch stream's encoded WatchResponses: a gRPC call, a JSON stream or a test.
+ * The methods always queue what they are given. Returning false signals backpressure: the stream
+ * waits until its `drained` is called. No method may call back into the stream before it returns,
+ * except to close it.
  */
 export interface WatchOutput {
-  /** Much waits on the connection that it shares with others: history comes in short responses. */
+  /** The shared connection is congested, so history is sent in short responses. */
   readonly isCrowded?: boolean;
-  /** One response in several pieces. The bytes are shared with other streams: never change them. */
+  /** Writes one response in several parts. Other streams share the bytes: never change them. */
   write(parts: readonly Uint8Array[]): boolean;
   /**
-   * A response of many megabytes, or its fragments, to be pulled at the client's pace and returned if
-   * that is given up. The stream waits for `drained`, which is due after the last piece; what it writes
-   * meanwhile must follow that. A pull may throw an ApiError, after which the stream can only end.
-   * Without this method it is made at once, and goes through `write`.
+   * Writes a response of many megabytes, or its fragments. The output pulls chunks at the client's
+   * pace, and calls the generator's `return` if it gives up. The stream waits for `drained`, which
+   * is due after the last chunk; anything it writes meanwhile must follow that chunk. A pull may
+   * throw an ApiError, after which the stream can only end.
+   * Without this method the response is built at once and goes through `write`.
    */
   writeLong?(pieces: Generator<ResponsePiece, void, void>): void;
   /**
@@ -38,15 +39,15 @@ export interface WatchOutput {
    */
   writeFramed?(bytes: Uint8Array, length: number, responses: number): boolean;
   /**
-   * The same without a copy: room in the output's own memory, `bytesMin` at least, to be filled from
-   * its start and handed back at once. undefined: the output takes nothing in this way now.
+   * The zero-copy form of `writeFramed`. Returns at least `bytesMin` of the output's send buffer,
+   * to fill from its start and commit at once with `closeFrame`; undefined if it has none now.
    */
   openFrame?(bytesMin: number): FrameSpace | undefined;
   /** Sends the first `length` bytes of what `openFrame` gave. */
   closeFrame?(length: number, responses: number): boolean;
 }
 
-/** Figures of the hub for the metrics page; changed by it, read by anyone. */
+/** The hub's metrics. Only the hub changes them. */
 export interface WatchCounters {
   /** etcd_debugging_mvcc_watch_stream_total */
   streams: number;

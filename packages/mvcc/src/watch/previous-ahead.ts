@@ -3,8 +3,8 @@ import type { KeyAt, WatchSource } from "../types.js";
 import type { LoggedEvent } from "./event-log.js";
 
 /**
- * The same events. While the store comes from the disk, their previous values are fetched before, many
- * at a time: one by one each would stop the event loop until its pages have come.
+ * Yields the same events. If the store is cold, it prefetches their previous values in batches:
+ * read one by one, each would block the event loop on the disk.
  * @param areWanted false once the values of the later events will not be read now
  */
 export function* withPreviousAhead(
@@ -16,14 +16,14 @@ export function* withPreviousAhead(
   for (const logged of events) {
     if (group.length === 0 && !(source.isCold && areWanted())) yield logged;
     else if (group.push(logged) === limits.readAheadRecords) {
-      yield* fetched(group, source);
+      yield* prefetched(group, source);
       group = [];
     }
   }
-  yield* fetched(group, source);
+  yield* prefetched(group, source);
 }
 
-function fetched(group: readonly LoggedEvent[], source: WatchSource): readonly LoggedEvent[] {
+function prefetched(group: readonly LoggedEvent[], source: WatchSource): readonly LoggedEvent[] {
   const wanted: KeyAt[] = [];
   for (const logged of group) {
     const { key, revision, isCreate } = logged.event;

@@ -17,7 +17,7 @@ export function recipientsOf(cohort: Cohort): Recipients {
   return { watchers, isOwn: false, count, idLength, ids, fragment, progressNotify };
 }
 
-/** One watcher alone; others of the same form may be added while they wait. */
+/** A single watcher. Others with the same response format may be added while it is queued. */
 export function singleRecipient(watcher: Watcher): Recipients {
   return {
     watchers: [watcher],

@@ -21,7 +21,7 @@ export class RepeatRing {
   #next = 0;
   #head = 0;
 
-  /** Where the `length` bytes of responses to all the recipients are; -1: nowhere. */
+  /** The offset of the `length` bytes of responses to all the recipients; -1 if not cached. */
   find(recipients: Recipients, batch: Batch, length: number): number {
     let number = batch.repeats.newest;
     while (number >= this.#oldest) {
@@ -33,13 +33,13 @@ export class RepeatRing {
   }
 
   /**
-   * Makes room for the `length` bytes of responses to the watchers of `ids`, to be written at once.
-   * @returns where; -1: this batch was asked for with so many different ids that nobody repeats it
+   * Reserves `length` bytes for the responses to the watchers of `ids`. Fill them at once.
+   * @returns the offset; -1 if the batch was requested with too many different ids to be reused
    */
   add(ids: Uint8Array, { repeats }: Batch, length: number): number {
     if (repeats.count >= watchLimits.repeatsOfBatchMax) return -1;
     repeats.count++;
-    const start = this.#makeRoom(length);
+    const start = this.#reserve(length);
     const number = this.#next++;
     const entry = { start, length, ids, before: repeats.newest };
     this.#entries[number % watchLimits.repeatsMax] = entry;
@@ -47,7 +47,7 @@ export class RepeatRing {
     return start;
   }
 
-  /** Forgets everything, and gives the memory back. */
+  /** Drops all entries and frees the memory. */
   clear(): void {
     if (this.bytes.length === 0) return;
     this.bytes = NO_BYTES;
@@ -57,7 +57,7 @@ export class RepeatRing {
   }
 
   /** Drops the entries that are in the way. */
-  #makeRoom(length: number): number {
+  #reserve(length: number): number {
     if (this.bytes.length === 0) this.bytes = Buffer.allocUnsafeSlow(watchLimits.repeatRingBytes);
     if (this.#next - this.#oldest === watchLimits.repeatsMax) this.#oldest++;
     if (this.#head + length > this.bytes.length) {
@@ -89,7 +89,7 @@ interface Entry {
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** The next time the recipients are recognized by the array alone. */
+/** On a match the recipients adopt the entry's array, so the next comparison is by identity. */
 function hasIds(entry: Entry, recipients: Recipients): boolean {
   const ids = recipients.ids!;
   const kept = entry.ids;

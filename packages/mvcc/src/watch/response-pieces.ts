@@ -3,7 +3,7 @@ import { watchLimits } from "./limits.js";
 import type { ResponsePiece } from "./output.js";
 import { FRAGMENT_FIELD } from "./wire.js";
 
-/** To whom a batch goes. */
+/** The recipient of a batch. */
 export interface Addressee {
   readonly idField: Uint8Array;
   /** Size from which the response is split; undefined when it is not. */
@@ -11,8 +11,8 @@ export interface Addressee {
 }
 
 /**
- * A batch as one response or as fragments, in pieces. Its unread events are read on the way, and kept
- * from compactions from the first piece on, until the generator is exhausted or returned.
+ * Yields a batch in chunks, as one response or as fragments. Unread events are read on the way.
+ * They are pinned against compaction from the first chunk until the generator ends or is returned.
  * @throws as `UnreadList.batches`
  */
 export function* piecesOf(

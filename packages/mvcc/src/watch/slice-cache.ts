@@ -12,7 +12,7 @@ export interface HistoryRead {
 }
 
 interface CachedSlice extends LogSlice {
-  /** With one, it has the events of these keys alone. */
+  /** If set, the slice has only the events of these keys. */
   readonly keys: object | undefined;
   /** Its records, and the objects of its events. */
   readonly readBytes: number;
@@ -20,15 +20,15 @@ interface CachedSlice extends LogSlice {
 }
 
 /**
- * The last reads of the history, with the wire bytes that were made of them. A read holds several
- * responses, and a slow client takes one at a time: so reads are kept while their watchers wait for
- * their streams, and dropped when nobody has asked for a while.
+ * Caches recent history reads with their wire bytes. A read holds several responses, and a slow
+ * client takes one at a time. So reads are kept while their watchers wait for their streams, and
+ * dropped after an idle period.
  */
 export class SliceCache {
   readonly #clock: Clock;
-  /** The one used last at the end. */
+  /** Least recently used first. */
   #slices: CachedSlice[] = [];
-  /** The compaction they know of: a later one takes previous values away. */
+  /** The compact revision at read time. A later compaction removes previous values. */
   #compactRevision: MainRevision = 0;
   #timer: Timer | undefined;
   #wasUsed = false;
@@ -76,14 +76,14 @@ export class SliceCache {
   }
 
   /**
-   * Keeps those that a watcher is in or a few reads before, and the last few before the present,
-   * which a client that is yet to reconnect may want.
-   * @param places of all lagging watchers
+   * Keeps the slices that a watcher is in or will reach within a few reads. Also keeps the last few
+   * before the present, which a reconnecting client may want.
+   * @param positions the next revisions of all lagging watchers
    */
-  keepAwaited(places: readonly MainRevision[], currentRevision: MainRevision): void {
+  keepAwaited(positions: readonly MainRevision[], currentRevision: MainRevision): void {
     this.#slices = this.#slices.filter(({ from, next }) => {
       const reach = watchLimits.slicesMax * (next - from);
-      const isAwaited = places.some((place) => from - reach <= place && place < next);
+      const isAwaited = positions.some((position) => from - reach <= position && position < next);
       return isAwaited || currentRevision < from + reach;
     });
   }

@@ -14,7 +14,7 @@ import { encodeHead } from "./wire.js";
 export interface Portion {
   /** undefined: nothing matches. */
   readonly batch: Batch | undefined;
-  /** Where it stands then: the slice's end, or less when the response is full. */
+  /** The watcher's next revision: the slice's end, or less if the response is full. */
   readonly next: MainRevision;
 }
 
@@ -60,15 +60,15 @@ export class SliceReader {
    */
   portion(kind: ResponseKind, from: MainRevision, isShort: boolean): Portion | undefined {
     const portions = isShort ? this.#shortPortions : this.#portions;
-    let places = portions.get(kind);
-    if (places === undefined) {
-      places = new Map();
-      portions.set(kind, places);
+    let byRevision = portions.get(kind);
+    if (byRevision === undefined) {
+      byRevision = new Map();
+      portions.set(kind, byRevision);
     }
-    let portion = places.get(from);
+    let portion = byRevision.get(from);
     if (portion === undefined && !this.#isSpent) {
       portion = this.#read(kind, from, isShort);
-      places.set(from, portion);
+      byRevision.set(from, portion);
       this.#bytes += portion.batch?.bodyLength ?? 0;
     }
     return portion;
@@ -100,7 +100,7 @@ export class SliceReader {
         eventsBefore = encoded.events.length;
       }
       encoded.add(kind, logged, this.#source);
-      // A long revision goes alone: with others it might be more than its client takes.
+      // A long revision goes alone: with others it might exceed the client's message limit.
       if (eventsBefore > 0 && encoded.isTooLongToJoin) {
         encoded.keepFirst(eventsBefore);
         next = main;
@@ -113,8 +113,9 @@ export class SliceReader {
   }
 
   /**
-   * The header has the revision up to which the watcher has everything, not the store's: clients resume
-   * behind it. With etcd that is safe until a watcher is 1,000 of its own revisions behind.
+   * The header carries the revision up to which the watcher has everything, not the store's,
+   * because clients resume after it. With etcd that is safe only until a watcher is 1,000 of its
+   * own revisions behind.
    */
   #headBefore(next: MainRevision): Uint8Array {
     if (this.#head?.next !== next) this.#head = { next, bytes: encodeHead(this.#header(next - 1)) };
@@ -193,7 +194,7 @@ function isLong({ events }: LoggedRevision): boolean {
   return events.length > watchLimits.scannedEventsMax;
 }
 
-/** A few watchers read the slice through; for more an index by key is worth its making. */
+/** The first few watchers scan the slice. For more, building an index by key pays. */
 const SCANS_BEFORE_INDEX = 4;
 
 /** A range with more of the events is scanned: a scan ends when the response is full. */

@@ -3,8 +3,8 @@ import { watchLimits } from "./limits.js";
 import { encodeEventField, eventFieldBytes } from "./wire.js";
 
 /**
- * The later events of a long revision, as when many keys are deleted at once. They are encoded, and
- * their old values read, for each response anew, while it is sent.
+ * The later events of a long revision, as when many keys are deleted at once. Each response encodes
+ * them, and reads their old values, while it is being sent.
  */
 export class UnreadEvents {
   /** Of the events as they will be encoded. */
@@ -13,7 +13,7 @@ export class UnreadEvents {
   readonly #events: StoreEvent[] = [];
   readonly #hasPrevious: boolean[] = [];
 
-  /** @param previous where old values are wanted: empty, of the revision before the events' */
+  /** @param previous an empty list as of the revision before the events, if prev_kv is wanted */
   constructor(previous: UnreadKeyValues | undefined) {
     this.previous = previous;
   }

@@ -17,18 +17,18 @@ export interface WatchCore {
   readonly index: SelectorIndex;
   readonly log: EventLog;
   readonly streams: Set<HubStream>;
-  /** Streams whose queues were left full, first the one that has sent nothing for longest. */
+  /** Streams whose queues were left full, longest stalled first. */
   readonly bursts: Set<HubStream>;
   readonly frames: FrameWriter;
   /** Scratch memory of `watchLimits.chunkBytes`, used within one call at a time. */
   readonly chunk: Uint8Array;
-  /** Called when a watcher joins, before its place is decided. */
+  /** Called when a watcher is created, before its state is decided. */
   readonly onCreate: () => void;
   /** The stream has deliveries to hand over in the next turn. */
   readonly flushSoon: (stream: HubStream) => void;
   /** The stream has lagging watchers and can take events. */
   readonly catchUpSoon: (stream: HubStream) => void;
-  /** The stream keeps more than it may; to be looked at once the dispatch is over. */
+  /** The stream's queue exceeds its bound. It is handled once the dispatch is over. */
   readonly onOverfull: (stream: HubStream) => void;
   /** Watchers that wait for a revision yet to come. */
   readonly future: FutureWatchers;

@@ -25,12 +25,12 @@ export interface WatchHubOptions {
 }
 
 /**
- * Carries every change of the store to the watchers that asked for it. Step 10 of the write path;
+ * Delivers every change of the store to the watchers that asked for it. Step 10 of the write path;
  * the counterpart of etcd's watchableStore.
  *
- * `notify` finds the selectors of each changed key, makes the bytes of each answer once, and leaves
- * a reference in the queue of each stream concerned; bytes go out in the next turn, together with
- * those of other revisions applied meanwhile.
+ * `notify` finds the selectors of each changed key, encodes each response once, and queues a
+ * reference in each affected stream. The bytes go out in the next turn, together with those of
+ * other revisions applied meanwhile.
  */
 export class WatchHub implements WatchSink {
   readonly #source: WatchSource;
@@ -58,7 +58,7 @@ export class WatchHub implements WatchSink {
   /** Scratch of a dispatch. */
   readonly #found: Selector[] = [];
   readonly #touched: Selector[] = [];
-  /** What synced watchers have seen, or will from the queues. */
+  /** The latest revision that synced watchers have been sent or have queued. */
   #revision: MainRevision = 0;
 
   constructor(options: WatchHubOptions) {
@@ -130,8 +130,8 @@ export class WatchHub implements WatchSink {
   }
 
   /**
-   * These keys are about to be changed. Where watchers will want their old values and the store comes
-   * from the disk, it fetches them now, all at once; only then is `keys` iterated.
+   * Prefetches the old values of keys that are about to change, for watchers that want prev_kv.
+   * `keys` is iterated only if the store is watched and cold.
    * @param keys one character a byte
    * @throws as `WatchSource.readAhead`, and what `keys` throws
    */
@@ -148,7 +148,7 @@ export class WatchHub implements WatchSink {
     if (wanted.length > 0) this.#source.readAhead(wanted);
   }
 
-  /** Every watcher goes on from the history, at the revision after the last it was told of. */
+  /** Makes every watcher catch up from the history, after the last revision it was notified of. */
   reset(): void {
     const next = this.#revision + 1;
     this.#revision = this.#source.currentRevision;
@@ -159,7 +159,7 @@ export class WatchHub implements WatchSink {
     for (const stream of this.#streams) stream.desync(next);
   }
 
-  /** Ends every stream without a word. */
+  /** Ends every stream without a response. */
   close(): void {
     for (const stream of [...this.#streams]) stream.close();
     this.#catchUp.close();
@@ -179,7 +179,9 @@ export class WatchHub implements WatchSink {
     }
   }
 
-  /** A long revision reads one turn's worth of old values; who wants others has to catch up. */
+  /**
+   * A long revision reads one turn's worth of old values. Watchers that want more must catch up.
+   */
   #dispatch({ main, events }: RevisionEvents): void {
     const isLong = events.length > watchLimits.fetchedEventsMax;
     let bytesWithPrevious = 0;
@@ -217,7 +219,7 @@ export class WatchHub implements WatchSink {
     this.#clock.soon(this.#flushDirty);
   }
 
-  /** Hands over what a turn may; streams that come too late for it are first in the next one. */
+  /** Flushes up to one turn's byte budget. The remaining streams go first in the next turn. */
   readonly #flushDirty = (): void => {
     const counters = this.#counters;
     const bytesMax = counters.bytesSent + watchLimits.turnBytesMax;

@@ -27,12 +27,12 @@ export interface WatchStreamOptions {
 }
 
 /**
- * The state of one watch stream: its watchers by id, what they are still owed, and whether the
- * output takes more. Made by `WatchHub.openStream`. Requests are answered before the call returns.
+ * The state of one watch stream: its watchers by id, their queued events, and backpressure from the
+ * output. Made by `WatchHub.openStream`. Requests are answered before the call returns.
  *
- * A stream whose output asked to wait keeps a bounded queue; past the bound its watchers fall
- * behind: the queue is dropped, each notes the revision it stands at, and they read the history
- * once the output has drained.
+ * A blocked stream keeps a bounded queue. Past the bound its watchers fall behind: the queue is
+ * dropped, each watcher records its next revision, and they read the history once the output has
+ * drained.
  */
 export class WatchStream implements HubStream {
   readonly #core: WatchCore;
@@ -45,7 +45,7 @@ export class WatchStream implements HubStream {
   readonly group: object;
   isDirty = false;
   #nextId = 0n;
-  /** No watcher starts later; the one that did may be gone. */
+  /** An upper bound on the watchers' start revisions. The watcher that set it may be gone. */
   #startRevisionMax = 0;
   #isBlocked = false;
   #isClosed = false;
@@ -53,7 +53,7 @@ export class WatchStream implements HubStream {
   /** Progress was asked for while events were queued. */
   #owesProgress = false;
   #progressTimer: Timer | undefined;
-  /** The watchers that a tick of progress has yet to reach: it goes on when the output has drained. */
+  /** The watchers that the current progress tick has yet to reach. Resumes after `drained`. */
   #untold: Iterator<Watcher, undefined> | undefined;
 
   constructor(core: WatchCore, options: WatchStreamOptions) {
@@ -64,7 +64,7 @@ export class WatchStream implements HubStream {
   }
 
   /**
-   * Answers with a created response; a refusal is one that is canceled too, with id -1.
+   * Answers with a created response. A refusal is also marked canceled, and has id -1.
    * @param options.denied why the client may not watch these keys: the refusal's cancel_reason
    */
   create(
@@ -100,9 +100,8 @@ export class WatchStream implements HubStream {
   }
 
   /**
-   * Tells the client that it has everything up to the current revision, if that is so for all its
-   * watchers and there is one; otherwise nothing is sent and the client asks again. Events that are
-   * queued go first.
+   * Sends a progress response if the stream has watchers and all are up to date. Otherwise nothing
+   * is sent, and the client asks again. Queued events go first.
    */
   requestProgress(): void {
     this.flush();
@@ -112,14 +111,14 @@ export class WatchStream implements HubStream {
   }
 
   /**
-   * It has so few watchers that it sends about as much as is written. With many, a turn of the event
-   * loop can't send all that the writes bring, and trying would only keep these waiting.
+   * Whether the stream has few enough watchers to keep up with the writes. With many, one event
+   * loop turn can't send all that the writes produce, and trying would only delay the writes.
    */
   get canKeepPace(): boolean {
     return this.#watchers.size <= watchLimits.pacedWatchersMax;
   }
 
-  /** The output takes more again; it gets it in the next turn. */
+  /** Call it when the output accepts data again. Sending resumes in the next turn. */
   drained(): void {
     if (this.#isClosed) return;
     this.#isBlocked = false;
@@ -128,7 +127,7 @@ export class WatchStream implements HubStream {
     if (this.#untold !== undefined) this.#core.clock.soon(() => this.#notifyProgress());
   }
 
-  /** Ends all watchers without a word; idempotent. */
+  /** Ends all watchers without a response; idempotent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -199,11 +198,11 @@ export class WatchStream implements HubStream {
     this.#core.bursts.delete(this);
     if (this.#queue.isFull) this.#core.bursts.add(this);
     if (!isOpen) this.#isBlocked = true;
-    // The catch-up leaves a stream whose queue is full, and no `drained` follows an open output.
+    // The catch-up drops a stream whose queue is full, and an open output sends no `drained`.
     else if (this.canCatchUp) this.#core.catchUpSoon(this);
     if (!this.#owesProgress || !this.#queue.isEmpty) return;
     this.#owesProgress = false;
-    // Not within a revision that is being handed out.
+    // Deferred, since a revision may be in mid-dispatch.
     this.#core.clock.soon(() => this.requestProgress());
   }
 
@@ -310,7 +309,7 @@ export class WatchStream implements HubStream {
     this.#core.counters.watchers--;
   }
 
-  /** Drops the queue: whoever misses something in it has to read it from the history. */
+  /** Drops the queue. Watchers that miss events have to read them from the history. */
   #fallBehind(): void {
     const missing = new Map<Watcher, MainRevision>();
     for (const { recipients, sent, batch } of this.#queue.takeAll()) {
@@ -346,7 +345,7 @@ export class WatchStream implements HubStream {
     return watcher.state === "synced" && current >= watcher.startRevision;
   }
 
-  /** A response without events, with the current revision, after all events that can go before. */
+  /** Sends a response without events at the current revision, after flushing the queue. */
   #respond(response: Omit<ControlResponse, "header">): void {
     this.flush();
     const header = this.#core.header(this.#core.source.currentRevision);
@@ -364,7 +363,7 @@ export class WatchStream implements HubStream {
     });
   }
 
-  /** Tells each watcher that asked for it and heard nothing since the last tick where it stands. */
+  /** Sends progress to each watcher that asked for it and got nothing since the last tick. */
   #notifyProgress(): void {
     this.flush();
     while (this.#untold !== undefined && this.#queue.isEmpty && !this.#isBlocked) {

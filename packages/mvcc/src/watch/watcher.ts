@@ -41,9 +41,9 @@ export interface Watcher {
   state: WatcherState;
   /** The first revision that a lagging or future watcher has yet to be given. */
   next: MainRevision;
-  /** While it stands before this, the index is not asked for its events: they were too many. */
+  /** Below this revision the index is skipped for this watcher: its events were too dense. */
   scansUntil: MainRevision;
-  /** Where live events find a synced watcher, and its place there. */
+  /** The cohort of a synced watcher, and its index there. */
   cohort: Cohort | undefined;
   slot: number;
   /** No event was sent since the last tick of the progress clock. */
@@ -77,29 +77,29 @@ export interface ResponseKind {
 }
 
 /**
- * Synced watchers of one stream and one kind whose id fields have one length: their responses have
- * one length too, so that all are made by copying the first and patching the ids.
- * `watchers` only grows while the stream has undelivered events; the delivery notes how many of
- * them it is meant for.
+ * Synced watchers of one stream and kind whose id fields have equal length. Their responses have
+ * equal length too, so all are made by copying the first and patching the ids.
+ * While the stream has undelivered events, `watchers` only grows; each delivery records how many of
+ * them it is for.
  */
 export interface Cohort {
   readonly kind: ResponseKind;
   readonly stream: HubStream;
   readonly watchers: Watcher[];
   readonly idLength: number;
-  /** The id fields of `watchers`, back to back, with room behind them. */
+  /** The id fields of `watchers`, back to back, followed by spare capacity. */
   ids: Uint8Array;
-  /** All of `watchers`, as deliveries name them; undefined since the cohort changed. */
+  /** All of `watchers` as a delivery's recipients. Reset whenever the cohort changes. */
   recipients: Recipients | undefined;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
-  /** Its place in `kind.cohorts`. */
+  /** Its index in `kind.cohorts`. */
   slot: number;
 }
 
 /**
- * Watchers of one stream whose responses have one length: what a delivery is for. One object serves
- * every delivery of a cohort until that changes, so that a delivery takes no memory of its own.
+ * The recipients of a delivery: watchers of one stream whose responses have equal length. A cohort
+ * reuses one object until it changes, so a delivery allocates nothing.
  */
 export interface Recipients {
   /** The first `count` of them are meant; a cohort may have grown since. */
@@ -109,8 +109,8 @@ export interface Recipients {
   count: number;
   readonly idLength: number;
   /**
-   * Their id fields, back to back, in memory that nobody changes; undefined: to be taken from each of
-   * them. Streams whose watchers have the same ids come to name the same array; see `RepeatRing`.
+   * Their id fields, back to back and immutable; undefined means they are read from each watcher.
+   * Streams whose watchers have the same ids come to share one array; see `RepeatRing`.
    */
   ids: Uint8Array | undefined;
   readonly fragment: boolean;
@@ -121,7 +121,7 @@ export interface Recipients {
 export interface HubStream {
   /** The same object for streams whose outputs share a connection. */
   readonly group: object;
-  /** It stands in the hub's `DirtyStreams`, whose field this is. */
+  /** The stream is queued in the hub's `DirtyStreams`, which owns this field. */
   isDirty: boolean;
   /** It has lagging watchers and its output takes events. */
   readonly canCatchUp: boolean;
@@ -135,20 +135,20 @@ export interface HubStream {
   postpone(cohort: Cohort, main: MainRevision): void;
   /** After a dispatch: the queue is brought within its bound. */
   settle(): void;
-  /** The memory is wanted: with a full queue its watchers fall behind. */
+  /** Reclaims memory: if the queue is full, it is dropped and its watchers fall behind. */
   dropBurst(): void;
   /** Hands over what the output takes. */
   flush(): void;
-  /** Gives a lagging watcher its next portion; with the last one it is synced. */
+  /** Gives a lagging watcher its next batch. After the last one it is synced. */
   advance(watcher: Watcher, batch: Batch | undefined, next: MainRevision): void;
   /** The history of a lagging watcher is gone: it ends, but its id stays taken. */
   compact(watcher: Watcher, compactRevision: MainRevision): void;
-  /** Puts a watcher that stands at `next` where it belongs. */
+  /** Makes a watcher synced, future or lagging, according to its `next`. */
   place(watcher: Watcher): void;
   /** A future watcher's revision is there, or a lagging one has reached the present. */
   join(watcher: Watcher): void;
   /** All synced watchers go back to reading the history from `next` on. */
   desync(next: MainRevision): void;
-  /** Ends all watchers without a word; idempotent. */
+  /** Ends all watchers without a response; idempotent. */
   close(): void;
 }
