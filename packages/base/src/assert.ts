@@ -1,11 +1,11 @@
-/** A broken invariant: the state of the process can't be trusted any more, so nothing may catch it. */
+/** A broken invariant. The process's state can no longer be trusted, so nothing may catch it. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
 /**
- * Stays on in production. Throws `InvariantError` when `condition` is false; the process is meant to
- * end with it, because acknowledging further requests from a broken state loses data.
+ * Stays on in production. Throws `InvariantError` when `condition` is false; the process is meant
+ * to end with it, because acknowledging further requests from a broken state loses data.
  * @param message what should have held, with the values that broke it
  */
 export function assert(condition: unknown, message: string): asserts condition {

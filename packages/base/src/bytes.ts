@@ -49,7 +49,7 @@ export function latin1ToBytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** The UTF-8 bytes of `text`. A short result stands in Node's pool; see `lastingCopy`. */
+/** The UTF-8 bytes of `text`. A short result lives in Node's buffer pool; see `lastingCopy`. */
 export function utf8(text: string): Buffer {
   return Buffer.from(text, "utf8");
 }
@@ -77,8 +77,8 @@ export function bigintToBytes(value: bigint): Buffer {
 }
 
 /**
- * The smallest key above every key that starts with `prefix`, or "\0" (etcd's "no upper bound") when
- * there is none.
+ * The smallest key above every key that starts with `prefix`, or "\0" (etcd's "no upper bound")
+ * when there is none.
  */
 export function prefixEnd(prefix: Uint8Array): Buffer {
   const end = Buffer.from(prefix);

@@ -4,8 +4,8 @@ export interface Timer {
 }
 
 /**
- * Time as a port, so that a whole cluster runs in simulated time. No other place calls `Date.now`,
- * `performance.now`, `setTimeout` or `setInterval`.
+ * Time as a port, so that members can run in simulated time. Code that uses it never calls
+ * `Date.now`, `performance.now`, `setTimeout` or `setInterval`.
  */
 export interface Clock {
   /** Milliseconds since the Unix epoch; may jump. For timestamps shown to people and for ids. */
@@ -16,15 +16,15 @@ export interface Clock {
   after(delayMs: number, callback: () => void): Timer;
   /** Runs `callback` every `periodMs` until cleared; never keeps the process alive by itself. */
   every(periodMs: number, callback: () => void): Timer;
-  /** Runs `callback` after the IO events at hand, before any timer. */
+  /** Runs `callback` after the pending IO events, before any timer. */
   soon(callback: () => void): void;
   /** Undefined unless the process has a CPU limit. */
   processorUse?(): ProcessorUse | undefined;
 }
 
 export interface ProcessorUse {
-  /** Processor time of all threads, since an arbitrary start. */
+  /** CPU time of all threads, since an arbitrary start. */
   readonly usedMs: number;
-  /** The limit; it may be a fraction. */
+  /** The CPU limit in cores; it may be a fraction. */
   readonly coresMax: number;
 }

@@ -8,7 +8,7 @@ export type PemContent = "certificate" | "private key" | "public key" | "revocat
 /** `message` is worded to follow the file name: "is a certificate in DER: …". */
 export type DecodedPem =
   | { readonly kind: "pem"; readonly bytes: Buffer }
-  /** Nothing in it reminds of PEM. */
+  /** The file does not look like PEM at all. */
   | { readonly kind: "none"; readonly message: string }
   | { readonly kind: "error"; readonly message: string };
 
@@ -78,7 +78,7 @@ const EXAMPLES: Readonly<Record<PemContent, string>> = {
   "revocation list": "X509 CRL",
 };
 
-/** A SEQUENCE of as many bytes as there are. */
+/** Whether the bytes are exactly one DER SEQUENCE. */
 function isDer(bytes: Buffer): boolean {
   const element = readDer(bytes);
   return element?.tag === DerTag.SEQUENCE && element.end === bytes.length;

@@ -1,4 +1,4 @@
-/** A queue that stays quick at any length: the `shift` of a long array moves all of it. */
+/** A queue that stays fast at any length, unlike a long array, whose `shift` moves every item. */
 export class Fifo<Item> {
   #incoming: Item[] = [];
   /** The oldest last. */
@@ -8,16 +8,16 @@ export class Fifo<Item> {
     return this.#incoming.length + this.#outgoing.length;
   }
 
-  /** The oldest, which stays. */
+  /** The oldest item, without removing it. */
   get first(): Item | undefined {
     return this.#outgoing.length > 0 ? this.#outgoing.at(-1) : this.#incoming[0];
   }
 
-  /** The item that has `place` older ones; undefined outside the queue. */
-  at(place: number): Item | undefined {
-    if (place < 0) return undefined;
+  /** The item at `index`, counted from the oldest; undefined outside the queue. */
+  at(index: number): Item | undefined {
+    if (index < 0) return undefined;
     const { length } = this.#outgoing;
-    return place < length ? this.#outgoing[length - 1 - place] : this.#incoming[place - length];
+    return index < length ? this.#outgoing[length - 1 - index] : this.#incoming[index - length];
   }
 
   push(item: Item): void {
@@ -38,7 +38,7 @@ export class Fifo<Item> {
     return this.#incoming.pop();
   }
 
-  /** Empties it; the oldest first. */
+  /** Removes and returns all items, oldest first. */
   takeAll(): Item[] {
     return this.#outgoing.splice(0).reverse().concat(this.#incoming.splice(0));
   }

@@ -1,12 +1,14 @@
 /** How a file is opened. In the "-durable" modes a write resolves once it survives power loss. */
 export type OpenMode = "read" | "read-write" | "create" | "read-write-durable" | "create-durable";
 
-/** An open file. Positions and lengths are bytes. Errors are Node's, with `code` such as "ENOSPC". */
+/**
+ * An open file. Positions and lengths are bytes. Errors are Node's, with `code` such as "ENOSPC".
+ */
 export interface File {
   readonly path: string;
   /** Writes all of `bytes` at `position`; `bytes` is borrowed until the promise settles. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** As one `write` of the parts joined, without copying them. */
+  /** Like one `write` of the concatenated parts, without copying them. */
   writeParts(parts: readonly Uint8Array[], position: number): Promise<void>;
   /** Reads up to `into.length` bytes at `position`; resolves to the count, 0 at the end. */
   read(into: Uint8Array, position: number): Promise<number>;
@@ -15,7 +17,7 @@ export interface File {
   /** Resolves once data and the metadata needed to read it back survive power loss. */
   sync(): Promise<void>;
   sizeBytes(): Promise<number>;
-  /** How many names it has in the file system. Absent: there are no links. */
+  /** The number of hard links. Absent if the file system has no links. */
   nameCount?(): Promise<number>;
   close(): Promise<void>;
 }
@@ -23,7 +25,7 @@ export interface File {
 export interface FileStat {
   readonly sizeBytes: number;
   readonly isDirectory: boolean;
-  /** A device, a pipe or a socket, which a file must never take the place of. */
+  /** A device, a pipe or a socket. It must never be replaced by a file. */
   readonly isSpecial: boolean;
   readonly modifiedMs: number;
 }
@@ -37,12 +39,12 @@ export interface PinRequest {
   readonly filesMax: number;
 }
 
-/** Files that keep their space when they are removed, so that removing them takes no time. */
+/** Pinned files keep their space when they are removed, so removing them is instant. */
 export interface PinnedFiles {
   /**
-   * Ends all pins, even if it fails. Resolves to the files that have durably lost their last name and
-   * that the process has no other descriptor of. They are open for writing, and closing one frees
-   * it. Later calls find none.
+   * Releases all pins, even if it fails. Resolves to the files that are durably unlinked and that
+   * the process has no other descriptor of. They are open for writing, and closing one frees its
+   * space. Later calls return none.
    */
   takeRemoved(): Promise<File[]>;
 }
@@ -63,7 +65,7 @@ export interface FileSystem {
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   remove(path: string, options?: { readonly recursive: boolean }): Promise<void>;
-  /** Undefined when nothing stands at `path`. */
+  /** Undefined if `path` does not exist. */
   stat(path: string): Promise<FileStat | undefined>;
   /**
    * Whether `path` is a symbolic link or a mount point: somebody chose that location and may keep
@@ -72,18 +74,18 @@ export interface FileSystem {
   isElsewhere?(path: string): Promise<boolean>;
   /** The path without links. Absent: there are none. @throws ENOENT */
   realPath?(path: string): Promise<string>;
-  /** What this process may still write to the medium of a directory. Absent or undefined: unknown. */
+  /** The free space available to this process under a directory. Absent or undefined: unknown. */
   freeBytes?(path: string): Promise<number | undefined>;
   /**
-   * Each pin takes a descriptor until the caller calls `takeRemoved`. Absent or undefined: this file
-   * system does not pin files.
+   * Each pin takes a descriptor until the caller calls `takeRemoved`. Absent or undefined: this
+   * file system does not pin files.
    * @throws the system's errors; nothing stays pinned then
    */
   pinFiles?(request: PinRequest): PinnedFiles | undefined;
   /**
-   * Sets space aside for a file's first `sizeBytes` without writing it, and extends it to that size.
+   * Preallocates a file's first `sizeBytes` without writing them, and extends it to that size.
    * Resolves to false if the system can't, or the disk is too full; a part may then be reserved.
-   * Absent from `nodeFileSystem`, which the client imports: it takes a native library.
+   * `nodeFileSystem` lacks it, because it needs a native library and the client imports that.
    */
   reserveSpace?(path: string, sizeBytes: number): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable. */

@@ -1,6 +1,6 @@
 /**
- * Collects bytes that arrive in pieces, using at most twice their size however small the pieces
- * are: a list of single bytes would take 400 times as much. A lone piece is not copied.
+ * Collects bytes that arrive in chunks, in at most twice their size however small the chunks are. A
+ * list of single bytes would take 400 times as much. A single chunk is not copied.
  */
 export class GatheredBytes {
   #bytes: Buffer = NO_BYTES;
@@ -10,12 +10,12 @@ export class GatheredBytes {
     return this.#length;
   }
 
-  /** @param piece may be kept, so nobody may change it */
-  push(piece: Buffer): void {
+  /** @param chunk may be retained, so it must not change */
+  push(chunk: Buffer): void {
     const at = this.#length;
-    this.#length += piece.length;
+    this.#length += chunk.length;
     if (at === 0) {
-      this.#bytes = piece;
+      this.#bytes = chunk;
       return;
     }
     if (this.#length > this.#bytes.length) {
@@ -23,10 +23,10 @@ export class GatheredBytes {
       this.#bytes.copy(grown, 0, 0, at);
       this.#bytes = grown;
     }
-    piece.copy(this.#bytes, at);
+    chunk.copy(this.#bytes, at);
   }
 
-  /** Empties it. The bytes are the caller's. */
+  /** Empties the collector. The caller owns the returned bytes. */
   take(): Buffer {
     const bytes = this.#bytes.subarray(0, this.#length);
     this.#bytes = NO_BYTES;

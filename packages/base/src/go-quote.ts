@@ -1,7 +1,7 @@
 /**
- * `%q` of Go's fmt, of a string made of `text`: in quotation marks, with Go's escapes for what can't
- * be printed or is no UTF-8. etcd's messages show texts so.
- * @param mark what stands around it; "'" as for a single character
+ * Quotes `text` like `%q` of Go's fmt, with Go's escapes for unprintable characters and invalid
+ * UTF-8. etcd's messages quote texts this way.
+ * @param mark the quotation mark; "'" for a single character
  */
 export function goQuote(text: string | Uint8Array, mark: '"' | "'" = '"'): string {
   const bytes = typeof text === "string" ? Buffer.from(text) : Buffer.from(text);

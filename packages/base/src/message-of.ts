@@ -9,7 +9,9 @@ export function messageOf(error: unknown): string {
   return message === "" && Array.isArray(errors) ? errors.map(messageOf).join("; ") : message;
 }
 
-/** Like `instanceof Error`, but also true for errors of another realm, such as Node's under Jest. */
+/**
+ * Like `instanceof Error`, but also true for errors of another realm, such as Node's under Jest.
+ */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 }

@@ -1,6 +1,6 @@
 import { goQuote } from "./go-quote.js";
 
-/** Texts that Go's standard library reads, as the flags of etcd and its tools have them. */
+/** Parsers for the value syntax of Go's standard library, which etcd's flags and tools use. */
 
 const TRUE_WORDS = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const FALSE_WORDS = new Set(["0", "f", "F", "FALSE", "false", "False"]);

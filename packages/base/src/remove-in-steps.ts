@@ -8,8 +8,8 @@ import type { File, FileSystem } from "./file-system.js";
  */
 export const FREE_STEP_BYTES = 2 << 20;
 
-/** The rest after each step, as a multiple of the time that it took. */
-const REST_RATIO = 2;
+/** The sleep after each step, as a multiple of the step's duration. */
+const SLEEP_RATIO = 2;
 
 /**
  * The errors with which some FUSE file systems refuse an unlinked file. Node 20 has no name for
@@ -22,25 +22,25 @@ export interface RemoveInStepsOptions {
   readonly directory: string;
   /** The file's name in the directory. */
   readonly name: string;
-  /** Times the rests; without it there are none. */
+  /** Times the sleeps. Without it there are none. */
   readonly clock?: Clock | undefined;
   /** Asked before each step; once true, all that is left is freed at once. */
   readonly isHurried?: () => boolean;
-  /** Called when a large file has lost its name, before that is durable. */
+  /** Called when a large file has been unlinked, before that is durable. */
   readonly onNameGone?: () => void;
 }
 
 /**
- * Removes a file beside others at work on the same file system, and frees the space of a large one
- * in steps with rests. Freed at once, 64 MB hold up the synced writes of everyone else on ext4 for
- * some 10 to 15 ms.
+ * Removes a file without stalling other writers on its file system. A large file's space is
+ * reclaimed in steps, with sleeps between them. Freeing 64 MB at once delays all other synced
+ * writes on ext4 by some 10 to 15 ms.
  *
- *     name removed -> directory synced -> (2 MiB freed -> rest) ... -> closed
+ *     unlinked -> directory synced -> (2 MiB freed -> sleep) ... -> closed
  *
- * The name goes first, and durably, so a crash at any moment leaves the whole file or none, never a
- * shortened one; what was not freed yet goes with the last handle, or when the file system is
- * mounted again. A file that has another name, as in a copy made by `cp -al`, stays whole.
- * @throws the file system's errors, ENOENT among them; after the name is gone only the space is late
+ * The file is durably unlinked first, so a crash leaves the whole file or none, never a truncated
+ * one. Remaining space is freed with the last handle, or when the file system is mounted again. A
+ * file that has another hard link, as in a copy made by `cp -al`, stays whole.
+ * @throws the file system's errors, including ENOENT. After the unlink they only delay the freeing.
  */
 export async function removeInSteps(options: RemoveInStepsOptions): Promise<void> {
   const { fs, directory, name } = options;
@@ -71,7 +71,7 @@ interface Pace {
 }
 
 /**
- * The steps alone, for a file whose removal is durable. The caller closes it, which frees the rest.
+ * Truncates a durably unlinked file in steps. The caller closes it, which frees any remainder.
  * @throws the file system's errors
  */
 export async function freeInSteps(
@@ -84,10 +84,10 @@ export async function freeInSteps(
     const startMs = clock?.nowMs() ?? 0;
     left = Math.max(0, left - FREE_STEP_BYTES);
     await file.truncate(left);
-    if (clock !== undefined) await rest(clock, (clock.nowMs() - startMs) * REST_RATIO);
+    if (clock !== undefined) await sleep(clock, (clock.nowMs() - startMs) * SLEEP_RATIO);
   }
 }
 
-function rest(clock: Clock, durationMs: number): Promise<void> {
+function sleep(clock: Clock, durationMs: number): Promise<void> {
   return new Promise((resolve) => void clock.after(durationMs, resolve));
 }

@@ -1,16 +1,15 @@
 import { dirname } from "node:path";
 import type { FileSystem } from "./file-system.js";
 
-/** Makes durable the names in `directory`, and its path. @throws errors of the file system */
+/** Makes the entries of `directory`, and its own path, durable. @throws file system errors */
 export async function syncNames(fs: FileSystem, directory: string): Promise<void> {
   await fs.syncDirectory(directory);
   await syncPath(fs, directory);
 }
 
 /**
- * Makes durable the name of a file or directory, and those of the directories above it: any of them
- * may have been made just now, or by a process that ended before it had synced them. It stops at a
- * directory that can't be read or synced at all.
+ * Makes a path durable by syncing each ancestor directory. Any of them may be new, or left unsynced
+ * by a process that crashed. Stops at a directory that can't be read or synced at all.
  * @throws other errors of the file system
  */
 export async function syncPath(fs: FileSystem, path: string): Promise<void> {

@@ -2,8 +2,8 @@ import { constants } from "node:os";
 import { isError } from "./message-of.js";
 
 /**
- * The name of a failed system call's error, such as "ENOSPC"; undefined for any other error. Node has
- * no name for some, as for a user's quota (EDQUOT) and a stale file of NFS (ESTALE).
+ * The name of a failed system call's error, such as "ENOSPC"; undefined for any other error. Node
+ * has no name for some, as for a user's quota (EDQUOT) and a stale file of NFS (ESTALE).
  */
 export function systemCode(error: unknown): string | undefined {
   if (!isError(error)) return undefined;

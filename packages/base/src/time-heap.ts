@@ -54,7 +54,7 @@ export class TimeHeap<Item> {
     return first;
   }
 
-  /** Leaves out every entry that `isLive` doesn't know any more. O(n log n). */
+  /** Drops every entry that `isLive` rejects. O(n log n). */
   sweep(isLive: (timeMs: number, item: Item) => boolean): void {
     const times = this.#times;
     const items = this.#items;
@@ -65,7 +65,7 @@ export class TimeHeap<Item> {
   }
 
   /**
-   * Replaces all entries, at no cost: what is sorted is a heap. Both lists become the heap's own.
+   * Replaces all entries in O(1), since a sorted array is a heap. Takes ownership of both lists.
    * @param timesMs ascending, one for each of `items`
    */
   adoptSorted(timesMs: number[], items: Item[]): void {

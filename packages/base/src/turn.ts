@@ -1,6 +1,6 @@
 import type { Clock } from "./clock.js";
 
-/** Lets the event loop serve what waits; for work that is cut into chunks. */
+/** Yields to the event loop. For work that is cut into chunks. */
 export function turn(clock: Pick<Clock, "soon">): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve));
 }

@@ -22,9 +22,9 @@ export function varintSize(value: number): number {
 }
 
 /**
- * Writes a varint of `varintSize` bytes at `at`, for which `into` has room.
+ * Writes a varint of `varintSize` bytes at `at`. It must fit into `into`.
  * @param value a safe integer, not negative
- * @returns where it ends
+ * @returns the offset after it
  */
 export function writeVarint(into: Uint8Array, at: number, value: number): number {
   let end = at;
@@ -51,7 +51,8 @@ export function varintSize64(value: bigint): number {
 
 /** As `writeVarint`, of `varintSize64` bytes. @param value a 64-bit number, signed or unsigned */
 export function writeVarint64(into: Uint8Array, at: number, value: bigint): number {
-  // The low 28 bits are four bytes exactly; with both parts as numbers no bigint is made for a byte.
+  // The low 28 bits are four bytes exactly; with both parts as numbers no bigint is made for a
+  // byte.
   const high = Number(BigInt.asUintN(64, value) >> 28n);
   let low = Number(BigInt.asUintN(28, value));
   if (high === 0) return writeVarint(into, at, low);
@@ -70,8 +71,8 @@ export function varintEnd(bytes: Uint8Array, start: number, end: number): number
 }
 
 /**
- * The number of the varint at [start, end), whose end `varintEnd` found. Exact up to 2^53 - 1, above
- * that merely large.
+ * The number of the varint at [start, end), whose end `varintEnd` found. Exact up to 2^53 - 1,
+ * above that merely large.
  */
 export function varintValue(bytes: Uint8Array, start: number, end: number): number {
   let value = 0;

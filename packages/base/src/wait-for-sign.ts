@@ -4,11 +4,12 @@ import type { Clock, Timer } from "./clock.js";
 const PARTS = 4;
 
 /**
- * Runs `onSilence` if the other side gives no sign within `delayMs`; clear the timer when it does.
+ * Runs `onSilence` if the other side shows no sign of life within `delayMs`. Clear the timer when
+ * it does.
  *
- * For time-outs that punish silence. A process may be suspended, as in a paused virtual machine.
- * Overdue timers then fire before the sockets are read, where the sign may have long been waiting.
- * So time counts only while the process runs, and pending input is read before the verdict.
+ * Use it for liveness timeouts. A process may be suspended, as in a paused virtual machine. Overdue
+ * timers then fire before the sockets are read, where the reply may have long been waiting. So time
+ * counts only while the process runs, and pending input is read before the timeout fires.
  */
 export function waitForSign(clock: Clock, delayMs: number, onSilence: () => void): Timer {
   let partsLeft = PARTS;

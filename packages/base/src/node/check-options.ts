@@ -1,4 +1,6 @@
-/** What an option takes: true or false, one of some words, or something that is checked elsewhere. */
+/**
+ * What an option takes: true or false, one of some words, or something that is checked elsewhere.
+ */
 type OptionKind = "switch" | "other" | readonly string[];
 
 /** Every option of a type, so that the compiler notices one that was added. */

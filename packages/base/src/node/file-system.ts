@@ -50,7 +50,8 @@ class NodeFile implements File {
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
-    // A short write is legal (a signal, a nearly full disk): go on until all is written or it fails.
+    // A short write is legal (a signal, a nearly full disk): go on until all is written or it
+    // fails.
     for (let done = 0; done < bytes.length; ) {
       const { bytesWritten } = await this.#handle.write(
         bytes,
@@ -105,8 +106,8 @@ async function openFile(path: string, mode: OpenMode): Promise<File> {
 }
 
 /**
- * Not Node's own `recursive`: that tries for ever where the system answers ENOENT although the
- * parent is there, as it does below /proc.
+ * Avoids Node's `recursive`, which loops forever if mkdir fails with ENOENT although the parent
+ * exists, as it does below /proc.
  */
 async function makeDirectory(path: string, hasParent = false): Promise<void> {
   try {

@@ -6,9 +6,9 @@ const FUSE_TYPE = 0x6573_5546;
 const USUAL_BLOCK_BYTES = 4096;
 
 /**
- * How many bytes this process may still write to the medium of a path.
+ * The free space available to this process on the file system of a path.
  * @param ask replaces statfs in tests
- * @returns undefined where the file system does not tell, as some of FUSE
+ * @returns undefined if the file system does not report it, as with some FUSE ones
  * @throws other errors of statfs
  */
 export async function freeBytesAt(
@@ -16,8 +16,8 @@ export async function freeBytesAt(
   ask: (path: string) => Promise<StatsFs> = statfs,
 ): Promise<number | undefined> {
   try {
-    const figures = await ask(path);
-    return figures.blocks === 0 ? undefined : figures.bavail * blockBytesOf(figures);
+    const stats = await ask(path);
+    return stats.blocks === 0 ? undefined : stats.bavail * blockBytesOf(stats);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSYS" || code === "ENOTSUP") return undefined;
@@ -26,8 +26,8 @@ export async function freeBytesAt(
 }
 
 /**
- * Blocks are counted in `frsize`, which older versions of Node don't give. `bsize` is the best size of a
- * write: mostly the same, but up to a mebibyte for folders that a virtual machine shares.
+ * Blocks are counted in `frsize`, which older versions of Node don't give. `bsize` is the best size
+ * of a write: mostly the same, but up to a mebibyte for folders that a virtual machine shares.
  */
 function blockBytesOf({ type, bsize, frsize }: StatsFs & { readonly frsize?: number }): number {
   if (frsize !== undefined && frsize > 0) return frsize;

@@ -11,11 +11,11 @@ interface Library {
 }
 
 /**
- * The fastest build of `@node-rs/crc32` that this processor can run.
+ * Loads the fastest build of `@node-rs/crc32` that this CPU can run.
  *
  * The optional `crc32-sse42` is that library's binary of 1.10.7, for Linux on x64 with glibc. It
- * was compiled for SSE4.2, and crashes on other processors as it loads. 1.10.8 runs anywhere, but
- * checks 5 GB a second instead of 24: up to a twelfth of a member's processor time.
+ * was compiled for SSE4.2, and crashes on other CPUs as it loads. 1.10.8 runs anywhere, but checks
+ * 5 GB a second instead of 24: up to a twelfth of a member's CPU time.
  * Source: napi-rs/node-rs#1205.
  * @throws what the portable build throws if it can't be loaded
  */
@@ -24,7 +24,7 @@ export function loadCrc32c({
   muslPath = "/lib/ld-musl-x86_64.so.1",
 } = {}): Crc32c {
   try {
-    // Not every package manager leaves a binary for glibc out on musl.
+    // Some package managers install a glibc binary on musl too.
     const fits = hasSse42(cpuInfoPath) && !existsSync(muslPath);
     if (fits) return (require("crc32-sse42") as Library).crc32c;
   } catch {
@@ -33,7 +33,7 @@ export function loadCrc32c({
   return (require("@node-rs/crc32") as Library).crc32c;
 }
 
-/** Enough for the first processor; the kernel makes the text of the others only if it is read. */
+/** Enough for the first CPU. The kernel generates the others' text only if it is read. */
 const CPU_INFO_BYTES = 4_096;
 
 function hasSse42(cpuInfoPath: string): boolean {
@@ -42,7 +42,7 @@ function hasSse42(cpuInfoPath: string): boolean {
     const bytes = Buffer.alloc(CPU_INFO_BYTES);
     const text = bytes.toString("latin1", 0, readSync(descriptor, bytes));
     const flags = /^flags\s*:(.*)/m.exec(text)?.[1]?.split(" ") ?? [];
-    // The compiler takes the older extensions for granted; a virtual processor may lack any.
+    // The compiler assumes the older extensions, but a virtual CPU may lack any of them.
     return ["pni", "ssse3", "sse4_1", "sse4_2", "popcnt"].every((flag) => flags.includes(flag));
   } finally {
     closeSync(descriptor);

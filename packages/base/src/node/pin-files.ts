@@ -13,8 +13,8 @@ import { promisify } from "node:util";
 import type { File, FileSystem, PinnedFiles, PinRequest } from "../file-system.js";
 
 /**
- * Closing any other kind of descriptor would drop the locks that the process holds on the file, such
- * as SQLite's. Source: asm-generic/fcntl.h, and filp_flush in fs/open.c of Linux.
+ * Closing any other kind of descriptor would drop the locks that the process holds on the file,
+ * such as SQLite's. Source: asm-generic/fcntl.h, and filp_flush in fs/open.c of Linux.
  */
 const O_PATH = 0o10000000;
 

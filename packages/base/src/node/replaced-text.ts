@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 
 /**
- * Node reads arguments and variables as UTF-8 and replaces what is none, so that two names can become
- * one. Finds the first of `texts` that is no longer what the process was given.
+ * Finds the first of `texts` that Node has altered. Node reads arguments and variables as UTF-8 and
+ * replaces invalid bytes, so two different names can become equal.
  * @param source where the texts come from; a variable is "NAME=value"
- * @returns its index; -1 when there is none, or no telling outside Linux
+ * @returns its index; -1 if there is none, and always outside Linux
  */
 export function findReplacedText(
   texts: readonly string[],

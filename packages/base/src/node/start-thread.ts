@@ -5,9 +5,10 @@ import { Worker, type WorkerOptions } from "node:worker_threads";
 export const BEFORE_THREAD = "kvorum:before-thread";
 
 /**
- * Starts a worker thread. It takes over the flags of the process, whose loaders it may need; but with
- * `--input-type`, as in `node --input-type=module -e …`, Node refuses to run a file.
- * @throws Error with the remedy when the system has no thread to give, see `isOutOfThreads`
+ * Starts a worker thread. It inherits the process's flags, since it may need their loaders. The
+ * exception is `--input-type`, as in `node --input-type=module -e …`: Node then refuses to run a
+ * file.
+ * @throws Error with the remedy when the system is out of threads; see `isOutOfThreads`
  */
 export function startThread(script: URL, options: WorkerOptions = {}): Worker {
   channel(BEFORE_THREAD).publish(undefined);

@@ -1,8 +1,8 @@
 import type { Worker } from "node:worker_threads";
 
 /**
- * Takes the messages of a thread's own script, each of which has a `kind`, an `id` or a `warning`. Others
- * post on the same port: under `node --watch` Node names each module that the thread loads.
+ * Listens for the messages of a worker's own script, which have a `kind`, an `id` or a `warning`.
+ * Other messages are ignored: under `node --watch`, Node reports each loaded module on this port.
  */
 export function onThreadMessage<Message>(worker: Worker, take: (message: Message) => void): void {
   worker.on("message", (message: unknown) => {

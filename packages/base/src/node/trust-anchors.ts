@@ -16,13 +16,13 @@ const PURPOSES = [
  *
  * Rejected: Node's option `allowPartialTrustChain`, which its TLS servers ignore.
  * @param pem as `decodePem` gives it
- * @param warn is told of a damaged certificate, which is left out: OpenSSL would stop there without
- *   a word, and trust none of those behind it
- * @throws Error if only damaged ones are there. Both texts are worded to follow the file name.
+ * @param warn is told of a corrupt certificate, which is left out. OpenSSL would silently stop
+ *   there, and trust none of the later ones.
+ * @throws Error if all are corrupt. Both texts are worded to follow the file name.
  */
 export function asTrustAnchors(pem: Buffer, warn: (text: string) => void): Buffer {
   let count = 0;
-  const damaged: number[] = [];
+  const corrupt: number[] = [];
   const text = pem.toString("latin1").replace(CERTIFICATE, (one, end?: string) => {
     count++;
     // Go skips a truncated certificate; OpenSSL would lose the next one as well.
@@ -30,12 +30,12 @@ export function asTrustAnchors(pem: Buffer, warn: (text: string) => void): Buffe
     try {
       return marked(one.slice(one.indexOf("-")));
     } catch {
-      damaged.push(count);
+      corrupt.push(count);
       return "";
     }
   });
-  if (damaged.length > 0) {
-    const problem = `has a damaged certificate, number ${damaged.join(", ")}: replace or remove it`;
+  if (corrupt.length > 0) {
+    const problem = `has a damaged certificate, number ${corrupt.join(", ")}: replace or remove it`;
     if (!/^-----BEGIN (TRUSTED )?CERTIFICATE-----/m.test(text)) throw new Error(problem);
     warn(problem);
   }

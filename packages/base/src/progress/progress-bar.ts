@@ -11,7 +11,7 @@ export interface Terminal {
   readonly columns: number;
 }
 
-/** A bar of work done on a terminal; into anything else it draws nothing. */
+/** A progress bar. It draws nothing unless the output is a terminal. */
 export class ProgressBar {
   readonly #bar: SingleBar | undefined;
   readonly #what: string;

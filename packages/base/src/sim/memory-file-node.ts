@@ -7,7 +7,7 @@ export const SECTOR_BYTES = 512;
 /** What a power loss does with the sectors that were written but not synced. */
 export type PowerLoss = "drop" | "tear";
 
-/** A file of the simulation: what programs see beside what is on the platter. */
+/** A simulated file: the content that programs see, and the content that is durable. */
 export class MemoryFileNode {
   #live = new PagedBytes();
   #durable = new PagedBytes();

@@ -47,7 +47,7 @@ export interface MemoryFileSystemOptions {
   readonly hasJournal?: boolean;
 }
 
-/** How a process ends: with the power, or alone. */
+/** How a process crashes: with a power loss, or ("keep") without one. */
 export type CrashMode = PowerLoss | "keep";
 
 interface MutableFault {
@@ -57,9 +57,9 @@ interface MutableFault {
 }
 
 /**
- * A simulated file system in memory. It keeps what programs see apart from what survives power loss:
- * file content survives when it was synced (or written through a durable handle), a name when its
- * directory was synced. `crash` turns it off and returns what the next boot finds.
+ * A simulated file system in memory. It keeps what programs see apart from what survives power
+ * loss: file content survives when it was synced (or written through a durable handle), a name when
+ * its directory was synced. `crash` turns it off and returns what the next boot finds.
  *
  * The effect of an operation shows at the call; its promise settles later. A crash in between finds
  * the write unsynced: all, some or none of its sectors.
@@ -100,8 +100,8 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /**
-   * Ends the process, and the power with it. Every operation under way and every later one on this
-   * object and its files fails with ESHUTDOWN.
+   * Simulates a crash. Every operation in flight, and every later one on this object and its files,
+   * fails with ESHUTDOWN.
    * @param mode "drop" loses all that was not synced; "tear" keeps a random part of it, sector by
    *   sector; "keep" loses nothing, as only the process died, and the next power loss still can
    * @returns the file system that the next boot finds, with the same options

@@ -5,8 +5,8 @@ const ZERO_PAGE = new Uint8Array(PAGE_BYTES);
 
 /**
  * The content of a simulated file: a sparse array of pages that are never changed in place, so that
- * a second `PagedBytes` (what is on the platter) can share them. A page that is absent is a hole and
- * reads as zeros; a page of zeros that was written is present but costs no memory.
+ * a second `PagedBytes` (what is on the platter) can share them. A page that is absent is a hole
+ * and reads as zeros; a page of zeros that was written is present but costs no memory.
  */
 export class PagedBytes {
   readonly #pages = new Map<number, Uint8Array>();

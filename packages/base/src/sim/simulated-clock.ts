@@ -9,12 +9,14 @@ interface PendingTimer {
 }
 
 /**
- * Time that stands still until it is advanced. Callbacks run in order of their due time, ties in the
- * order in which they were set, and see `nowMs` at exactly their due time.
+ * Time that stands still until it is advanced. Callbacks run in order of their due time, ties in
+ * the order in which they were set, and see `nowMs` at exactly their due time.
  */
 export class SimulatedClock implements Clock {
   readonly #wallStartMs: number;
-  /** Latest first, so that the next one is at the end. Cleared ones are skipped when they come up. */
+  /**
+   * Latest first, so that the next one is at the end. Cleared ones are skipped when they come up.
+   */
   readonly #timers: PendingTimer[] = [];
   #soon: (() => void)[] = [];
   #nowMs = 0;
@@ -57,7 +59,9 @@ export class SimulatedClock implements Clock {
     return this.#earliest()?.dueMs;
   }
 
-  /** Runs everything due within the next `byMs`. Promises that callbacks settle go on afterwards. */
+  /**
+   * Runs everything due within the next `byMs`. Promises that callbacks settle go on afterwards.
+   */
   advance(byMs: number): void {
     const endMs = this.#nowMs + byMs;
     while (this.#runNext(endMs)) {
