@@ -1,5 +1,5 @@
 /**
- * Every error of the API, with its gRPC code and its text to the byte: clients match on the text.
+ * An API error, with etcd's gRPC code and exact text: clients match on the text.
  * Source: etcd's api/v3rpc/rpctypes and server/etcdserver/api/v3rpc/util.go.
  */
 export class ApiError extends Error {

@@ -2,8 +2,8 @@ import type { MainRevision } from "@kvorum/base";
 
 /**
  * Replies of the key-value store whose KeyValues are still the stored wire bytes of
- * `mvccpb.KeyValue`: they are spliced into the answer without being decoded. The bytes belong to
- * the store and are never changed by anyone.
+ * `mvccpb.KeyValue`. They are spliced into the response without being decoded. The store owns the
+ * bytes, and they never change.
  */
 
 /** An encoded `mvccpb.KeyValue`. */
@@ -21,24 +21,24 @@ export interface UnreadList {
    */
   keep(): () => void;
   /**
-   * The records in order, about a mebibyte at a time. Each array is the caller's.
-   * @param taker asked before each batch that has to be read; its refusal gives an empty batch
+   * Yields the records in order, about a mebibyte at a time. The caller owns each array.
+   * @param taker asked before each batch that has to be read; if it refuses, the batch is empty
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
   batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void>;
 }
 
-/** Who gets a long reply. */
+/** The consumer of a long reply. */
 export interface ReplyTaker {
-  /** How many bytes of records to read for it now, if fewer than usual; above 0. */
+  /** Its byte allowance: how much to read for it now, if less than usual. Above 0. */
   readonly portionBytes?: number | undefined;
   /** Large records stay unread for now; each is read once `admitsLarge` agrees. */
   readonly defersLarge?: boolean | undefined;
-  /** Whether to read a large record now. If not, the taker decides when the read goes on. */
+  /** Whether to read a large record now. If not, the consumer decides when the read resumes. */
   admitsLarge?(bytes: number): boolean;
 }
 
-/** Who gets the reply of a write; false if nobody waits for it on this member. */
+/** The consumer of a write's reply; false if nobody waits for it on this member. */
 export type WriteTaker = ReplyTaker | false;
 
 export interface RawRangeResponse {
@@ -56,7 +56,7 @@ export interface RawPutResponse {
   readonly kind: "put";
   readonly revision: MainRevision;
   readonly prevKv: RawKeyValue | undefined;
-  /** In place of `prevKv`, if the reply had no room for it. */
+  /** Replaces `prevKv` if that did not fit the reply's budget. */
   readonly unread?: UnreadList;
 }
 
@@ -76,7 +76,7 @@ export interface RawTxnResponse {
   readonly succeeded: boolean;
   /** Parallel to the requests of the branch taken, unless the reply is cut or has no recipient. */
   readonly responses: readonly RawResponse[];
-  /** Ranges are missing, since they would list too much: this must not be sent. The writes stand. */
+  /** The reply is too large, lacks ranges and must not be sent. Its writes still apply. */
   readonly isCut?: true;
 }
 

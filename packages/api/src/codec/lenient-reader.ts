@@ -2,8 +2,9 @@ import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { WireReader } from "./wire-reader.js";
 
 /**
- * For a generated decoder, of an entry or a record that etcd may have written. The library's own reader
- * refuses some unknown groups that Go's takes. What is decoded may refer to the memory of `bytes`.
+ * A reader for generated decoders, for entries and records that etcd may have written. The
+ * library's own reader refuses some unknown groups that Go accepts. The decoded message may refer
+ * to the memory of `bytes`.
  */
 export function lenientReader(bytes: Uint8Array): BinaryReader {
   const reader = new BinaryReader(bytes);

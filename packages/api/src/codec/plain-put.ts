@@ -4,13 +4,13 @@ const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
 
 /**
- * Recognises a PutRequest with nothing but a key and a value, as every client encodes it, without
- * decoding it:
+ * Recognises a PutRequest with only a key and a value, in the encoding that every client uses,
+ * without decoding it:
  *
  *     0a length key 12 length value
  *
- * It stands at [start, end) of `message`.
- * @returns the bytes of key and value together; 0 for any other message
+ * The request is at [start, end) of `message`.
+ * @returns the size of key and value together; 0 for any other message
  */
 export function plainPutBytes(message: Uint8Array, start = 0, end = message.length): number {
   if (message[start] !== KEY_TAG) return 0;

@@ -7,8 +7,8 @@ const ONE_BYTE_MAX = 0x7f;
 export const PLAIN_RANGE_KEY_START = 2;
 
 /**
- * Recognises the most frequent request of all, a RangeRequest for one key, as every client encodes it,
- * without decoding it. Kubernetes adds a limit of 1, which means nothing for one key:
+ * Recognises the most frequent request of all, a RangeRequest for one key, as every client encodes
+ * it, without decoding it. Kubernetes adds a limit of 1, which means nothing for one key:
  *
  *     0a length key [18 limit] [38 01: serializable]
  *

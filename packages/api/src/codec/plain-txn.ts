@@ -2,7 +2,7 @@ import { varintEnd } from "@kvorum/base";
 import { fieldEnd, fieldStart } from "./plain-field.js";
 import { plainPutBytes } from "./plain-put.js";
 
-/** A transaction that has to be decoded to be judged. */
+/** The transaction has to be decoded to be validated. */
 export const NOT_PLAIN = -1;
 /** A branch that writes nothing. */
 const NO_WRITE = -2;
@@ -61,7 +61,7 @@ function isPlainCompare(message: Uint8Array, start: number, end: number): boolea
     case 0x28: // create revision
     case 0x30: // mod revision
     case 0x40: // lease
-      // The tenth byte of a varint has room for one bit.
+      // The tenth byte of a varint holds only one bit.
       return varintEnd(message, at + 1, end) === end && (end - at <= 10 || message[end - 1]! <= 1);
     case Tag.compare.value:
       return fieldEnd(message, at, end) === end;

@@ -49,7 +49,7 @@ export interface ProposalUser {
 
 /** Provides the memory for an encoded proposal, which its log entry holds for a long time. */
 export interface ProposalMemory {
-  /** Memory of undefined content, the caller's to keep. */
+  /** Uninitialized memory that the caller owns. */
   take(bytes: number): Buffer;
 }
 
@@ -108,7 +108,7 @@ function encodeForUser(
   return bytes;
 }
 
-/** Returns where it ends. */
+/** Returns the offset after the request. */
 function writeRequest(into: Buffer, field: ProposalField, request: Uint8Array): number {
   into[0] = (field << 3) | DELIMITED;
   const at = writeVarint(into, 1, request.length);
@@ -134,7 +134,7 @@ function writeId(into: Buffer, start: number, id: ProposalId): number {
   return writeVarint(into, start + 4, high);
 }
 
-/** What an entry asks for. Exactly one of the requests is set; `other` for all the rarer kinds. */
+/** A decoded Raft entry. Exactly one of the requests is set; `other` for all the rarer kinds. */
 export interface DecodedProposal {
   idHigh: number;
   idLow: number;

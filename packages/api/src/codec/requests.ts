@@ -36,8 +36,8 @@ export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
 }
 
 /**
- * Reads a client's whole message as strictly as etcd. Entries of the log are read without this check:
- * they may be older than it.
+ * Reads a client's whole message as strictly as etcd does. Raft log entries skip this check, since
+ * they may predate it.
  * @throws WireError
  */
 export function readRequest<Request>(
@@ -57,7 +57,7 @@ const DEPTH_MAX = 100;
  */
 const ENTRY_DEPTH_MAX = 1_000;
 
-/** A reader of `end - position` bytes at the reader's position. */
+/** Reads a PutRequest from the reader's position up to `end`. */
 export function readPut(reader: WireReader, end: number): PutRequest {
   const request: PutRequest = {
     key: EMPTY,
@@ -96,7 +96,7 @@ export function readPut(reader: WireReader, end: number): PutRequest {
   return request;
 }
 
-/** A message within a larger one. @param end offset behind its last byte; the same for all below */
+/** Reads a nested message. @param end the offset after its last byte, here and below */
 function readRange(reader: WireReader, end: number): RangeRequest {
   const request: RangeRequest = {
     key: EMPTY,

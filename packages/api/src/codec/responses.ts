@@ -16,8 +16,8 @@ import type {
 import { WireWriter } from "./wire-writer.js";
 
 /**
- * Encodes the key-value replies, splicing the stored KeyValue bytes. Sizes are computed first, so
- * every length stands before its content and nothing is moved.
+ * Encodes the key-value replies, splicing in the stored KeyValue bytes. Sizes are computed first,
+ * so each length is written before its content and nothing is moved.
  */
 
 /** The ResponseHeader of one member: its ids are encoded once. */
@@ -54,11 +54,11 @@ export class HeaderEncoder {
   }
 }
 
-/** Where unread records belong in an encoded reply, whose lengths count them already. */
+/** The position of unread records in an encoded reply. The reply's lengths already include them. */
 export interface Gap {
-  /** Bytes of the reply before them. */
+  /** Their offset in the encoded reply. */
   readonly at: number;
-  /** Stands before each record and its length. */
+  /** The tag that precedes each record and its length. */
   readonly tag: number;
   readonly unread: UnreadList;
 }
@@ -73,8 +73,8 @@ let gaps: Gap[] | undefined;
 const RESERVED_BYTES_MAX = 1024 ** 2;
 
 /**
- * A reply with its full header (field 1), left in `writer`.
- * @returns its gaps in their order; undefined when the reply is whole
+ * Writes a reply with its full header (field 1) into `writer`.
+ * @returns its gaps in order; undefined if the reply is complete
  */
 export function writeResponse(
   writer: WireWriter,

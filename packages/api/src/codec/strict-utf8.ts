@@ -9,13 +9,13 @@ import { utf8, utf8Text } from "@kvorum/base";
 /** Go's words, which clients of etcd see. */
 const NO_UTF8 = "string field contains invalid UTF-8";
 
-/** @throws Error for bytes that are no UTF-8 */
+/** @throws Error for invalid UTF-8 */
 export function strictText(bytes: Uint8Array): string {
   if (!isUtf8(bytes)) throw new Error(NO_UTF8);
   return utf8Text(bytes);
 }
 
-/** @throws Error for a text with half a surrogate pair, which no UTF-8 can say */
+/** @throws Error for a lone surrogate, which UTF-8 can't encode */
 export function strictUtf8(text: string): Uint8Array {
   if (!text.isWellFormed()) throw new Error(NO_UTF8);
   return utf8(text);

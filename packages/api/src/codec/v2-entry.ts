@@ -8,10 +8,11 @@ const VERSION_PATH = "/0/version";
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * etcd up to 3.5 logs a member's attributes and the cluster's version as requests of v2, and the log of a
- * cluster that was upgraded may still have them. Source: etcd 3.6, v2ToV3Request.
- * @returns the same as a request of v3; undefined when `data` is no request of v2
- * @throws WireError for a change of v2's keys
+ * Converts a v2 request in the Raft log to v3. etcd up to 3.5 logs a member's attributes and the
+ * cluster version as v2 requests, and an upgraded cluster's log may still have them.
+ * Source: etcd 3.6, v2ToV3Request.
+ * @returns undefined if `data` is not a v2 request
+ * @throws WireError for a change of v2 keys
  */
 export function convertV2Entry(data: Uint8Array): InternalRaftRequest | undefined {
   const reader = new WireReader(data);

@@ -108,7 +108,7 @@ export class WireReader {
     return this.int64() !== 0;
   }
 
-  /** Start of a length-delimited field's content: returns its end; `position` is its start. */
+  /** Reads a field's length and returns the content's end. `position` is left at its start. */
   delimited(): number {
     const length = this.#unsigned32();
     const end = this.position + length;
@@ -165,9 +165,10 @@ export class WireReader {
   }
 
   /**
-   * Steps over a group behind its first tag. Groups are of proto2; etcd keeps them as unknown fields, byte
-   * for byte and at any depth, with tags of any length. Their field numbers are not looked at.
-   * @throws WireError when it has no end
+   * Skips a group whose start tag has been read. Groups are a proto2 feature. etcd keeps them as
+   * unknown fields, byte for byte, at any depth and with tags of any length. Field numbers are not
+   * checked.
+   * @throws WireError if the group has no end
    */
   skipGroup(): void {
     for (let depth = 1; depth > 0; ) {

@@ -1,14 +1,14 @@
 import { VARINT_BYTES_MAX, writeVarint, writeVarint64 } from "@kvorum/base";
 
 const INITIAL_BYTES = 64 * 1024;
-/** A buffer that grew beyond this is let go of after its message. */
+/** A buffer that grew beyond this is dropped after its message. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * Writes protobuf's wire format into one growing buffer that is used again for the next message.
  */
 export class WireWriter {
-  /** The buffer of short messages, to which the writer comes back from every larger one. */
+  /** The buffer for short messages. The writer returns to it after giving up a larger one. */
   readonly #first = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   /** Holds the message in its first `length` bytes, until the next `reset` or `take`. */
   buffer: Buffer = this.#first;
@@ -19,7 +19,7 @@ export class WireWriter {
     if (this.buffer.length > KEPT_BYTES_MAX) this.buffer = this.#first;
   }
 
-  /** Makes room for `bytes` more. */
+  /** Ensures capacity for `bytes` more. */
   reserve(bytes: number): void {
     if (this.length + bytes <= this.buffer.length) return;
     const grown = Buffer.allocUnsafeSlow(Math.max(this.buffer.length * 2, this.length + bytes));
@@ -54,7 +54,7 @@ export class WireWriter {
 
   /** One `delimited` for each item. */
   list(tag: number, items: readonly Uint8Array[]): void {
-    // A call, and nothing else, for each item: the list may be all that a store holds.
+    // The loop does nothing but call: the list may be everything that a store holds.
     for (let i = 0; i < items.length; i++) this.delimited(tag, items[i]!);
   }
 
@@ -66,8 +66,8 @@ export class WireWriter {
   }
 
   /**
-   * What was written, now the caller's. It is a copy unless it fills most of a buffer that had to
-   * grow for it, which the writer then gives away.
+   * Returns what was written; the caller owns it. It is a copy, unless it fills most of a grown
+   * buffer, which the writer then hands over.
    */
   take(): Buffer {
     const { buffer, length } = this;

@@ -23,12 +23,12 @@ const FIELD_HEAD_BYTES_MAX = 15;
 const LENGTH_DELIMITED = 2;
 
 /**
- * Converts a message to JSON as its bytes arrive, and buffers only one incomplete field. The text is
- * that of `messageToJson`, with the fields in the order of the wire. So the elements of a list must
- * be adjacent and other fields must not repeat, as in the output of protobuf's encoders.
+ * Converts a message to JSON as its bytes arrive, and buffers only one incomplete field. The text
+ * is that of `messageToJson`, with the fields in the order of the wire. So the elements of a list
+ * must be adjacent and other fields must not repeat, as in the output of protobuf's encoders.
  */
 export class JsonEncoder {
-  readonly #pieceBytes: number;
+  readonly #chunkBytes: number;
   /** Outermost first. */
   readonly #open: OpenMessage[];
   /** Text that the next `push` returns. */
@@ -41,7 +41,7 @@ export class JsonEncoder {
   #neededBytes = 0;
 
   constructor(desc: DescMessage, { messageBytes, pieceBytes }: JsonEncoderOptions) {
-    this.#pieceBytes = pieceBytes;
+    this.#chunkBytes = pieceBytes;
     this.#open = [{ shape: shapeOf(desc), end: messageBytes, written: [] }];
   }
 
@@ -88,7 +88,7 @@ export class JsonEncoder {
       throw new WireError(`field at byte ${this.#offset + start} reaches beyond its message's end`);
     }
     const field = message.shape.byNumber.get(tag >>> 3);
-    if (field?.message !== undefined && length > this.#pieceBytes) {
+    if (field?.message !== undefined && length > this.#chunkBytes) {
       this.#json += `${prefixOf(message, field)}{`;
       this.#open.push({ shape: shapeOf(field.message), end: this.#offset + end, written: [] });
       return true;
@@ -116,9 +116,9 @@ function prefixOf({ written }: OpenMessage, field: FieldShape): string {
 }
 
 /**
- * The JSON of a whole message in pieces, each made of about `pieceBytes` of the message when it is
- * asked for. A piece may be empty.
- * @param bytes must not change until the last piece is taken
+ * Yields the JSON of a whole message lazily, in chunks made from about `pieceBytes` of the message
+ * each. A chunk may be empty.
+ * @param bytes must not change until the last chunk is consumed
  * @throws WireError, while iterating
  */
 export function* messageToJsonPieces(

@@ -8,7 +8,7 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "@kvorum/base";
 import { fileDescriptorSet } from "../gen/descriptors.js";
 
-/** A method of a service, as far as the JSON form of its messages needs it. */
+/** What the JSON encoding needs to know about a service method. */
 export interface JsonMethod {
   /** "/package.Service/Method" */
   readonly path: string;

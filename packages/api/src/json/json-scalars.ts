@@ -1,4 +1,4 @@
-/** The scalars of protobuf's JSON form, with what Go's protojson takes for them. */
+/** Parses the scalars of protobuf's JSON encoding, accepting what Go's protojson accepts. */
 
 const NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:[eE]([-+]?[0-9]+))?(?![-+._a-zA-Z0-9])/;
 
@@ -17,7 +17,7 @@ export const INTEGER_RANGES = {
   uint64: { min: 0n, max: 2n ** 64n - 1n },
 } as const satisfies Record<string, IntegerRange>;
 
-/** A JSON number that has no fraction, as "12", "1.2e1" or "120e-1"; undefined: it is none. */
+/** Parses an integral JSON number, such as "12", "1.2e1" or "120e-1"; otherwise undefined. */
 export function parseInteger(text: string, { min, max }: IntegerRange): bigint | undefined {
   const match = NUMBER.exec(text);
   if (match === null) return undefined;
@@ -35,7 +35,9 @@ function withoutEndZeros(digits: string): string {
   return digits.slice(0, end);
 }
 
-/** The digits of an integer, or undefined when some stand behind the point, or there are too many. */
+/**
+ * The digits of an integer, or undefined when some stand behind the point, or there are too many.
+ */
 function shiftPoint(whole: string, fraction: string, exponent: number): string | undefined {
   if (exponent >= 0) {
     const zeros = exponent - fraction.length;
@@ -55,7 +57,7 @@ export function parseQuotedInteger(text: string, range: IntegerRange): bigint | 
   return text.trim() === text ? parseInteger(text, range) : undefined;
 }
 
-/** Base64 with either alphabet, padded to four characters or not at all; undefined: it is none. */
+/** Parses base64 in either alphabet, fully padded or not at all; undefined if it is invalid. */
 export function parseBase64(text: string): Buffer | undefined {
   // The usual form is recognized natively, many times faster than by the patterns below.
   const bytes = Buffer.from(text, "base64");

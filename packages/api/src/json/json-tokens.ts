@@ -10,9 +10,9 @@ export interface JsonToken {
 }
 
 /**
- * The tokens of one JSON value that is known to be well-formed (`JsonValues` looked at it). "end" is
- * the end of an object or array. What Go's protojson refuses beyond encoding/json is refused here:
- * strings that are no UTF-8, or hold half a surrogate pair.
+ * Tokenizes one JSON value that `JsonValues` has found well-formed. "end" is the end of an object
+ * or array. Like Go's protojson, and unlike encoding/json, it refuses strings with invalid UTF-8 or
+ * a lone surrogate.
  */
 export class JsonTokens {
   readonly #text: string;

@@ -40,7 +40,7 @@ const EXPECTED: Readonly<Partial<Record<State, string>>> = {
   exponentSign: "in exponent of numeric literal",
 };
 
-/** Numbers that are whole where they stand. */
+/** The states in which a number may end. */
 const NUMBER_ENDS: ReadonlySet<State> = new Set(["zero", "digits", "fraction", "exponentDigits"]);
 
 const LITERALS: Readonly<Record<string, string>> = { t: "true", f: "false", n: "null" };

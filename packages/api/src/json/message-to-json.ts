@@ -3,12 +3,12 @@ import { InvariantError } from "@kvorum/base";
 import { WireReader } from "../codec/wire-reader.js";
 
 /**
- * The JSON form of a message, as etcd's gateway writes it: fields under their names in the .proto
- * file and in its order, without those that have their default; integers of 64 bits as strings,
- * bytes in base64, enums by name.
- * Written from the wire bytes in one pass: the library, which decodes first and makes base64 in
- * JavaScript, takes many times as long, and an answer may have megabytes.
- * @param bytes of this server's own encoders: a field that is not repeated stands once at most
+ * Converts a message to JSON as etcd's gateway does. Fields have the names and order of the .proto
+ * file, and defaults are omitted. 64-bit integers are strings, bytes are base64, and enums are
+ * names.
+ * It works on the wire bytes in one pass, since a response may have megabytes. The library decodes
+ * first and makes base64 in JavaScript, which takes many times as long.
+ * @param bytes from this server's own encoders, so a non-repeated field occurs at most once
  * @throws WireError
  */
 export function messageToJson(desc: DescMessage, bytes: Uint8Array): string {
@@ -50,7 +50,7 @@ export interface FieldShape {
   readonly message: DescMessage | undefined;
   /** The text of the default, where it is not written. */
   readonly leftOut: string | undefined;
-  /** Reads a value behind its tag. */
+  /** Reads the value that follows the field's tag, and returns its JSON. */
   readonly write: (reader: WireReader) => string;
 }
 
