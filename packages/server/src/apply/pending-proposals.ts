@@ -47,8 +47,9 @@ const TRIM_SLOTS = 4_096;
  *
  * ```
  *  slots:  [ taken, taken, pending, taken, pending, pending ]
- *                          ^ head: the oldest ``` All have the same time-out, so expiry checks only
- * the oldest, and none needs a timer.
+ *                          ^ head: the oldest
+ * ```
+ * All have the same time-out, so expiry checks only the oldest, and none needs a timer.
  */
 export class PendingProposals {
   #slots: (ProposalOwner | undefined)[] = [];

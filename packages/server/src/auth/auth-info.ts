@@ -1,4 +1,4 @@
-/** Who makes a request, as its token or certificate says. The counterpart of etcd's AuthInfo. */
+/** The user who makes a request, by token or certificate. The counterpart of etcd's AuthInfo. */
 export interface AuthInfo {
   readonly username: string;
   /**

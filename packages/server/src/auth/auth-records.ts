@@ -8,7 +8,7 @@ const REVISION_KEY = utf8("authRevision");
 
 /**
  * Users, roles and settings of one store's content, kept whole in memory. Each change goes to the
- * store's buckets at once, in etcd's form:
+ * store's buckets at once, in etcd's format:
  *
  * ```
  *  auth       authEnabled   one byte, 0 or 1

@@ -9,9 +9,9 @@ import type { Access } from "./range-permissions.js";
 import type { Tokens, Waiter } from "./tokens/tokens.js";
 
 /**
- * Users, roles and the checks of what they may do: replicated state, changed by applied entries
- * only. The tokens are this member's own. A check answers the refusal, or undefined. The counterpart
- * of etcd's authStore.
+ * Users, roles and permission checks. This state is replicated, and only applied entries change it.
+ * The tokens are this member's own. A check returns the refusal, or undefined. The counterpart of
+ * etcd's authStore.
  *
  * While authentication is off every check allows everything, so a hot path needs to ask `isEnabled`
  * only.

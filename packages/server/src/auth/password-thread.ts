@@ -15,7 +15,7 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** A thread that works on passwords, one at a time, as its owner sees it. */
+/** The main thread's handle on a worker that processes one password at a time. */
 export class PasswordThread {
   readonly #worker: Worker;
   #waiter: Waiter | undefined;

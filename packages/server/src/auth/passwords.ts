@@ -7,11 +7,11 @@ import { authLimits } from "./limits.js";
 import { type PasswordJob, PasswordThread } from "./password-thread.js";
 
 /**
- * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords wait their turn.
- * Node's thread pool is avoided because it writes the log. Two passwords and two slow name lookups
- * (Node's maximum) would occupy all four of its threads, and a write would wait for seconds.
+ * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords are queued. Node's
+ * thread pool is avoided because it writes the WAL. Two passwords and two slow name lookups (Node's
+ * maximum) would occupy all four of its threads, and a write would wait for seconds.
  *
- * Rejected: one password at a time on the pool, which leaves the log one thread and halves the
+ * Rejected: one password at a time on the pool, which leaves the WAL one thread and halves the
  * login rate; UV_THREADPOOL_SIZE, which has no effect once the pool has started, and loading a
  * module starts it.
  */

@@ -10,9 +10,10 @@ interface Known {
 }
 
 /**
- * What the roles of each user add up to. That takes a millisecond for a thousand permissions, too
- * long to repeat for all users after every change. A change replaces the objects of the users and
- * roles that it concerns, so what was made of the same objects still holds.
+ * Caches each user's permissions, merged from their roles. Merging takes a millisecond for a
+ * thousand permissions, too long to repeat for all users after every change. A change replaces the
+ * objects of the users and roles that it affects, so a result built from the same objects is still
+ * valid.
  */
 export class PermissionCache {
   readonly #records: AuthRecords;

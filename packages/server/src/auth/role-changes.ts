@@ -8,7 +8,7 @@ import { goSort } from "./go-sort.js";
 import { isValidPermission } from "./range-permissions.js";
 import { withoutRole } from "./user-changes.js";
 
-/** The changes of roles that entries ask for; each answers its refusal, or undefined. */
+/** Applies the role changes that entries request. Each method returns its refusal, or undefined. */
 export class RoleChanges {
   readonly #auth: AuthStore;
   readonly #logger: Logger;

@@ -7,7 +7,7 @@ import type { AuthStore } from "./auth-store.js";
 import { decodeBase64 } from "./base64.js";
 import { hashNow } from "./passwords.js";
 
-/** The changes of users that entries ask for; each answers its refusal, or undefined. */
+/** Applies the user changes that entries request. Each method returns its refusal, or undefined. */
 export class UserChanges {
   readonly #auth: AuthStore;
   readonly #logger: Logger;

@@ -6,9 +6,9 @@ import type { MemberOptions } from "../member-options.js";
 const ANSWER_TIMEOUT_MS = 1_000;
 
 /**
- * A member that is to found a cluster asks the others first: if they know it with client URLs, it
- * has run before and lost its data, and must not vote a second time. The others are asked at once;
- * those that don't answer, or don't run yet, say nothing. Source: etcd's isMemberBootstrapped.
+ * Asks the other members, in parallel, before this member founds a cluster. If they know it with
+ * client URLs, it has run before and lost its data, and must not vote a second time. Members that
+ * don't answer are skipped. Source: etcd's isMemberBootstrapped.
  * @throws Error that begins with etcd's text when it has been bootstrapped
  */
 export async function checkNotBootstrapped(

@@ -5,7 +5,7 @@ const ASKED_BY_NAME: readonly Bucket[] = ["auth", "cluster", "meta"];
 
 /**
  * Makes the engine verify records that nothing else would scan. A lookup simply misses a record
- * whose key is damaged, and a missing record has a meaning: that authentication is off, or that no
+ * whose key is corrupt, and a missing record has a meaning: that authentication is off, or that no
  * entry was applied yet.
  * @throws BackendError "CORRUPT"
  */

@@ -9,9 +9,9 @@ import { peerLimits } from "../peer/limits.js";
 const LOWEST_VERSION = [3, 0] as const;
 
 /**
- * Before joining a running cluster: its version must be one that this release can serve, that is, at
- * most its own; while a downgrade runs, exactly one minor version above it. Members that don't
- * answer or don't know the cluster version are passed over, but one must.
+ * Checks a running cluster's version before joining it. The version must be at most this release's
+ * own; during a downgrade, exactly one minor version above it. Members that don't answer or don't
+ * know the cluster version are skipped, but at least one must report it.
  * Source: etcd's isCompatibleWithCluster.
  * @throws Error that begins with etcd's text
  */

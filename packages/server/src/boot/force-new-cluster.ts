@@ -37,7 +37,7 @@ interface ForceOptions {
  *  before  | committed ... commit | never known to be committed |
  *  after   | committed ... commit | remove 2 | remove 3 |          commit moves to the end
  * ```
- * @throws StorageError "INVALID" for a member that was removed, and when the log can't be written
+ * @throws StorageError "INVALID" for a member that was removed, and when the WAL can't be written
  */
 export async function forceNewCluster(
   log: OpenedRaftLog,

@@ -9,9 +9,9 @@ import { holdsStoreData } from "../storage/unnamed-stores.js";
 type Options = Pick<MemberOptions, "fs" | "clock" | "logger" | "engine" | "defragmentAtStartBytes">;
 
 /**
- * Frees the space of what a start removes while the member already serves. A crash may leave as much
- * behind as the store holds: half a defragmentation, a snapshot, the output of an engine's compaction.
- * ext4 with `discard` took half a second a GB to free that.
+ * Reclaims the space of files that a start removes, while the member already serves. A crash may
+ * leave as much behind as the store holds: half a defragmentation, a snapshot, the output of an
+ * engine's compaction. ext4 with `discard` took half a second a GB to free that.
  *
  *     pin the large files -> the start and the engine remove some -> free those in steps
  *

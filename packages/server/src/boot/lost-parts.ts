@@ -1,4 +1,4 @@
-// Checks that refuse a start when engine and log don't belong together, and their StorageErrors.
+// Checks that refuse a start when the engine and the WAL don't belong together, and their errors.
 import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";

@@ -74,9 +74,9 @@ interface OpeningOptions extends DiskOptions {
 }
 
 /**
- * Locks the data directory and opens engine and log, making both when the directory is new. What
- * was opened is closed again when a later step fails. Other stores are removed once engine and log are
- * known to belong together, or when the start needs their room.
+ * Locks the data directory and opens the engine and the WAL, creating both if the directory is new.
+ * If a step fails, everything opened so far is closed. Other stores are removed once the engine and
+ * the WAL are known to belong together, or when the start needs their disk space.
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export function openDisk(options: MemberOptions): Promise<OpenedDisk> {

@@ -21,7 +21,7 @@ export interface MemberParts {
 }
 
 /**
- * Opens the data directory, the log, the engine and the store in it, and the members known to it.
+ * Opens the data directory, the WAL, the engine and the store in it, and the members known to it.
  * What was opened is closed again when a later step fails.
  * @throws StorageError | BackendError naming what is wrong with the directory or its files; Error
  *   when the check for corruption finds other data on another member

@@ -1,4 +1,4 @@
-// A start whose log knows of a snapshot that the engine does not have.
+// Handles a start whose WAL records a snapshot that the engine does not have.
 import type { LogIndex } from "@kvorum/base";
 import {
   adopt,

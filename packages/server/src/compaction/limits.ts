@@ -1,4 +1,4 @@
-/** Periods of automatic compaction. */
+/** Intervals of automatic compaction. */
 export const compactionLimits = {
   /** The longest pause between two compactions of mode "periodic". Source: etcd v3compactor. */
   intervalMsMax: 3_600_000,

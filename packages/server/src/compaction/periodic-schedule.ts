@@ -4,12 +4,12 @@ import { compactionLimits } from "./limits.js";
 import type { CompactionSchedule } from "./schedule.js";
 
 /**
- * Keeps the history of the last `retentionMs`. The revision is noted at each look, so that the
- * oldest note is the revision of `retentionMs` ago; looks are a tenth of the compaction's interval
- * apart, which is the retention or an hour, whichever is less.
+ * Keeps the history of the last `retentionMs`. Each check notes the current revision, so the oldest
+ * note is the revision of `retentionMs` ago. Checks are a tenth of the compaction interval apart.
+ * That interval is the retention or an hour, whichever is less.
  *
  * ```
- *  start    look   look   ...    look
+ *  start    check  check  ...    check
  *    |--------|------|-----...----|----- time
  *  note 0   note 1            compact to note 0, which is dropped then
  *    <-------- retentionMs ------->

@@ -2,7 +2,7 @@ import type { MainRevision } from "@kvorum/base";
 import { compactionLimits } from "./limits.js";
 import type { CompactionSchedule } from "./schedule.js";
 
-/** Keeps the newest `retentionRevisions` revisions; looks every 5 minutes. */
+/** Keeps the newest `retentionRevisions` revisions; checks every 5 minutes. */
 export class RevisionSchedule implements CompactionSchedule {
   readonly lookEveryMs = compactionLimits.revisionIntervalMs;
   readonly fields: Readonly<Record<string, number>>;

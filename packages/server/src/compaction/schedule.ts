@@ -1,6 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
 
-/** When automatic compactions happen and up to where; without a timer or a clock of its own. */
+/** Decides when automatic compactions run and up to which revision. It has no timer or clock. */
 export interface CompactionSchedule {
   /** Pause between two looks. */
   readonly lookEveryMs: number;

@@ -21,7 +21,7 @@ export type BuildResult = { readonly kind: "ok"; readonly config: Config } | Con
 
 const MEBIBYTE = 1024 * 1024;
 
-/** Lays the checked flags out by concern, with every 0 that means a default replaced. */
+/** Groups the validated flags by concern, and replaces every 0 that stands for a default. */
 export function buildConfig(values: FlagValues, settled: Settled): BuildResult {
   const auto = readAutoCompaction(
     values.text("auto-compaction-mode"),

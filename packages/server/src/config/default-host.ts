@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 
 /**
- * The address a listener on 0.0.0.0 is reached at: that of the interface with the default route, as
- * etcd finds it through netlink. Linux only; undefined elsewhere and without such a route. It is an
- * input of `parseConfig`, which itself reads nothing.
+ * The address at which a listener on 0.0.0.0 is reached: that of the interface with the default
+ * route, which etcd finds through netlink. Linux only; undefined elsewhere and without such a
+ * route. It is an input of `parseConfig`, which itself reads nothing.
  */
 export function detectDefaultHost(): string | undefined {
   let table: string;

@@ -37,9 +37,9 @@ function suffix(flagName: string): string {
 }
 
 /**
- * Fills in `values` what the command line left open. An empty variable counts as unset, except that
- * it still collides with its flag. As in etcd, all variables are looked at, and the last bad value
- * in the order of the flag names is the one reported.
+ * Sets the `values` that the command line left unset from the environment. An empty variable counts
+ * as unset, except that it still collides with its flag. As in etcd, all variables are looked at,
+ * and the last bad value in the order of the flag names is the one reported.
  */
 export function applyEnvironment(values: FlagValues, env: Environment): EnvironmentResult {
   const notices: Notice[] = [];

@@ -24,7 +24,7 @@ export interface BootstrapSettings {
 }
 
 /**
- * Reads "name=url,name=url"; one name may stand several times. The result is in the order of the
+ * Reads "name=url,name=url"; one name may appear several times. The result is in the order of the
  * names. Source: types.NewURLsMap of etcd.
  */
 export function parseInitialCluster(text: string): InitialClusterResult {

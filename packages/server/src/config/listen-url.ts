@@ -1,7 +1,7 @@
 import { goQuote } from "@kvorum/base";
 
 /**
- * An URL to listen on or to advertise. Not the platform's URL class: that one rewrites what was
+ * A URL to listen on or to advertise. Not the platform's URL class: that one rewrites what was
  * given (a trailing slash, a default port), and members compare these texts.
  */
 export interface ListenUrl {

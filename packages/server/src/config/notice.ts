@@ -1,4 +1,4 @@
-/** A log line that is due before there is a logger: the host writes it as soon as it has one. */
+/** A log line from before the logger exists. The host writes it as soon as it has a logger. */
 export interface Notice {
   readonly level: "debug" | "info" | "warn" | "error" | "fatal";
   readonly message: string;

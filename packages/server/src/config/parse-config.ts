@@ -53,8 +53,8 @@ const FILE_LOADED =
   "will be ignored if provided";
 
 /**
- * Turns command line, environment or configuration file into a `Config`. Pure: all it knows comes
- * with `input`. The order of the steps and the exit codes are those of etcdmain.
+ * Turns command line, environment or configuration file into a `Config`. It is pure, and reads
+ * nothing but `input`. The order of the steps and the exit codes are those of etcdmain.
  */
 export function parseConfig(input: ParseInput): ParseResult {
   const scanned = scanArguments(input.argv);

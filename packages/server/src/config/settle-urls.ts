@@ -17,7 +17,7 @@ const DEFAULT_CLIENT_URL = "http://localhost:2379";
 const DEFAULT_INITIAL_CLUSTER = `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
 
 /**
- * Settles the URLs that depend on one another: discovery empties the default initial cluster, a
+ * Resolves the URLs that depend on one another: discovery empties the default initial cluster, a
  * listener on 0.0.0.0 with the default advertise URL advertises `defaultHost`, and a named member
  * without --initial-cluster is alone in it. Source: embed.UpdateDefaultClusterFromName.
  */

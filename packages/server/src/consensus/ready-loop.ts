@@ -62,7 +62,8 @@ export interface ReadyLoopOptions {
  * ```
  *  turn --> propose, readIndex --> ready --+--> send messages, apply what is committed
  *   ^                                      +--> WAL append (one write, one sync) --> saved --+
- *   +------------------------------------------------------------------------------------<--+ ```
+ *   +------------------------------------------------------------------------------------<--+
+ * ```
  * While one batch is being synced the next one gathers (group commit). Two writes are never in
  * flight at once: the second would only wait behind the first in the file system, and a torn tail
  * could then hide an acknowledged batch behind a hole. A Ready that arrives during a write (with a

@@ -18,7 +18,7 @@ export interface CorruptionMonitorOptions {
   readonly askPeers: AskPeerHashes;
 }
 
-/** Runs the checks that the leader makes from time to time, each at most once at a time. */
+/** Runs the leader's periodic corruption checks. No check overlaps with itself. */
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #timers: Timer[] = [];

@@ -25,7 +25,7 @@ export type AskPeerHashes = (
   patience?: Patience,
 ) => Promise<readonly PeerHash[]>;
 
-/** `AskPeerHashes` over /members/hashkv; all members are asked at once, the URLs of each in turn. */
+/** `AskPeerHashes` over /members/hashkv. Asks all members in parallel, each one's URLs in order. */
 export function askPeerHashes(options: {
   readonly id: MemberId;
   readonly clusterId: ClusterId;

@@ -5,7 +5,7 @@ export interface DiscoveryKeyValue {
   readonly createRevision: number;
 }
 
-/** What discovery asks of an etcd API elsewhere. Every method throws when it isn't answered in time. */
+/** The calls that discovery makes to another etcd. Every method throws on a time-out. */
 export interface DiscoveryKv {
   get(key: string): Promise<DiscoveryKeyValue | undefined>;
   /** All keys that begin with `prefix`. */

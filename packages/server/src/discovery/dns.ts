@@ -5,7 +5,7 @@ export interface SrvRecord {
   readonly priority: number;
 }
 
-/** What discovery asks of the domain name system. Errors carry Go's words for what went wrong. */
+/** The DNS lookups that discovery needs. Errors use Go's wording. */
 export interface Dns {
   /** @param name for example "_etcd-server._tcp.example.com". @throws Error "lookup …: no such host" */
   srv(name: string): Promise<readonly SrvRecord[]>;

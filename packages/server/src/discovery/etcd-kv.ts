@@ -1,7 +1,10 @@
 import type { ClientOptions, KeyValue } from "@kvorum/client";
 import type { DiscoveryKeyValue, DiscoveryKv } from "./discovery-kv.js";
 
-/** An etcd API elsewhere. The client's code is loaded only now: most members never need it. */
+/**
+ * Connects to another etcd. The client's code is loaded only here, since most members never need
+ * it.
+ */
 export async function openEtcdKv(options: ClientOptions): Promise<DiscoveryKv> {
   const { Client, ClientError } = await import("@kvorum/client");
   const client = new Client(options);

@@ -18,14 +18,14 @@ export interface JoinDiscoveryOptions {
 }
 
 /**
- * Finds the founders of a cluster by way of another etcd. Each registers itself and waits until as
- * many have as the cluster shall have; those that registered first are in.
+ * Finds a cluster's founding members through another etcd. Each member registers itself and waits
+ * until the cluster's size is reached. Those that registered first are the founders.
  *
  * ```
  *  /_etcd/registry/<token>/_config/size            written beforehand, "3"
  *  /_etcd/registry/<token>/members/<id, hex>       "name=http://…:2380", by each member
  * ```
- * A service that doesn't answer is asked again, ever more seldom. Source: etcd's v3discovery.
+ * A service that doesn't answer is retried with backoff. Source: etcd's v3discovery.
  * @returns the initial cluster, "name=url,…"
  * @throws Error with etcd's text: no size, a bad one, or the cluster is full
  */

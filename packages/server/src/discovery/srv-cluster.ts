@@ -16,9 +16,9 @@ export interface SrvClusterOptions {
 }
 
 /**
- * The initial cluster as SRV records tell it: "name=url,…", first those that are reached over TLS.
- * This member is the record that leads to the address of one of its peer URLs; the others get
- * numbers for names until they publish their own.
+ * Builds the initial cluster from SRV records: "name=url,…", with the TLS members first. This
+ * member is the record that resolves to the address of one of its peer URLs. The others get numbers
+ * as names until they publish their own.
  * @throws Error with etcd's text when neither service has records, or none is this member
  */
 export async function clusterFromSrv(options: SrvClusterOptions): Promise<string> {

@@ -13,10 +13,10 @@ export interface NameLookup {
 }
 
 /**
- * Why two lists of URLs do not lead to the same places, in etcd's words; undefined when they do.
- * Addresses are compared as addresses, not as texts. Where that leaves a difference, host names are
- * looked up, again and again for half a minute when the name service doesn't answer; "localhost" is
- * not. Source: etcd's netutil.URLStringsEqual.
+ * Says why two lists of URLs don't point to the same addresses, in etcd's words; undefined if they
+ * do. Addresses are compared as addresses, not as text. If they still differ, host names other than
+ * "localhost" are looked up, with retries for half a minute if DNS doesn't answer. Source: etcd's
+ * netutil.URLStringsEqual.
  * @param lookup undefined: names are compared as texts
  */
 export async function findUrlMismatch(

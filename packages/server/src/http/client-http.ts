@@ -31,8 +31,8 @@ const V2 = "/v2/";
 const UI = "/ui/";
 
 /**
- * The pages of the client port: use the result with node:http's createServer for HTTP/1.1, and
- * with `createHttp2Pages` for HTTP/2.
+ * The HTTP endpoints of the client port: use the result with node:http's createServer for HTTP/1.1,
+ * and with `createHttp2Pages` for HTTP/2.
  */
 export function createClientHttp(options: ClientHttpOptions): Pages {
   const access = new AccessControl(options);

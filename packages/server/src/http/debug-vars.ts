@@ -23,8 +23,8 @@ function toJson(value: unknown): string {
 }
 
 /**
- * The variables that describe the process, under the names that Go's have; memstats holds those of
- * Go's figures that have a counterpart in Node.
+ * The process's debug variables, under Go's names. memstats holds those of Go's statistics that
+ * have a counterpart in Node.
  * @param commandLine as it may be shown to anyone who can reach the port
  */
 export function processDebugVars(

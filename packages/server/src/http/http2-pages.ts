@@ -4,8 +4,8 @@ import type { Http2Exchange, Http2Handler } from "@kvorum/grpc";
 import type { PageResponse, Pages } from "./page.js";
 
 /**
- * Serves the pages over HTTP/2, which curl, Prometheus and probes choose by ALPN wherever a port
- * speaks TLS. Pass the result to `GrpcServer.handle`.
+ * Serves the HTTP endpoints over HTTP/2, which curl, Prometheus and probes choose by ALPN wherever
+ * a port speaks TLS. Pass the result to `GrpcServer.handle`.
  */
 export function createHttp2Pages(pages: Pages, clock: Clock): Http2Handler {
   return (exchange) => {

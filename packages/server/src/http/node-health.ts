@@ -1,6 +1,6 @@
 export type AlarmName = "NOSPACE" | "CORRUPT" | "UNKNOWN";
 
-/** What the HTTP pages ask of the node. */
+/** What the HTTP health endpoints need from the node. */
 export interface NodeHealth {
   /** Every alarm raised in the cluster; a kind stands once for each member that raised it. */
   alarms(): readonly AlarmName[];

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 
 /**
- * What the pages read of a request, over HTTP/1.1 (Node's own object) and HTTP/2 alike. Its body
- * comes as of any readable stream; over HTTP/2 in one piece.
+ * The parts of a request that HTTP handlers read, over HTTP/1.1 (Node's own object) and HTTP/2
+ * alike. The body is a readable stream; over HTTP/2 it arrives as one chunk.
  */
 export interface PageRequest {
   readonly method?: string | undefined;

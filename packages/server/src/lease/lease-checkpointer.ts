@@ -5,9 +5,9 @@ import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 
 /**
- * Feature LeaseCheckpoint: the leader records the remaining TTL of long leases in the log, so that
- * they don't start over under a new leader. The lessor knows which leases are due; if a proposal
- * fails, its leases are checkpointed again one interval later.
+ * Feature LeaseCheckpoint: the leader records the remaining TTL of long leases in the Raft log, so
+ * that they don't start over under a new leader. The lessor knows which leases are due; if a
+ * proposal fails, its leases are checkpointed again one interval later.
  */
 export class LeaseCheckpointer {
   readonly #opened: OpenedStore;

@@ -9,10 +9,11 @@ import type { OpenedStore } from "../state/open-store.js";
 type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
 
 /**
- * Revokes expired leases: the leader looks every 500 ms and proposes a revocation for each, up to
+ * Revokes expired leases: the leader checks every 500 ms and proposes a revocation for each, up to
  * `leaseRevokesPendingMax` at a time, and fewer if they have many keys. One that fails (no quorum,
- * say) is found expired again and retried, but only once the log is applied that far: it may be in
- * the log, and its repetition would then revoke a lease that was granted again with the same id.
+ * say) is found expired again and retried, but only once the Raft log is applied that far: it may
+ * be in the log, and its repetition would then revoke a lease that was granted again with the same
+ * id.
  */
 export class LeaseExpirer {
   readonly #opened: OpenedStore;

@@ -16,7 +16,7 @@ export interface PrimaryLeasesOptions {
   readonly consensus: Pick<Consensus, "node" | "proposer" | "reads">;
 }
 
-/** The leases of this member, as long as it is their primary: the leader. */
+/** This member's leases while it is their primary, that is, the leader. */
 export class PrimaryLeases {
   readonly #options: PrimaryLeasesOptions;
   readonly #turns: WorkTurns;

@@ -25,9 +25,9 @@ export interface ClientServers {
 }
 
 /**
- * One port for gRPC and pages. A connection's first bytes tell HTTP/1.1 from HTTP/2, and the socket
- * is handed to the matching server. With HTTP/2 over TLS, each request may be for gRPC or a page.
- * HTTP/2 without TLS is for gRPC only, as in etcd.
+ * One port for gRPC and plain HTTP. A connection's first bytes tell HTTP/1.1 from HTTP/2, and the
+ * socket is handed to the matching server. With HTTP/2 over TLS, each request may be for gRPC or an
+ * HTTP endpoint. HTTP/2 without TLS is for gRPC only, as in etcd.
  */
 export class ClientListener {
   readonly #clock: Clock;

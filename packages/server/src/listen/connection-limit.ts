@@ -10,7 +10,7 @@ const LINE = "file descriptor limit of the process is too low; please set higher
 export type Caller = "client" | "member";
 
 /**
- * Keeps file descriptors back for the log, the engine and the other members, by limiting how many
+ * Reserves file descriptors for the WAL, the engine and the other members, by limiting how many
  * connections are served at one time on all ports together:
  *
  * ```

@@ -21,7 +21,7 @@ export interface HeldPortOptions {
  * that come before `serve` wait for it; those beyond a bound are closed.
  *
  * ```
- *  accepted -> a place among all connections -> served? -> TLS handshake -> taken
+ *  accepted -> a slot among all connections -> served? -> TLS handshake -> taken
  * ```
  */
 export class HeldPort {

@@ -27,7 +27,7 @@ export interface ApplyConfChangeOptions {
   readonly onRemoved: () => void;
 }
 
-/** A committed conf change, applied to the members, the core, the store and the connections. */
+/** Applies a committed conf change to the member list, the core, the store and the connections. */
 export function applyConfChange(options: ApplyConfChangeOptions, change: ConfChange): void {
   const { id, cluster, opened, consensus, changes, peers, clock, logger, onRemoved } = options;
   const { node, succession } = consensus;

@@ -9,8 +9,8 @@ export type ConfChangeOutcome =
   | { readonly ok: false; readonly error: ApiErrorName };
 
 /**
- * Checks a committed conf change against the members at hand, in etcd's order, and applies it to
- * them when it may. Depends on the entry and the members alone, so every member decides alike.
+ * Validates a committed conf change against the current members, in etcd's order, and applies it if
+ * it is valid. It depends only on the entry and the members, so every member decides alike.
  */
 export function changeMembers(
   cluster: Cluster,

@@ -22,9 +22,9 @@ export interface DowngradesOptions {
 }
 
 /**
- * Downgrades of the cluster by one minor version: asked for by an administrator, begun through the
- * log, and ended by the leader once every member runs the older release. What happens in between
- * (the cluster version, then the stores' versions) is the `VersionMonitor`'s.
+ * Downgrades the cluster by one minor version. An administrator requests it, a Raft entry starts
+ * it, and the leader ends it once every member runs the older release. `VersionMonitor` does the
+ * steps in between: it lowers the cluster version, then the stores' versions.
  */
 export class Downgrades {
   readonly #options: DowngradesOptions;

@@ -12,7 +12,7 @@ export interface AppliedConfChange {
   readonly after: ClusterMember | undefined;
 }
 
-/** Says in the log, in etcd's words, what a committed conf change came to. */
+/** Logs the outcome of a committed conf change, in etcd's words. */
 export function logConfChange(
   logger: Logger,
   local: { readonly clusterId: ClusterId; readonly memberId: MemberId },

@@ -39,7 +39,7 @@ export interface MembershipOptions {
   ) => Promise<readonly ClusterMember[] | undefined>;
 }
 
-/** The changes of membership that clients ask for: checked here, decided by the log. */
+/** Handles clients' membership changes. They are checked here and decided through Raft. */
 export class Membership {
   readonly #options: MembershipOptions;
   /** Learners that were promoted while this member led, for the metrics. */

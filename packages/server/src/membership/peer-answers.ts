@@ -35,7 +35,7 @@ export interface PeerAnswersOptions {
   readonly storageVersion: () => string;
 }
 
-/** What this member answers to the questions of the others. */
+/** Answers the other members' queries. */
 export class PeerAnswers implements PeerQueries {
   readonly #options: PeerAnswersOptions;
   readonly #leases: PrimaryLeases;

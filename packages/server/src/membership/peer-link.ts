@@ -33,7 +33,9 @@ export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | 
   readonly onDamage: SnapshotExchangeOptions["onDamage"];
 }
 
-/** The other members over etcd's peer protocol: raft's messages, snapshots and questions. */
+/**
+ * Connects to the other members over etcd's peer protocol: Raft messages, snapshots and queries.
+ */
 export class PeerLink implements Peers {
   /** For the peer port. */
   readonly handle: RequestListener;

@@ -64,7 +64,7 @@ interface Receiver {
   untilMs: number;
 }
 
-/** The store on its way to a follower that fell behind, and from a leader. */
+/** Sends the store to a follower that fell behind, and receives a leader's store. */
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions;
   readonly #bound: RecordBound;

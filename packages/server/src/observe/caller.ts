@@ -1,7 +1,7 @@
 const LOCATION = /([^/\\(]+[/\\][^/\\]+:\d+):\d+\)?$/;
 
 /**
- * Where `entry` was called from, as "folder/file.ts:12", the form etcd's log has. Takes a few
+ * Where `entry` was called from, as "folder/file.ts:12", the format of etcd's log. Takes a few
  * microseconds, so only for lines that are written.
  */
 export function callerOf(entry: (...args: never[]) => unknown): string {

@@ -6,7 +6,7 @@ interface Tally {
   count: number;
 }
 
-/** Thins a flood of equal lines: the first hundred of a second pass, then each hundredth. */
+/** Samples repeated log lines: each second, the first hundred pass, then every hundredth. */
 export class LogSampler {
   readonly #clock: Clock;
   readonly #tallies = new Map<string, Tally>();

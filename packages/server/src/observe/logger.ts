@@ -48,12 +48,12 @@ const SECRET_NAMES = new Set(["password", "token", "authorization", "secret", "p
 const HIDDEN = "(hidden)";
 
 /**
- * Opens the outputs and returns the logger. A line is one JSON object in etcd's form:
+ * Opens the outputs and returns the logger. A line is one JSON object in etcd's format:
  *
  *   {"level":"info","ts":"2026-11-22T06:31:24.701000Z","caller":"src/member.ts:12","msg":"…",…}
  *
- * Lines are written synchronously: few are logged, and the last one before a crash matters most.
- * Of equal messages in one second only the first hundred and then each hundredth are written, as in
+ * Lines are written synchronously: few are logged, and the last one before a crash matters most. Of
+ * equal messages in one second only the first hundred and then each hundredth are written, as in
  * etcd, so that an error in a loop can't fill the disk.
  * @throws when a log file can't be opened
  */

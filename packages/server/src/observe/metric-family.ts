@@ -11,7 +11,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/** A metric that is asked for its values when the page is fetched, and costs nothing before. */
+/** A metric whose values are collected when /metrics is scraped, so it costs nothing before. */
 export interface MetricFamily {
   readonly name: string;
   readonly help: string;

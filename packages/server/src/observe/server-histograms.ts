@@ -45,8 +45,8 @@ export function createServerHistograms(): {
 }
 
 /**
- * The histograms of what may work or fail: each is made when it is first needed, so that the page
- * has no lines of what never happened.
+ * The histograms of an operation's successes and failures. Each is created on first use, so that
+ * /metrics has no lines for what never happened.
  */
 export class OutcomeHistograms {
   readonly #make: (success: boolean) => Histogram;

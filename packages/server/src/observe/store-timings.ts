@@ -1,7 +1,7 @@
 import type { StoreTimings } from "@kvorum/mvcc";
 import type { ServerHistograms } from "./server-histograms.js";
 
-/** Fills the histograms of the store's longer work. */
+/** Records the durations of the store's long operations in their histograms. */
 export function storeTimings(histograms: ServerHistograms): StoreTimings {
   return {
     indexCompactionPiece: (tookMs) => histograms.indexCompactionPauseMs.observe(tookMs),

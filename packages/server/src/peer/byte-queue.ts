@@ -1,5 +1,5 @@
 /**
- * A queue of bytes, kept in the pieces that a socket delivers. A read within one piece makes no
+ * A queue of bytes, kept in the chunks that a socket delivers. A read within one chunk makes no
  * copy. Memory use depends on what has arrived, not on the length that a header announces.
  */
 export class ByteQueue {

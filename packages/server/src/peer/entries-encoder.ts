@@ -4,8 +4,8 @@ import { encodeEntry, encodeEntryHead } from "./message-codec.js";
 import { writeLength } from "./message-stream-codec.js";
 
 /**
- * Encodes the entries of an append, each behind its length. A leader sends the same ones to every
- * follower, so the last result is kept and shared by all streams of a member.
+ * Encodes the entries of an append, each prefixed with its length. A leader sends the same ones to
+ * every follower, so the last result is kept and shared by all streams of a member.
  */
 export class EntriesEncoder {
   #first: Entry | undefined;

@@ -1,4 +1,4 @@
-/** Limits and periods of the traffic between members. */
+/** Limits and intervals of the traffic between members. */
 export const peerLimits = {
   /** Default of `StreamTimeouts.readMs`. Source: etcd rafthttp DefaultConnReadTimeout. */
   streamReadTimeoutMs: 5_000,

@@ -6,13 +6,13 @@ import { PeerError } from "./peer-error.js";
 
 /**
  * raftpb.Message and raftpb.Entry, by hand, because every replicated entry passes here. Written in
- * the form of etcd up to 3.6, which always writes the scalar fields and an empty snapshot:
+ * the format of etcd up to 3.6, which always writes the scalar fields and an empty snapshot:
  *
  *   08 type 10 to 18 from 20 term 28 logTerm 30 index {3a entry}* 40 commit 4a snapshot
  *   50 reject 58 rejectHint [62 context]
  *
- * Read in any form: fields left out are zero, unknown ones are skipped, the last of a repeated one
- * counts. Whatever is decoded refers to the input's memory.
+ * Read in any format: fields left out are zero, unknown ones are skipped, the last of a repeated
+ * one counts. Whatever is decoded refers to the input's memory.
  */
 
 const EMPTY: Uint8Array = new Uint8Array(0);

@@ -6,7 +6,7 @@ import { PeerError } from "./peer-error.js";
 import type { StreamDecoder, StreamEncoder } from "./stream-codec.js";
 
 /**
- * The message stream: every message behind its length.
+ * The message stream: every message is prefixed with its length.
  *
  *   +----------------------+--------------------+
  *   | length, u64 BE       | raftpb.Message     |  and so on

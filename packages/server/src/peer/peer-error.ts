@@ -13,7 +13,7 @@ export type PeerErrorCode =
   /** This transport was stopped. */
   | "STOPPED";
 
-/** What goes wrong between two members. */
+/** An error in the traffic between two members. */
 export class PeerError extends Error {
   override readonly name = "PeerError";
   readonly code: PeerErrorCode;

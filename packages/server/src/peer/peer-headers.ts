@@ -50,8 +50,8 @@ export interface ClusterRefusal {
 }
 
 /**
- * The checks that every raft request has to pass: the versions of both ends must get on with each
- * other, then the cluster must be the same one. A version that can't be read counts as incompatible.
+ * Checks every Raft request: the versions of both ends must be compatible, and then the cluster
+ * must be the same. A version that can't be parsed counts as incompatible.
  */
 export function findClusterRefusal(
   headers: IncomingHttpHeaders,

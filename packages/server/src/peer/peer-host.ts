@@ -5,7 +5,7 @@ import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { ArrivingStore } from "../storage/snapshot/send-store.js";
 
 /**
- * What a member does for the others, as its transport sees it. Methods that return a promise answer
+ * What a member does for the others, as its transport sees it. Methods that return a promise report
  * refusals in their result; a rejected promise is answered with 500.
  */
 export interface PeerHost extends PeerQueries {

@@ -7,7 +7,7 @@ import {
   PeerHistograms,
 } from "../observe/labelled-families.js";
 
-/** The part of the node's metrics that the traffic between members counts in. */
+/** The node's metrics for the traffic between members. */
 export interface PeerMetrics {
   readonly labelled: LabelledFamilies;
   readonly peers: PeerHistograms;

@@ -6,7 +6,10 @@ import type { PeerCells } from "./peer-metrics.js";
 import type { PeerStatus } from "./peer-status.js";
 import type { UrlPicker } from "./url-picker.js";
 
-/** What every request to one peer needs: who it is, how it is reached, and where that is noted. */
+/**
+ * What every request to one peer needs: its identity, how to reach it, and where to record its
+ * status.
+ */
 export interface PeerRoute {
   readonly peerId: MemberId;
   readonly local: LocalIdentity;

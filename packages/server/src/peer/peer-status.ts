@@ -9,7 +9,9 @@ export interface PeerFailure {
   readonly reason: string;
 }
 
-/** Whether a peer is in touch: any of its connections brings it up, any failure takes it down. */
+/**
+ * Tracks whether a peer is reachable. Any connection marks it up, and any failure marks it down.
+ */
 export class PeerStatus {
   readonly #id: MemberId;
   readonly #clock: Clock;

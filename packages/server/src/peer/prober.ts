@@ -21,7 +21,7 @@ const ROUND_TRIPPERS = ["ROUND_TRIPPER_SNAPSHOT", "ROUND_TRIPPER_RAFT_MESSAGE"] 
 /** Weight of the newest round trip in the smoothed time. Source: xiang90/probing */
 const NEWEST_WEIGHT = 0.125;
 
-/** Asks a peer for a sign of life all the while, and says in the log when it gives none. */
+/** Probes a peer periodically, and logs when it doesn't answer. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #probe: Timer;

@@ -28,8 +28,8 @@ export interface SnapshotSenderOptions extends PeerRoute {
 }
 
 /**
- * Posts a snapshot: the message behind its length, then the store, read only as fast as the far
- * end takes it. Reports to the host what came of it; never throws.
+ * Posts a snapshot: the length-prefixed message, then the store, with backpressure from the
+ * receiver. Reports the outcome to the host; never throws.
  */
 export async function sendSnapshot(
   options: SnapshotSenderOptions,

@@ -2,8 +2,8 @@ import type { IncomingHttpHeaders } from "node:http";
 import { BEST_CODING, type Coding, RECORD_STREAM_FORM } from "@kvorum/backends/recordstream";
 
 /**
- * How a store travels: as etcd's db file, which every member takes; as records, to members of Kvorum;
- * or as the engine's files, to those among them with the same engine.
+ * The format in which a store is sent: etcd's db file, which every member accepts; records, for
+ * Kvorum members; or the engine's files, for Kvorum members with the same engine.
  */
 export type SnapshotForm = "database" | "records" | "files";
 

@@ -1,4 +1,4 @@
-/** Chooses among the URLs of a peer: one is kept until it fails, then it is the next one's turn. */
+/** Chooses among a peer's URLs. It keeps one until that fails, then moves to the next. */
 export class UrlPicker {
   #urls: readonly string[];
   #picked = 0;

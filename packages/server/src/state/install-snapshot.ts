@@ -20,11 +20,12 @@ import { removeStore } from "./remove-store.js";
  *
  * ```
  *  records, files -------------------> db-<index>/, marked as whole --+
- *  snap/<index>.snap.db --import--> db-<index>/ ----------------------+--engine.json names it--> in
- * use ``` The mark, or the received file, is removed last: after a crash before that, the install
- * restarts from it, and after a later crash everything is in place. The WAL records the snapshot,
- * and the hard state that commits it, before the new engine is used. Otherwise a crash could leave
- * the engine ahead of its WAL.
+ *  snap/<index>.snap.db --import--> db-<index>/ ----------------------+--engine.json names it--> in use
+ * ```
+ * The mark, or the received file, is removed last: after a crash before that, the install restarts
+ * from it, and after a later crash everything is in place. The WAL records the snapshot, and the
+ * hard state that commits it, before the new engine is used. Otherwise a crash could leave the
+ * engine ahead of its WAL.
  */
 export interface InstallPlace {
   readonly fs: FileSystem;

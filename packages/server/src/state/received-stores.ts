@@ -24,7 +24,8 @@ import { removeStore } from "./remove-store.js";
  *
  * ```
  *  receive: content -> directory -> mark, durable --+--> take, adopt
- *                  \-- broken off: removed          +--> discard ```
+ *                  \-- broken off: removed          +--> discard
+ * ```
  */
 export class ReceivedStores {
   readonly #place: InstallPlace;

@@ -60,11 +60,13 @@ export interface OpenDataDirOptions {
 const DEFAULT_ENGINE = "lmdb";
 
 /**
- * Takes the data directory for this process: makes the directories that are missing (0700), makes
- * sure that the data belong to `engine`, and holds the lock until `release`. The log is not created,
- * as its presence says that the member has started once.
- * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "INVALID", by which no
- *   data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the directory.
+ * Opens the data directory for this process. Creates missing directories (0700), checks that the
+ * data belongs to `engine`, and holds the lock until `release`. It doesn't create the WAL, whose
+ * presence means that the member has started before.
+ * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "INVALID", by which
+ * no
+ *   data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the
+ * directory.
  */
 export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir> {
   const { fs, dataDir, walDir, engine, lock = lockDirectory } = options;

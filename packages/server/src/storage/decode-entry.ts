@@ -5,7 +5,7 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
  * Reads a raftpb.Entry up to the reader's end, by hand, because every entry passes here on its way
- * from a peer and from the log. Its data are a view of the reader's memory.
+ * from a peer and from the WAL. Its data are a view of the reader's memory.
  *
  *   08 type 10 term 18 index [22 data]
  *

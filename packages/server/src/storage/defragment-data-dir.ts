@@ -13,8 +13,7 @@ export interface OpenedToDefragment extends BackendStat {
 }
 
 /**
- * Gives the unused space of a member's store back while no member runs there. The counterpart of
- * `etcdutl defrag`.
+ * Reclaims the unused space of a stopped member's store. The counterpart of `etcdutl defrag`.
  * @returns the sizes afterwards
  * @throws as `withStoppedStore`
  */

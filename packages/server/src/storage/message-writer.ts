@@ -2,7 +2,7 @@ import { writeVarint, writeVarint64 } from "@kvorum/base";
 
 /**
  * Builds one protobuf message on a cold path, with every field it is given: etcd's files hold the
- * zero ones too. What the log writes often goes straight into its batch buffer.
+ * zero ones too. What the WAL writes often goes straight into its batch buffer.
  */
 export class MessageWriter {
   readonly #parts: Uint8Array[] = [];

@@ -19,7 +19,7 @@ export interface PurgeOptions {
 
 /**
  * Removes the oldest files of a kind beyond `keep`, one after the other; their names sort by age.
- * What writes to the disk meanwhile is not held up, see `removeInSteps`.
+ * Other writes to the disk are not held up; see `removeInSteps`.
  * @returns the names removed
  */
 export async function purgeOldest(options: PurgeOptions): Promise<string[]> {

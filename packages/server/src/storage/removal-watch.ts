@@ -19,8 +19,8 @@ export interface RemovalWatchOptions {
 const LOOK_MS = 5_000;
 
 /**
- * Notices that the log or the engine's directory was removed or moved while the member runs. Its open
- * files still take writes and syncs, so it would go on acknowledging what no start will find.
+ * Notices that the WAL or the engine's directory was removed or moved while the member runs. Its
+ * open files still take writes and syncs, so it would go on acknowledging what no start will find.
  */
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;

@@ -2,9 +2,9 @@ import { basename, dirname } from "node:path";
 import { type FileSystem, removeInSteps } from "@kvorum/base";
 
 /**
- * Removes a file that may be as large as the store, and resolves once its name is gone. Its space is
- * then freed in steps, so that the log's writes get in between. There are no rests, since the disk
- * may be full.
+ * Removes a file that may be as large as the store, and resolves once its name is gone. Its space
+ * is then freed in steps, so that WAL writes can run in between. It doesn't sleep between steps,
+ * since the disk may be full.
  * @throws only what `FileSystem.remove` throws
  */
 export function removeLargeFile(fs: FileSystem, path: string): Promise<void> {

@@ -16,8 +16,8 @@ export interface StoppedStorePlace {
 }
 
 /**
- * Opens the store for the time of `work`, and keeps members out meanwhile. The engine may migrate it, as
- * at a start. The log is not opened.
+ * Opens the store for the time of `work`, and keeps members out meanwhile. The engine may migrate
+ * it, as at a start. The WAL is not opened.
  * @param work also gets the engine's directory
  * @throws StorageError "NOT_FOUND" when no member's data are there, those of `openDataDir`;
  *   BackendError

@@ -19,7 +19,7 @@ export interface StorageErrorDetails {
   readonly cause?: unknown;
 }
 
-/** What goes wrong with the files of a node. Messages say what was expected and what to do. */
+/** An error with a node's files. Messages say what was expected and what to do. */
 export class StorageError extends Error {
   override readonly name = "StorageError";
   readonly code: StorageErrorCode;

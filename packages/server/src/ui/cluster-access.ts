@@ -29,8 +29,8 @@ export interface MemberAccess extends ApiAccess {
 }
 
 /**
- * What the page's host needs of a cluster. A member implements it with itself and the client URLs of
- * the others, `kvorumctl ui` with the endpoints that it was given.
+ * What the web console's host needs of a cluster. A member implements it with itself and the client
+ * URLs of the others, `kvorumctl ui` with the endpoints that it was given.
  */
 export interface ClusterAccess extends ApiAccess {
   readonly about: Pick<HostAnswer, "kind" | "endpoints" | "memberId" | "user">;

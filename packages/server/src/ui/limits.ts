@@ -1,4 +1,4 @@
-/** Bounds of what serves the page. */
+/** Limits of the web console's host. */
 export const uiLimits = {
   /** Between two samples of a member, each of which costs it a page of metrics: 5 ms or so. */
   sampleIntervalMs: 5_000,

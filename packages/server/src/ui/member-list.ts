@@ -8,7 +8,7 @@ export interface MemberList {
 }
 
 /**
- * The queried member's own list, since the page must show it even without a leader.
+ * The queried member's own list, since the web console must show it even without a leader.
  * @throws ApiError
  */
 export async function listMembers(cluster: ClusterAccess, asker: Asker): Promise<MemberList> {

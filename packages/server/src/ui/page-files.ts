@@ -29,7 +29,9 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
 /** Made by the build, from packages/ui. */
 const DIRECTORY = new URL("../../../ui/dist-page/", import.meta.url);
 
-/** The files of the page, read when they are first asked for and kept: together about a megabyte. */
+/**
+ * The web console's files, read on first request and cached. Together they take about a megabyte.
+ */
 export class PageFiles {
   readonly #fs: Pick<FileSystem, "list" | "readFile">;
   readonly #directory: string;

@@ -18,7 +18,7 @@ export interface RemoteApiOptions {
   readonly isGateway: boolean;
 }
 
-/** Other servers as the page asks them: over gRPC, which every etcd speaks. */
+/** The web console's access to other servers, over gRPC, which every etcd speaks. */
 export class RemoteApi implements MemberAccess {
   readonly gateway: Pages;
   readonly #options: RemoteApiOptions;

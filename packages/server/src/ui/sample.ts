@@ -7,7 +7,7 @@ export interface Reading {
   readonly figures: Figures;
 }
 
-/** What happened from one reading to the next; undefined when the member was started between them. */
+/** The changes between two readings; undefined if the member restarted between them. */
 export function sampleBetween(before: Reading, after: Reading): Sample | undefined {
   const [from, to] = [before.figures, after.figures];
   const seconds = (after.timeMs - before.timeMs) / 1000;

@@ -41,8 +41,8 @@ const NOT_BUILT = "The files of the page are missing: make them with npm run bui
 const MAINTENANCE = /^api\/members\/([0-9]{1,20})(\/v3\/maintenance\/[a-z-]+)$/;
 
 /**
- * Serves /ui/: the page's files, and the requests that the page makes besides those to the JSON API
- * (`packages/ui/src/host-api.ts`). Used by both a member and `kvorumctl ui`.
+ * Serves /ui/: the web console's files, and the requests that it makes besides those to the JSON
+ * API (`packages/ui/src/host-api.ts`). Used by both a member and `kvorumctl ui`.
  */
 export class UiHost {
   readonly #options: UiHostOptions;

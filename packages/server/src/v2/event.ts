@@ -8,7 +8,7 @@ export type Action =
   | "compareAndDelete"
   | "expire";
 
-/** A node as answers show it. Its fields stand in etcd's order; what is empty or 0 is left out. */
+/** A node as answers show it. Its fields are in etcd's order; what is empty or 0 is left out. */
 export interface NodeView {
   /** Absent: the root. */
   readonly key?: string;

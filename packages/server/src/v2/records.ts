@@ -5,7 +5,7 @@ import { v2Limits } from "./limits.js";
 import { effectsOf, Tree, type V2Node } from "./tree.js";
 
 /**
- * How the v2 API's content stands in the v3 store:
+ * How the v2 API's content is laid out in the v3 store:
  *
  * ```
  *  /v2/keys/a/b      the value of the key /a/b, as it is

@@ -15,7 +15,7 @@ const KINDS: readonly Kind[] = [
   ...(["compareAndSwap", "compareAndDelete"] as const),
 ];
 
-/** What this member's clients asked for since its start, as /v2/stats/store shows it. */
+/** Counts this member's v2 requests since its start, for /v2/stats/store. */
 export class StoreFigures {
   readonly #done = new Map<Kind, number>();
   readonly #failed = new Map<Kind, number>();

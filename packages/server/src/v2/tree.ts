@@ -27,7 +27,7 @@ export type Found =
   /** `path` is that of the first name which is missing, or of the key that is no directory. */
   | { readonly kind: "missing" | "notDirectory"; readonly path: string };
 
-/** All keys and directories, in memory: what the last event has left. */
+/** All keys and directories in memory, as of the last event. */
 export class Tree {
   readonly #root: V2Node = {
     ...{ path: "", value: undefined, children: new Map() },

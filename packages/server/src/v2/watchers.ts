@@ -15,7 +15,7 @@ interface Watcher extends WatchRequest {
   readonly take: (event: V2Event) => void;
 }
 
-/** The newest events, and who waits for the next ones. */
+/** The newest events, and the watchers that wait for the next ones. */
 export class Watchers {
   /** Their indexes have no gap. */
   #history: V2Event[] = [];

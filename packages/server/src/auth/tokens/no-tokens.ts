@@ -2,7 +2,7 @@ import { apiError } from "@kvorum/api";
 import type { AuthInfo } from "../auth-info.js";
 import type { Tokens } from "./tokens.js";
 
-/** --auth-token="": nobody can log in; users come with certificates only. */
+/** --auth-token="": nobody can log in. Users are identified by certificates only. */
 export const noTokens: Tokens = {
   newPrefix: () => "",
   issue: () => {

@@ -9,7 +9,7 @@ import type { PeerMetrics } from "../peer-metrics.js";
 import type { SnapshotForm } from "../snapshot-form.js";
 import type { StreamKind } from "../stream-codec.js";
 
-/** A request and what it is answered with. */
+/** A request and its response. */
 export interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;

@@ -26,7 +26,10 @@ const PAGES: ReadonlyMap<string, Page> = new Map<string, Page>([
 ]);
 const PROMOTE = "/members/promote/";
 
-/** The pages besides raft: what members ask each other. False when `path` is none of them. */
+/**
+ * Serves the peer endpoints other than Raft's: members' queries. False if `path` is not one of
+ * them.
+ */
 export function serveQuery(pages: PeerPages, path: string, exchange: Exchange): boolean {
   const page = path.startsWith(PROMOTE) ? servePromoteAt(path) : PAGES.get(path);
   if (page === undefined) return false;

@@ -4,7 +4,7 @@ import { ByteQueue } from "../byte-queue.js";
 import { takeLength } from "../message-stream-codec.js";
 import { PeerError } from "../peer-error.js";
 
-/** The body of a snapshot's post, read piece by piece and only as fast as it is asked for. */
+/** The body of a snapshot POST, read chunk by chunk and only on demand. */
 export class SnapshotBody implements ByteSource {
   readonly #pieces: AsyncIterator<Buffer>;
   /** What came together with the message's end. */

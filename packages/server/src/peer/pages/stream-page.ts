@@ -11,7 +11,7 @@ const KINDS: ReadonlyMap<string, StreamKind> = new Map([
   ["/raft/stream/message", "message"],
 ]);
 
-/** GET /raft/stream/<kind>/<id of the asking member>: an answer that goes on for ever. */
+/** GET /raft/stream/<kind>/<id of the asking member>: a response that never ends. */
 export function serveStream(pages: PeerPages, path: string, exchange: Exchange): void {
   const { request, response } = exchange;
   const { local, host, logger } = pages;

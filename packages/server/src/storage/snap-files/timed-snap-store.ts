@@ -2,7 +2,7 @@ import type { Clock, FileSystem } from "@kvorum/base";
 import type { Metrics } from "../../observe/metrics.js";
 import { SnapStore, type SnapTimes } from "./snap-store.js";
 
-/** The .snap files of a member, whose times fill their histograms. */
+/** A member's .snap files, with their write times recorded in histograms. */
 export function timedSnapStore(
   {
     fs,

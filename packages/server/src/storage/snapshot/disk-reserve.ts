@@ -3,9 +3,9 @@ import { StorageError } from "../storage-error.js";
 import { ARRIVAL_RESERVE, ARRIVAL_STEP_BYTES } from "./limits.js";
 
 /**
- * Ends one arriving snapshot before it fills the disk, which would fail the member's log and other
- * programs at each of the leader's tries. The store's size here is not known in advance: engines and
- * file systems may compress.
+ * Aborts an arriving snapshot before it fills the disk, which would fail the member's WAL and other
+ * programs at each of the leader's tries. The store's size here is not known in advance: engines
+ * and file systems may compress.
  */
 export class DiskReserve {
   readonly #fs: FileSystem;

@@ -1,6 +1,7 @@
 /**
- * The same chunks; `end` runs once, when they are used up, fail or are given up, even before the
- * first one. A generator function would not do: its cleanup doesn't run when it never began.
+ * Passes the chunks on, and runs `end` once when they are exhausted, fail or are abandoned, even
+ * before the first one. A generator function would not do: its cleanup doesn't run when it never
+ * began.
  * @param end gets the error with which they failed, if they did
  */
 export function endWith(

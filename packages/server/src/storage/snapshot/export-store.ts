@@ -22,8 +22,8 @@ export interface ExportReport {
 }
 
 /**
- * Makes a snapshot file of the engine of a member that does not run, as users of etcd copy
- * `member/snap/db`. It needs no log, and applies nothing of it.
+ * Creates a snapshot file from a stopped member's engine, much as etcd's users copy
+ * `member/snap/db`. It needs no WAL, and applies nothing from it.
  * @throws StorageError "NOT_FOUND" when the engine is empty; as `withStoppedStore` and `take`
  */
 export function exportStore(options: ExportOptions): Promise<ExportReport> {

@@ -7,8 +7,8 @@ import { checkpointPath } from "../data-dir-paths.js";
 export type Fill = (store: Pick<FillingStore, "commit">) => Promise<void>;
 
 /**
- * A new store with all that `fill` has committed, durably. When it rejects, or the process ends before,
- * the directory holds a part of that in any state and must be removed.
+ * Creates a store that durably holds all that `fill` commits. If this rejects, or the process ends
+ * first, the directory is in an undefined state and must be removed.
  * @throws BackendError; errors of `fill`
  */
 export async function fillStore(

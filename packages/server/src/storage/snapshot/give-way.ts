@@ -15,7 +15,7 @@ export interface GiveWayOptions {
 
 /**
  * Passes the chunks on, with pauses while clients are using the store. At full speed a snapshot
- * takes most of the event loop and a second processor, and client requests queue behind it.
+ * takes most of the event loop and a second CPU, and client requests queue behind it.
  */
 export async function* giveWay(
   chunks: AsyncIterable<Buffer>,

@@ -2,9 +2,9 @@ import type { File } from "@kvorum/base";
 import { ARRIVAL_GROWTH_BYTES } from "./limits.js";
 
 /**
- * Writes an arriving file from its start to its end, and makes a large one longer ahead of the writes.
- * For a write that extends a file XFS sets aside as much again as it has, which `DiskReserve` would
- * take for a full disk. Calls go one at a time, and throw the file's errors.
+ * Writes an incoming file sequentially, and extends a large one ahead of the writes. On a write
+ * that extends a file, XFS preallocates as much again as the file holds, which `DiskReserve` would
+ * mistake for a full disk. Calls go one at a time, and throw the file's errors.
  */
 export class GrowingFile {
   readonly #file: File;

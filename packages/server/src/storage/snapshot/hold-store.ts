@@ -29,7 +29,7 @@ export interface HeldStore {
  * Pins the current state of a store, to send it to another member.
  *
  * The checkpoint's index file is opened and measured before the view is taken, so it is never newer
- * than the view. The tombstone notes are opened afterwards, since the view's last compaction may
+ * than the view. The tombstone logs are opened afterwards, since the view's last compaction may
  * have created them. If they don't match, the receiver reads all records, as any start would.
  */
 export async function holdStore(options: HoldStoreOptions): Promise<HeldStore> {

@@ -27,10 +27,10 @@ export interface ImportReport {
 }
 
 /**
- * Copies a bolt file into an engine: reads on while the commit before is under way, so that memory
- * holds two commits whatever the size of the file. When it rejects, the engine holds a part of the
- * content and should be discarded.
- * @throws BackendError "FORMAT" when the file is damaged; those of `Backend.commit`
+ * Copies a bolt file into an engine. It keeps reading while the previous commit is in flight, so
+ * that memory holds two commits whatever the size of the file. When it rejects, the engine holds a
+ * part of the content and should be discarded.
+ * @throws BackendError "FORMAT" when the file is corrupt; those of `Backend.commit`
  */
 export async function importBolt(options: ImportBoltOptions): Promise<ImportReport> {
   const { file, backend, exclude = [], onBatch, onProgress } = options;

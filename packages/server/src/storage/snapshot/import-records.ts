@@ -12,7 +12,8 @@ export interface ImportRecordsOptions {
 /**
  * Puts the records of another member's store into an engine as they arrive; resolves when all are
  * committed. When it rejects, the engine holds a part of them and should be discarded.
- * @throws BackendError "FORMAT" when the stream is damaged; those of `Backend.commit` and the source
+ * @throws BackendError "FORMAT" when the stream is corrupt; those of `Backend.commit` and the
+ * source
  */
 export async function importRecords(
   source: ByteSource,

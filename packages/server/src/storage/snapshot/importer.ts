@@ -3,8 +3,8 @@ import type { RecordBlock } from "@kvorum/backends/recordstream";
 import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
 
 /**
- * Puts the records of a snapshot into an engine: gathers operations and commits them, one commit
- * under way at a time, so that memory holds two commits whatever the size of the snapshot.
+ * Writes a snapshot's records into an engine in batches. One commit is in flight at a time, so
+ * memory holds two commits whatever the size of the snapshot.
  */
 export class Importer {
   readonly #backend: Pick<FillingStore, "commit">;

@@ -44,7 +44,7 @@ type Put = Op & { readonly value: Uint8Array };
 
 /**
  * Makes a data dir from a snapshot, for one member of a new cluster: the snapshot's keys, leases,
- * alarms and users, the members of `initialCluster`, and a log that holds one conf change for each
+ * alarms and users, the members of `initialCluster`, and a WAL that holds one conf change for each
  * of them. The counterpart of `etcdutl snapshot restore`, into any engine.
  *
  * Everything is built in `<data-dir>/restoring`, and `member` is moved into place at the end, so a

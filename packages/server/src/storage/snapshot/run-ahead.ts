@@ -29,11 +29,11 @@ export interface RunAheadOptions {
 }
 
 /**
- * Reads `source` to its end, ahead of a slow receiver, which must not pin what the source reads
- * from. Chunks that the receiver has not taken wait in memory, up to a bound; then it sets the
- * pace. Once it is `patienceMs` behind the rate `SNAPSHOT_BYTES_PER_MS_MIN`, the excess goes to a
- * spool file, created on first use. If the disk has no room for that, the receiver sets the pace to
- * the end, and is dropped if it stalls.
+ * Spools `source` for a slow receiver, which must not pin what the source reads from. Chunks that
+ * the receiver has not taken wait in memory up to a limit, and then backpressure applies. Once the
+ * receiver is `patienceMs` behind the rate `SNAPSHOT_BYTES_PER_MS_MIN`, the excess goes to a spool
+ * file, created on first use. If the disk has no space for that, backpressure applies to the end,
+ * and a receiver that stalls is dropped.
  *
  * Begins at once. The chunks must be read to their end, or given up with `return()`, which waits
  * until the source has ended too; the spool is gone then.

@@ -13,12 +13,13 @@ export interface SaveFilesPlace {
 }
 
 /**
- * Writes the files of another member's store as they arrive. Resolves when their content is durable,
- * and the names in the directory. When it rejects, a part of them is there and should be removed.
+ * Writes the files of another member's store as they arrive. Resolves when their content is
+ * durable, and the names in the directory. When it rejects, a part of them is there and should be
+ * removed.
  *
- * A piece is written while the next one arrives, and a file is synced while the next one is written:
- * that takes half of the thread pool, the rest of which is the log's.
- * @throws BackendError "FORMAT" when the stream is damaged; StorageError "NO_SPACE" | "IO"; errors
+ * A chunk is written while the next one arrives, and a file is synced while the next one is
+ * written: that takes half of the thread pool, and leaves the other half to the WAL.
+ * @throws BackendError "FORMAT" when the stream is corrupt; StorageError "NO_SPACE" | "IO"; errors
  *   of the source
  */
 export async function saveFiles(source: ByteSource, place: SaveFilesPlace): Promise<void> {

@@ -25,8 +25,8 @@ export interface SendStoreOptions {
 }
 
 /**
- * A store for another member of Kvorum. Begins at once, and reads the view a single time; what a slow
- * receiver has not taken waits in the spool when the patience is spent.
+ * Streams a store to another Kvorum member. It begins at once and reads the view only once. If the
+ * receiver stays slow for too long, what it has not taken waits in the spool.
  *
  * The store belongs to the stream, which must be read to its end or given up with `return()`.
  */

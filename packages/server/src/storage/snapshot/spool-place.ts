@@ -1,6 +1,6 @@
 import type { File, FileSystem } from "@kvorum/base";
 
-/** A file for the time of one stream: on the disk, the size of the database at most. */
+/** Where to put a spool file. It lasts for one stream, and grows at most to the database's size. */
 export interface SpoolPlace {
   readonly fs: FileSystem;
   /** Replaced when something is left there; removed at the end. */

@@ -17,7 +17,8 @@ import { listSegments } from "./read-wal.js";
  *
  * ```
  *   segment 1   segment 2   segment 3
- *   | durable | durable   | durable .. last write ? |  --copy--> 0.tmp --rename--> segment 3 ```
+ *   | durable | durable   | durable .. last write ? |  --copy--> 0.tmp --rename--> segment 3
+ * ```
  * Rewriting the segment in place could still lose the data: ext4 forgets to mark the blocks of a
  * failed write as written, and reads them as zeros after the power loss.
  *
