@@ -64,9 +64,8 @@ const DEFAULT_ENGINE = "lmdb";
  * data belongs to `engine`, and holds the lock until `release`. It doesn't create the WAL, whose
  * presence means that the member has started before.
  * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "INVALID", by which
- * no
- *   data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the
- * directory.
+ *   no data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the
+ *   directory.
  */
 export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir> {
   const { fs, dataDir, walDir, engine, lock = lockDirectory } = options;
