@@ -30,15 +30,15 @@ export function writeMark(directory: string): void {
 export function checkMark(directory: string): void {
   const [, name, hash] = /^(MANIFEST-\d+) (\w{64})$/.exec(readIfThere(join(directory, FILE))) ?? [];
   const current = readIfThere(join(directory, "CURRENT")).trim();
-  // The mark of an earlier list says nothing. Of a damaged CURRENT RocksDB tells.
+  // The mark of an earlier manifest is irrelevant. RocksDB itself reports a corrupt CURRENT.
   if (name === undefined || numberOf(name) < numberOf(current) || numberOf(current) === 0) return;
   const path = join(directory, name);
   if (name === current && hashOf(path) !== hash) {
     const text = `${path} has changed since the store was closed: ${REPLACE_MEMBER}`;
     throw new BackendError("CORRUPT", text);
   }
-  // As when a backup was laid over the store. RocksDB would remove the later tables, and replay the
-  // newest log, which makes the rest look whole.
+  // This happens when a backup is copied over the store. RocksDB would remove the later tables and
+  // replay the newest log, which makes the result look intact.
   const later = readdirSync(directory).find((other) => numberOf(other) > numberOf(current));
   if (later === undefined) return;
   throw new BackendError(
@@ -48,7 +48,7 @@ export function checkMark(directory: string): void {
   );
 }
 
-/** Of a list of tables; 0 for any other file. */
+/** A manifest's number; 0 for any other file. */
 function numberOf(name: string): number {
   return Number(/^MANIFEST-(\d+)$/.exec(name)?.[1] ?? 0);
 }

@@ -2,7 +2,7 @@ import { BackendError, type CompactionRequest } from "@kvorum/backends/define";
 import type { Database } from "./database.js";
 import { countedSizeOf } from "./size.js";
 
-/** With less of it unused, a store on a short disk is written anew only for somebody who asks. */
+/** With a smaller unused fraction, a store on a nearly full disk is rewritten only on request. */
 const UNUSED_SHARE_MIN = 1 / 8;
 
 /**

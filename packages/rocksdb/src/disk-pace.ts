@@ -27,11 +27,11 @@ export class DiskPace {
   #watcher: FSWatcher | undefined;
   /** Names of files that have changed since they were last looked at. */
   readonly #changed = new Set<string>();
-  /** Of files that were there at the start it is infinite, until they change. */
+  /** Infinite for files that existed at startup, until they change. */
   readonly #syncedBytes = new Map<string, number>();
   #looking: Promise<void> | undefined;
 
-  /** Where the directory can't be watched, it warns the process and leaves the pace to RocksDB. */
+  /** If the directory can't be watched, it emits a process warning and does no pacing. */
   constructor(directory: string) {
     this.#directory = directory;
     if (process.platform !== "linux") return;

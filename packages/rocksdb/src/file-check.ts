@@ -20,8 +20,8 @@ export class FileCheck {
   }
 
   /**
-   * False for damage, and for what can't be told from it here: a table whose index is packed with LZ4
-   * or Snappy, and large values of another compression, or of another bucket than that of revisions.
+   * False for a corrupt file, and for one that can't be verified here: a table whose index uses LZ4
+   * or Snappy, and a blob file with another compression or of another bucket than the revisions.
    * @throws errors of the file, and of zstd
    */
   async isWhole(path: string): Promise<boolean> {

@@ -6,12 +6,13 @@ import { setTimeout as delay } from "node:timers/promises";
 const LOOK_MS = 1_000;
 /** Freed at once. RocksDB's own `DeleteScheduler` frees in steps, too; the library does not offer it. */
 export const FREE_STEP_BYTES = 2 * 1024 * 1024;
-/** The rest after each step, as a multiple of the time that it took. */
+/** The sleep after each step, as a multiple of the time that it took. */
 const REST_RATIO = 2;
 
 /**
- * Freeing is behind when so much more was removed since it began. It then takes larger steps and no
- * rests. Source: one of RocksDB's largest files; with small steps alone 3.7 GB piled up in 70 s.
+ * Freeing is behind once this much more was removed since it began. It then takes larger steps and
+ * does not sleep. Source: one of RocksDB's largest files; with small steps alone 3.7 GB piled up in
+ * 70 s.
  */
 export const BEHIND = { bytes: 256 * 1024 * 1024, stepBytes: 32 * 1024 * 1024 } as const;
 
@@ -102,7 +103,7 @@ export class HeldFiles {
     await Promise.allSettled(closed);
   }
 
-  /** As Kvorum's `removeInSteps`, which is no part of the port, and needs a file with a name. */
+  /** Like Kvorum's `removeInSteps`, which is not in the public API and needs a file with a name. */
   async #cut(
     { handle, stats }: Removed,
     { isBehind }: { readonly isBehind: boolean },

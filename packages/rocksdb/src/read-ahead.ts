@@ -47,9 +47,9 @@ interface Cursor {
 }
 
 /**
- * Brings the large values into the system's cache, ahead of a scan of all revisions. RocksDB reads them
- * one by one, and tells the system not to read ahead. Each file has its values in the order of their
- * keys, so its next piece is due when the scan passes the last key of the piece before.
+ * Prefetches large values into the page cache for a scan of all revisions. RocksDB reads them one
+ * by one, and disables the kernel's read-ahead. Each file has its values in key order, so its next
+ * chunk is due when the scan passes the last key of the previous chunk.
  */
 class ReadAhead {
   readonly #directory: string;
@@ -62,7 +62,7 @@ class ReadAhead {
     this.#directory = directory;
   }
 
-  /** To be called with the keys of the scan, in order. True if a piece was due, and has been read. */
+  /** Call with each key of the scan, in order. True if a chunk was due, and has been read. */
   pass(key: Uint8Array): boolean {
     if (++this.#records === RECORDS_BEFORE) this.#begin();
     const due = this.#cursors.at(-1);

@@ -3,8 +3,8 @@ import type { BackendStat } from "@kvorum/backends/define";
 import type { Database } from "./database.js";
 
 /**
- * Tables, values beside them, and what is still in memory and in the log. Not the files that a scan
- * holds after a compaction has replaced them: with these a store would seem twice as large.
+ * Tables, blob files and memtables. Files that only a scan still holds after a compaction are left
+ * out: with them a store would seem twice as large.
  */
 const SIZES = ["live-sst-files-size", "live-blob-file-size", "cur-size-all-mem-tables"];
 const GARBAGE = "live-blob-file-garbage-size";

@@ -57,7 +57,7 @@ export function readIndex(block: Buffer): BlockHandle[] {
   return handles;
 }
 
-/** Of a block in another form it yields handles that fit no file, and it never throws. */
+/** Never throws: a block in another format yields handles that fit no file. */
 class Entries {
   readonly #entries: Buffer;
   #at = 0;

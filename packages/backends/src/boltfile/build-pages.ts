@@ -14,10 +14,10 @@ import { encodeMetaPage } from "./meta.js";
 import { ChunkOutput, TreeWriter } from "./page-writer.js";
 import { type ClosedPage, PageAllocator, TreePacker } from "./tree-packer.js";
 
-/** What is written: a frozen `View` of the port serves. */
+/** The records to write; a frozen `View` of the port fits. */
 export interface BoltSource {
   scan(bucket: Bucket): AsyncIterable<ScanBatch>;
-  /** Takes the place of `buildPages` for this source. */
+  /** Replaces `buildPages` for this source. */
   pages?: FastView["pages"];
 }
 
@@ -37,7 +37,7 @@ export interface BuildOptions extends PageOptions {
 
 export interface PageOptions {
   readonly pageSize: number;
-  /** Of the chunks. */
+  /** The buffer pool for the chunks. */
   readonly memory: ChunkMemory;
 }
 

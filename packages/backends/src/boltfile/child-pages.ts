@@ -21,7 +21,7 @@ interface Run {
 export class ChildPages {
   readonly #reader: PageReader;
   readonly #ids: readonly number[];
-  /** What begins at each page that was asked for and not handed out yet. */
+  /** The prefetched bytes at each page that was requested but not yet handed out. */
   readonly #heads = new Map<number, Promise<Buffer>>();
   #next = 0;
   #askedTo = 0;

@@ -32,5 +32,5 @@ export class ChunkMemory implements PagesMemory {
   }
 }
 
-/** What a receiver holds at most, and those on their way. */
+/** The most chunks that a receiver holds, plus those in flight. */
 const SPARE_CHUNKS_MAX = 12;

@@ -26,7 +26,7 @@ export const PROBLEMS_MAX = 1_000;
 
 /** Children of a branch that are asked for together, by their likely length; two groups at a time. */
 export const READ_GROUP_BYTES = 2 * 1024 * 1024;
-/** The same in pages. Scattered, each is a read in the thread pool, behind which the log's writes wait. */
+/** The same in pages. Each scattered page is a read in the thread pool, which delays WAL writes. */
 export const READ_GROUP_PAGES_MAX = 64;
 /** Between two pages that are fetched by one read. Source: a read costs about as much as copying these. */
 export const READ_GAP_BYTES_MAX = 32 * 1024;
@@ -41,8 +41,8 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 export const CHUNK_BYTES_DEFAULT = 1024 * 1024;
 
 /**
- * The share of a leaf's pages that may stay empty. The smaller it is, the more pages a leaf has, up to
- * 32 beside those of its last record; etcd writes a leaf anew when it deletes from it.
+ * The fraction of a leaf's pages that may stay empty. A smaller value gives a leaf more pages, up
+ * to 32 besides those of its last record; etcd rewrites a whole leaf when it deletes from it.
  */
 export const LEAF_EMPTY_SHARE_MAX = 1 / 32;
 /** Records of less than this are written by way of a second scan or a file, which costs nothing. */

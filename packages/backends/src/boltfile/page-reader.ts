@@ -8,7 +8,7 @@ export interface PageReaderOptions {
   readonly pageCount: number;
 }
 
-/** The share that the newest page has in the mean of their lengths. */
+/** The weight of the newest page in the moving average of page lengths. */
 const NEWEST_SHARE = 1 / 16;
 
 /**
@@ -20,7 +20,7 @@ export class PageReader {
   readonly pageSize: number;
   readonly pageCount: number;
   readonly #file: File;
-  /** Of the pages that were read lately, with their overflow pages. */
+  /** The moving average length of recently read pages, including their overflow pages. */
   #meanLength = 1;
 
   /** @param options.pageCount already checked: the file holds that many pages */

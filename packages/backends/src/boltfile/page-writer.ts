@@ -29,7 +29,7 @@ export class ChunkOutput {
     this.#memory = memory;
   }
 
-  /** Where the next `bytes` of the file stand in `chunk`; not zeroed. */
+  /** Reserves the file's next `bytes`, and returns their offset in `chunk`. Not zeroed. */
   reserve(bytes: number): number {
     if (this.#used + bytes > this.chunk.length) {
       this.flush();
@@ -145,7 +145,7 @@ export class TreeWriter {
     return key;
   }
 
-  /** Returns where the data end. Records that stand one behind the other are copied as one. */
+  /** Returns the end offset of the data. Contiguous records are copied in one go. */
   #writeRecords(
     { records, next }: Pending,
     count: number,

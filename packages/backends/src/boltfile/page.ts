@@ -12,7 +12,7 @@ import {
 } from "./format.js";
 import { KEY_BYTES_MAX } from "./limits.js";
 
-/** Where a page stands, for messages and for the keys that its ancestors allow it. */
+/** A page's location in the tree, for messages and for the key bounds of its ancestors. */
 export interface PagePlace {
   readonly path: string;
   /** The id that the page must carry; 0 for the page inside an inline bucket. */

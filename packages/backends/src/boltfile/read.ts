@@ -98,7 +98,7 @@ async function findMeta(file: File): Promise<Meta> {
   const head = Buffer.alloc(PAGE_SIZE_MAX + 128);
   const bytes = head.subarray(0, await readFully(file, head, 0));
   const first = decodeMeta(bytes, 0);
-  // When page 0 is damaged its page size is unknown: the second one may stand at any of the sizes.
+  // If page 0 is corrupt the page size is unknown, so try page 1 at every possible size.
   const places = first.ok ? [first.meta.pageSize] : pageSizes();
   let second: MetaResult = { ok: false, reason: "not found" };
   for (const place of places) {
@@ -119,8 +119,8 @@ async function countFreePages(reader: PageReader, meta: Meta): Promise<number | 
 }
 
 /**
- * Ids of the stored freelist, as they stand there; nothing but their number is checked.
- * @throws BackendError "FORMAT" when the page is none, or too small for its count
+ * The page ids of the stored freelist, unchanged; only their count is checked.
+ * @throws BackendError "FORMAT" if the page is not a freelist, or too small for its count
  */
 export async function readFreelist(reader: PageReader, id: number): Promise<number[]> {
   const page = await reader.page(id);

@@ -35,9 +35,9 @@ export async function snapshotStreamWithin(
 }
 
 /**
- * The same from a database that stands in a file, such as `writeBoltFileTo` has made. The file must
- * stay open until the stream ends.
- * @param databaseBytes size of the database; what stands behind it in the file is left out
+ * The same stream from a database file, such as one from `writeBoltFileTo`. The file must stay open
+ * until the stream ends.
+ * @param databaseBytes size of the database; later bytes of the file are left out
  */
 export function snapshotFileStream(file: File, databaseBytes: number): BoltStream {
   const memory = new ChunkMemory();
@@ -50,8 +50,8 @@ function withHash({ totalBytes, chunks, memory }: BoltStream): BoltStream {
 }
 
 /**
- * The first `sizeBytes` of a file, one chunk read ahead. The chunks are the receiver's, to keep or
- * to give back to `memory`.
+ * Reads the first `sizeBytes` of a file, prefetching one chunk. The receiver owns the chunks, and
+ * may return them to `memory`.
  */
 export async function* readChunks(
   file: File,

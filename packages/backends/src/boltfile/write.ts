@@ -17,7 +17,7 @@ import { type BoundedBucket, worthwhileBound } from "./page-bound.js";
 export interface BoltStream {
   /** All bytes that `chunks` will give. */
   readonly totalBytes: number;
-  /** Chunks are the receiver's to keep, or to be given back to `memory`. To be iterated once. */
+  /** Iterate once. The receiver owns the chunks, and may return them to `memory`. */
   readonly chunks: AsyncGenerator<Buffer, void, undefined>;
   readonly memory: ChunkMemory;
 }
@@ -51,10 +51,10 @@ export async function writeBoltFile(
 }
 
 /**
- * The same with a single scan, for a source that says of its large bucket how much it holds at most:
- * the root bucket gets its place in advance, as far behind as it can ever have to stand, and pages
- * of zeros fill what is then left before it. A database without a freelist may have such pages: they
- * are free ones. The other buckets are scanned twice, so they should be small.
+ * Like `writeBoltFile` but with a single scan, for a source that gives an upper bound for its large
+ * bucket. The root bucket is placed in advance at the last page it could ever need, and zero pages
+ * fill the gap before it. A database without a freelist treats them as free pages. The other
+ * buckets are scanned twice, so they should be small.
  *
  * ```
  * page  0     1     2 ...                                           pageCount - 1
@@ -90,7 +90,7 @@ async function* emit(
 ): AsyncGenerator<Buffer, void, undefined> {
   yield metaPages(layout, options);
   let bytesLeft = (layout.pageCount - 2) * options.pageSize;
-  // With a bound the root bucket stands where it was said to, unless the pages before it go beyond.
+  // With a bound, the root bucket goes at the announced page, unless earlier pages overrun it.
   const pages = pagesOf(source, options, exceeded === undefined ? undefined : layout.rootPage);
   try {
     let step = await pages.next();
@@ -132,7 +132,7 @@ export async function writeBoltFileTo(
   const build = buildOptions(options);
   const pages = pagesOf(source, build);
   let position = 2 * build.pageSize;
-  // One write is under way while the next pages are made.
+  // One write is in flight while the next pages are built.
   let writing: Promise<void> = Promise.resolve();
   try {
     let step = await pages.next();

@@ -44,7 +44,7 @@ function quickestZstd(dictionary: Buffer): Zstd {
   }
 }
 
-/** Values that were compressed with a damaged dictionary could not be read with a whole one. */
+/** Values compressed with a corrupt dictionary could not be read with an intact one. */
 const DICTIONARY_CHECKSUM = 0xa4f10dd7;
 
 /** It is part of format version 3: never change it. @throws BackendError "ENGINE" | "IO" */

@@ -1,7 +1,7 @@
 import type { Engine } from "../port.js";
 import { loadZstd } from "./load-zstd.js";
 
-/** How a store writes the values of revisions. It reads both forms. */
+/** How a store encodes the values of revisions that it writes. It reads both encodings. */
 export type ValueForm = (typeof VALUE_SETTINGS.values)[number];
 
 /** The setting that the persistent engines share. */

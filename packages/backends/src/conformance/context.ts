@@ -125,8 +125,8 @@ export class ConformanceContext {
   }
 
   /**
-   * As `test`, for one that mostly waits for other processes.
-   * @returns begins it before its turn, beside a test that measures no time
+   * Like `test`, for a test that mostly waits for other processes.
+   * @returns a function that starts it early, alongside a test that measures no time
    */
   testAside(name: string, run: (engine: Engine, directory: string) => Promise<void>): () => void {
     let begun: Promise<void> | undefined;

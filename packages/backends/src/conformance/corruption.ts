@@ -9,7 +9,7 @@ import { Model, noise, revisionKey } from "./model.js";
 
 const NAME = "damage to a file is reported, never passed on";
 const DAMAGED_BYTES = 64;
-/** Where each file is damaged, as parts of its length. */
+/** Where each file is corrupted, as fractions of its length. */
 const PLACES = [0.2, 0.5, 0.8];
 const FILLED: readonly Bucket[] = ["key", "lease", "authUsers"];
 
@@ -96,7 +96,7 @@ export async function damage(path: string, position: number): Promise<void> {
   }
 }
 
-/** Checks what a damaged store does; true when it told of the damage. */
+/** Checks how a corrupt store behaves; true if it reported the corruption. */
 async function inspect(engine: Engine, directory: string, content: Content): Promise<boolean> {
   let store: Backend;
   try {
@@ -146,7 +146,7 @@ async function inspectBucket(
   return told;
 }
 
-/** Asserts that an error tells of damage within the directory. */
+/** Asserts that an error reports corruption within the directory. */
 export function checkError(error: unknown, directory: string): void {
   assert.ok(
     error instanceof BackendError,

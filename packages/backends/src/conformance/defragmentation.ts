@@ -68,7 +68,7 @@ export function testDefragmentation(context: ConformanceContext): void {
     const store = await engine.open({ directory });
     const empty = store.stat();
     const ops: Op[] = [];
-    // Of larger values a store may take a whole page each, which an estimate of its size leaves out.
+    // Larger values might take a whole page each, which a store's size estimate leaves out.
     for (let i = 0; i < RECORDS; i++) {
       ops.push({ bucket: "key", key: revisionKey(i, 0), value: noise(500, i) });
     }

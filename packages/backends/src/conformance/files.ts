@@ -68,7 +68,7 @@ export function testFiles(context: ConformanceContext): void {
   });
 }
 
-/** False when the sender told of damage. */
+/** False if the sender reported corruption. */
 async function sendUnlessDamaged(
   engine: FastEngine,
   { from, to }: { readonly from: string; readonly to: string },

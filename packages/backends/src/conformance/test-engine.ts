@@ -18,7 +18,7 @@ import { testViews } from "./views.js";
  */
 export function testEngine(options: ConformanceOptions): void {
   const context = new ConformanceContext(options);
-  // What needs a store of its own comes last; before it, what leaves much behind in the shared one.
+  // Tests that need their own store come last, after those that leave much in the shared one.
   testCommits(context);
   testEventLoop(context);
   testScans(context);

@@ -52,7 +52,7 @@ export function sealPiece(piece: Buffer, header: PieceHeader): void {
   piece.writeUInt32LE(checksumOf(piece, piece.subarray(PIECE_HEADER_BYTES)), CHECKSUM_AT);
 }
 
-/** @throws BackendError "FORMAT" when no such piece can be */
+/** @throws BackendError "FORMAT" if the header is invalid */
 export function readHeader(head: Buffer): PieceHeader {
   const payloadBytes = head.readUInt32LE(0);
   if (payloadBytes > PAYLOAD_BYTES_MAX || head[16]! >= OWNERS.length) {

@@ -40,7 +40,7 @@ export function endMark(): Buffer {
   return markOf(undefined);
 }
 
-/** What a sender puts between files while it has nothing else: a silent transfer is given up. */
+/** A keep-alive between files, since a silent transfer is aborted. */
 export function waitMark(): Buffer {
   return markOf("wait");
 }

@@ -5,7 +5,7 @@ export interface KeyRange {
 }
 
 export interface Bounds {
-  /** The least key that may stand below, inclusive; and the one from which on none may. */
+  /** The child's key bounds: `low` is inclusive, `high` exclusive. */
   readonly low: Buffer | undefined;
   readonly high: Buffer | undefined;
 }

@@ -30,7 +30,7 @@ import { startCommits } from "./start-commits.js";
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
 export const engine = defineEngine({
   name: "lmdb",
-  // As its own setting, because its thread seals the values anew.
+  // Declared here as the engine's own setting, because its thread reseals the values.
   settings: VALUE_SETTINGS,
   async open({ directory, settings: { values } }) {
     const file = await currentDataFile(directory);

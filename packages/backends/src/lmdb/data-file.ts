@@ -66,7 +66,7 @@ export async function removeData(file: string): Promise<void> {
 }
 
 /**
- * As `removeData`, for a file that nobody has open any more, beside a store at work.
+ * Like `removeData`, but paced for a store under load. The file must no longer be open.
  * @param isHurried see `removeInSteps`
  */
 export async function removeDataInSteps(file: string, isHurried: () => boolean): Promise<void> {

@@ -26,7 +26,7 @@ export interface DefragmentHost {
   check(): void;
   /** Ends the use of the store; returns the error that it ends with. */
   fail(error: BackendError): BackendError;
-  /** Makes further commits wait and resolves when those under way have settled. */
+  /** Blocks new commits, and resolves when those in flight have settled. */
   pause(): Promise<void>;
 }
 
@@ -66,7 +66,7 @@ export async function defragment(
   }
 }
 
-/** Puts the copy, which is whole and synced, in the place of the store, and opens it. */
+/** Replaces the store's file with the complete, synced copy, and opens it. */
 export async function openCopy(directory: string, { file }: Environment): Promise<Environment> {
   const path = copyFile(directory);
   const next = dataFile(directory, numberOf(file) + 1);
@@ -98,9 +98,9 @@ async function writeCopy(
 }
 
 /**
- * A step is so short that a thread which wakes up meanwhile soon finds a processor. What several
- * steps have copied is synced before the next one, in the thread pool: what the disk is given at a
- * time delays the log's own synced writes by as much. Rests leave both to others.
+ * Copies in steps so short that a waking thread soon gets a CPU. Every few steps the copy is synced
+ * in the thread pool, because a large burst of disk writes would delay WAL syncs. Sleeps leave CPU
+ * and disk to requests.
  */
 async function copyInSteps(
   host: DefragmentHost,

@@ -32,7 +32,7 @@ export function openEnvironment(file: string, { isScanned = false } = {}): Envir
   return openWith(file, { noSync: false, noReadAhead: !isScanned });
 }
 
-/** As `openEnvironment`, but nothing is synced: for a file that is of use only when it is whole. */
+/** Like `openEnvironment`, but never syncs: for a file that is useless until complete. */
 export function openUnsyncedEnvironment(file: string): Environment {
   return openWith(file, { noSync: true, noReadAhead: true });
 }
@@ -46,10 +46,10 @@ export function entriesOf({ root, tables }: Environment, bucket: Bucket): number
 }
 
 /**
- * Each commit reads as much of the list of free pages as it needs, and forgets it. lmdb-js can keep
- * what was read, but then sorts all of it anew with each commit, in a time that grows with its square:
- * 300 ms when two compactions had deleted 200,000 large values. Source: mdb_freelist_save and
- * mdb_txn_end in its mdb.c; its types lack these options.
+ * Each commit reads as much of the free list as it needs, then drops it. lmdb-js can retain it, but
+ * then re-sorts all of it at each commit, in quadratic time: 300 ms after two compactions had
+ * deleted 200,000 large values. Source: mdb_freelist_save and mdb_txn_end in its mdb.c; its types
+ * lack these options.
  */
 const FREE_LIST = {
   maxFreeSpaceToLoad: LMDB_FREE_LIST_ENTRIES_MAX,
@@ -96,7 +96,7 @@ export function statOf(environment: Environment): BackendStat {
   for (const bucket of BUCKETS) {
     pages += treePages(environment.tables[bucket].getStats() as LmdbStats);
   }
-  // What was read for it must not pin pages until the next time.
+  // End the read transaction, or it would pin pages until the next read.
   environment.root.resetReadTxn();
   const sizeBytes = (root.lastPageNumber + 1) * pageSize;
   return { sizeBytes, sizeInUseBytes: Math.min(sizeBytes, pages * pageSize) };

@@ -7,7 +7,7 @@ import { LMDB_EXIT_WAIT_MS } from "../limits.js";
  * deadlock. Source: `cleanupStrayTxns` in its env.cpp.
  */
 export class ExitGate {
-  /** Of the whole process, as its exit is: one listener serves any number of stores. */
+  /** All open gates of the process, so that one exit listener serves any number of stores. */
   static readonly #open = new Set<ExitGate>();
   /** For `passGate` in the thread. */
   readonly cells = new Int32Array(new SharedArrayBuffer(8));

@@ -182,7 +182,7 @@ class Collector {
     if (!this.#builder.empty) this.#full.push(this.#builder.take());
   }
 
-  /** The checksum covers the full key, which stands in the value; so that is taken apart first. */
+  /** The checksum covers the full key, which is stored in the value, so split that first. */
   #long(stored: Buffer, value: Buffer): void {
     const key = splitLong(value)?.key ?? stored;
     const pair = splitLong(this.#unseal(key, value));

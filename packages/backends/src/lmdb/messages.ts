@@ -26,7 +26,7 @@ export interface Result {
     readonly pagesBytes: number;
     readonly isComplete: boolean;
   };
-  /** Of work on a copy, which leaves the store as it is. */
+  /** An error in the work on a copy; it does not affect the store. */
   readonly error?: SentError;
 }
 
@@ -37,7 +37,7 @@ export interface CommitThreadData {
   readonly file: string;
   /** Default: plain. */
   readonly values?: ValueForm;
-  /** The pages are in the form that Kvorum reads by itself. */
+  /** The pages are in the format that Kvorum reads directly. */
   readonly isKnownForm: boolean;
   /** Nothing is synced; no other thread has the file open. */
   readonly isUnsynced?: boolean;

@@ -66,7 +66,7 @@ export function newestMeta(path: string, descriptor: number): Meta {
   }
 }
 
-/** One meta page alone that has another version is damaged. */
+/** If only one meta page has another version, it is corrupt rather than of another format. */
 function refuseOtherVersion(path: string, first: Buffer, second: Buffer): void {
   const version = versionOf(first);
   if (version === undefined || version === DATA_VERSION || version !== versionOf(second)) return;

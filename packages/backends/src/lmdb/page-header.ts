@@ -31,8 +31,8 @@ export function nodeCount({ bytes, at }: PageAt, expected: ExpectedPage): number
 }
 
 /**
- * What the nodes of a page must add up to, each `padded`. Only this shows a count that is too
- * low, which would hide intact records. Source: mdb_node_del, which leaves no gap.
+ * The total size that a page's nodes must have, each `padded`. Only this detects a count that is
+ * too low, which would hide intact records. Source: mdb_node_del, which leaves no gap.
  */
 export function nodeBytesOf({ bytes, at }: PageAt, pageBytes: number): number {
   return pageBytes - HEADER_BYTES - bytes.readUInt16LE(at + 22);

@@ -44,7 +44,7 @@ function nextPages(page: Buffer, key: Buffer, purpose: Purpose): readonly number
   return pagesFrom(page.readUIntLE(keyEnd, 6), purpose === "read" ? count : 1);
 }
 
-/** Where it stands in the page. The first node is taken for any key: in a branch it has none. */
+/** Returns the node's offset. The first node matches any key, since in a branch it has no key. */
 function lastNodeUpTo(page: Buffer, key: Buffer): number | undefined {
   const nodeAt = (i: number): number => HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * i);
   const count = page.readUInt16LE(20) >> 1;

@@ -31,7 +31,7 @@ export class SparseTail {
       const isNeeded = statfsSync(file).type === XFS && statSync(file).size < sizeBytes;
       if (isNeeded) truncateSync(file, sizeBytes);
     } catch {
-      // As for want of a descriptor. The store works without the hole, and a later call tries again.
+      // Say, for lack of a descriptor. The store works without the hole, and a later call retries.
     }
   }
 }

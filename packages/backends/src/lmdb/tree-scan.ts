@@ -56,7 +56,7 @@ export class TreeScan {
   readonly #visitor: RecordVisitor;
   #entriesLeft: number;
   #leaves: Buffer;
-  /** The same memory: a `Buffer` checks its arguments anew in each call. */
+  /** The same memory as a DataView, since a `Buffer` validates its arguments on each call. */
   #numbers: DataView;
   /** Memory for one large value after the other. */
   #value = Buffer.alloc(0);
@@ -82,7 +82,7 @@ export class TreeScan {
     const bounds = { low: undefined, high: undefined };
     if (root !== undefined && this.#depth > 1) yield* this.#branch(root, 1, bounds);
     else if (root !== undefined) yield* this.#leafRun([{ number: root, ...bounds }]);
-    // A damaged reference may lead to an older copy of its page, which is whole in itself.
+    // A corrupt reference may lead to an older copy of its page, which looks intact.
     const isAll = this.#range.start === undefined && this.#range.end === undefined;
     if (isAll && this.#entriesLeft !== 0) throw this.#damaged(root ?? 0, "the number of records");
   }
@@ -99,7 +99,7 @@ export class TreeScan {
     for (const run of leafRuns(this.#options, children, wanted)) yield* this.#leafRun(run);
   }
 
-  /** Of leaves that stand side by side. Their large or compressed values may come to gigabytes. */
+  /** Visits a run of contiguous leaves. Their large or compressed values may total gigabytes. */
   *#leafRun(leaves: readonly Child[]): Generator<void, void> {
     const first = leaves[0]!.number;
     this.#readLeaves(first, leaves.length);

@@ -69,8 +69,8 @@ export function* verifyTables(
 }
 
 /**
- * Makes sure that damage hides no record of a range. So a start that reads only the newest records
- * need not wait for the walk over all of them.
+ * Verifies that corruption hides no record of a range. So a start that reads only the newest
+ * records need not wait for the full tree walk.
  * @throws BackendError "CORRUPT"
  */
 export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {

@@ -88,8 +88,8 @@ function decompressing(call: typeof zlib.brotliDecompress): Codec["decompress"] 
 }
 
 /**
- * Each further piece of the output would be a call more; without room behind it one would be made. And
- * zstd copies its input unless there is room for the worst case (`ZSTD_COMPRESSBOUND`).
+ * Sizes zlib's output to one chunk. Each further chunk costs a call, and an exactly full one causes
+ * another. Also, zstd copies its input unless the worst case fits (`ZSTD_COMPRESSBOUND`).
  */
 function inOnePiece(bytes: number): { readonly chunkSize: number } {
   return { chunkSize: bytes + (bytes >> 8) + 128 };

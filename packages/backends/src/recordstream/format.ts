@@ -40,7 +40,7 @@ export interface RecordBlock extends ScanBatch {
   free(): void;
 }
 
-/** What the two ends of a transfer agree on by name. */
+/** The format's name, which the two ends of a transfer negotiate. */
 export const RECORD_STREAM_FORM = "records-1";
 
 export const BLOCK_HEADER_BYTES = 20;

@@ -27,8 +27,8 @@ export interface ByteSource {
 }
 
 /**
- * Blocks that arrive and are decompressed while the caller works on one. Source: half of the thread
- * pool, the rest of which is the log's.
+ * Blocks that are prefetched and decompressed while the caller works on one. Source: half of the
+ * thread pool; the other half is left to the WAL.
  */
 const BLOCKS_AHEAD = 2;
 
@@ -91,7 +91,7 @@ class BlockReader {
     }
     if (bucketId === END_MARK) {
       this.#checkEnd(payload);
-      // A sender that finds its store damaged at the very last doesn't end in order.
+      // A sender that finds corruption at the very end does not close the stream cleanly.
       await this.#source.end();
       this.#hasEnded = true;
       return undefined;

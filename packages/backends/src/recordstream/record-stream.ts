@@ -5,7 +5,7 @@ import { writeBlocks } from "./write-blocks.js";
 
 /** The bytes of a stream, whose length nobody knows in advance. To be iterated once. */
 export interface RecordStream {
-  /** Chunks are the receiver's to keep, or to be given back to `memory`. */
+  /** The receiver owns the chunks, and may return them to `memory`. */
   readonly chunks: AsyncGenerator<Buffer, void, undefined>;
   readonly memory: ChunkMemory;
 }

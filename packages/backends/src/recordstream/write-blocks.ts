@@ -50,11 +50,13 @@ export async function* writeBlocks(
 const CONTENT_BYTES = (1 << 20) + (1 << 17);
 /** What saves less than a tenth isn't worth the time of decompressing it. */
 const WORTHWHILE_RATIO = 0.9;
-/** Stored records above this share of their plain bytes are mostly plain: compress their block. */
+/**
+ * Stored records above this fraction of their plain bytes are mostly plain: compress their block.
+ */
 const SEALED_SHARE_MAX = 0.8;
 /**
- * Of the blocks that shrink by more than this factor, one in as many travels as it is. Both ends take
- * silence for a failure, and one chunk could stand for 10 GB of values that repeat one byte.
+ * Of the blocks that shrink by more than this factor, one in this many is sent uncompressed. Both
+ * ends treat silence as a failure, and one chunk could otherwise hold 10 GB of a repeated byte.
  */
 const SHRINK_FACTOR_MAX = 32;
 
@@ -111,7 +113,7 @@ class BlockWriter {
     freeMemory(compressed);
   }
 
-  /** Whether to send the next block in a form that has this share of its plain bytes. */
+  /** Whether to send the next block in an encoding that has this fraction of its plain size. */
   #pays(share: number): boolean {
     const isTiny = share * SHRINK_FACTOR_MAX < 1;
     return isTiny ? ++this.#tinyBlocks % SHRINK_FACTOR_MAX !== 0 : share < WORTHWHILE_RATIO;
@@ -129,7 +131,7 @@ class BlockWriter {
     chunk.set(payload, at + BLOCK_HEADER_BYTES);
   }
 
-  /** Valid until the next call. Records that stand one behind the other are copied as one. */
+  /** Valid until the next call. Contiguous records are copied in one go. */
   #contentOf(records: PackedRecords): Buffer {
     const { bytes, bounds, count } = records;
     const length = contentBytesOf(records);

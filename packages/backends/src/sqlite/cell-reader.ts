@@ -19,12 +19,14 @@ export class CellReader {
   keyStart = 0;
   valueStart = 0;
   storedEnd = 0;
-  /** Of the value, if it is a large one that stands apart; then an integer follows the key. Else 0. */
+  /**
+   * The id of a large value in the separate table, an integer that follows the key; otherwise 0.
+   */
   valueId = 0;
   readonly #pages: PageFile;
   readonly #sizes: LocalSizes;
   #overflow: OverflowPages | undefined;
-  /** For records that don't stand in their cells; one of them may be kept. */
+  /** Buffers for records that overflow their cells; one of them may be kept. */
   readonly #payloads: [Buffer, Buffer] = [EMPTY, EMPTY];
   #turn: 0 | 1 = 0;
 
@@ -62,7 +64,7 @@ export class CellReader {
     this.#split(payload, { start: 0, end: payloadBytes, number });
   }
 
-  /** What was found stays until another record is kept. */
+  /** Keeps the current record valid until another is kept. */
   keep(): void {
     this.#turn = this.#turn === 0 ? 1 : 0;
   }

@@ -5,7 +5,7 @@ const MAGIC = "SQLite format 3\0";
 
 /** Where a file names the version that may write it, and behind it the one that may read it. */
 const WRITE_VERSION_AT = 18;
-/** With a write-ahead journal. */
+/** The file format version of WAL mode. */
 const VERSION = 2;
 
 /**

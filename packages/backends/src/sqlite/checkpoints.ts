@@ -34,7 +34,7 @@ export class Checkpoints {
     this.#clock = clock;
   }
 
-  /** The journal's pages from which on they are moved at once: fewer on a disk that is slow at it. */
+  /** The WAL length, in pages, that triggers an immediate checkpoint; lower on a slow disk. */
   get pagesMax(): number {
     return this.#pagesMax;
   }
@@ -58,7 +58,7 @@ export class Checkpoints {
     else this.#timer = this.#clock.after(SQLITE_LULL.ms, () => this.#move());
   }
 
-  /** Gives the journal's space back, too. */
+  /** Checkpoints and truncates the WAL. */
   empty(): void {
     this.#run("TRUNCATE");
   }
@@ -68,7 +68,7 @@ export class Checkpoints {
     this.#timer?.clear();
   }
 
-  /** No checkpoint follows, and the journal is kept for the next start. */
+  /** No checkpoint follows, and the WAL is kept for the next start. */
   fail(error: unknown): void {
     this.#failure = { error };
     keepJournal(this.#connection.name);

@@ -25,7 +25,7 @@ export function openConnection(
   const connection = new library(file, { timeout: 10_000, fileMustExist: !mayCreate });
   try {
     if (isDurable && !connection.memory) createMappedFile(`${file}-shm`, 0);
-    // Free pages can then be given back step by step. Set again, it would be a commit each time.
+    // Lets free pages be reclaimed in steps. Setting it again would cost a commit each time.
     if (connection.pragma("auto_vacuum", { simple: true }) !== INCREMENTAL) {
       connection.pragma("auto_vacuum = INCREMENTAL");
     }
@@ -44,8 +44,8 @@ export function openConnection(
 }
 
 /**
- * For single records, whose checksums tell of damage. SQLite would look at all cells of a mapped page
- * each time that it passes it, in a quarter of a read's time.
+ * A connection for point reads, whose checksums detect corruption. So it skips SQLite's check of
+ * all cells of a mapped page on every visit, which takes a quarter of a read's time.
  */
 export function openReadingConnection(file: string): Connection {
   const connection = openConnection(file);

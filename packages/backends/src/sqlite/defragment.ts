@@ -11,7 +11,7 @@ export interface DefragmentHost {
   stat(): BackendStat;
   journalBytes(): number;
   ask(work: Work): Promise<void>;
-  /** Waits until a step may add to the journal. @param report may end the wait by throwing */
+  /** Waits until a step may add to SQLite's WAL. @param report may end the wait by throwing */
   roomInJournal(report: () => void): Promise<void>;
   /** Has the file cut, now or behind the last view. */
   finish(): Promise<void>;
@@ -53,7 +53,9 @@ export async function defragment(
   onProgress({ doneBytes: totalBytes, totalBytes });
 }
 
-/** The disk needs room for the list and the step after it. Without that, slow steps will make some. */
+/**
+ * Sorting needs disk space for the list and the next step. Otherwise slow steps free some first.
+ */
 async function canSort(host: DefragmentHost, unusedBytes: number): Promise<boolean> {
   const { journalBytesMax, share } = SQLITE_FREE_LIST;
   if (host.journalBytes() > journalBytesMax) return false;

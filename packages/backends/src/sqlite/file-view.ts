@@ -20,7 +20,7 @@ import { WalFrames } from "./wal-frames.js";
 
 export interface FileViewOptions {
   readonly file: string;
-  /** Of the file, open for reading until all connections to it are closed. */
+  /** A read-only descriptor of the file, open until all connections to it are closed. */
   readonly descriptor: number;
   /** A connection without a transaction. */
   readonly asker: Asker;
@@ -113,7 +113,7 @@ class Collector implements RecordVisitor {
     readonly bucket: Bucket;
     readonly memory: BatchMemory;
     readonly windowBytes: number;
-    /** Of a bucket that has some apart. */
+    /** Set for a bucket whose large values are in a separate table. */
     readonly largeValues: LargeValues | undefined;
   }) {
     this.#file = options.file;

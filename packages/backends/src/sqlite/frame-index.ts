@@ -15,7 +15,7 @@ export class FrameIndex {
     this.#header = header;
   }
 
-  /** That of the journal with this header. */
+  /** The index of the WAL with this header. */
   static of(path: string, header: Buffer): FrameIndex {
     const known = FrameIndex.#shared.get(path)?.deref();
     if (known !== undefined && header.equals(known.#header)) return known;

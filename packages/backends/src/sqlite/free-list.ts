@@ -73,7 +73,9 @@ function readFreeList(file: PageFile, first: Buffer): Uint8Array {
   return isFree;
 }
 
-/** For each page that a vacuum cuts off, the last first: itself if it is free, else its new place. */
+/**
+ * For each page that a vacuum truncates, last first: the page itself if free, else its new page.
+ */
 function searchOrder(file: PageFile, isFree: Uint8Array, freeCount: number): Uint32Array {
   const isFixed = fixedPages(file);
   const order = new Uint32Array(freeCount);

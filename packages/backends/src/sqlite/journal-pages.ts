@@ -5,7 +5,7 @@ export class JournalPages {
   readonly #lockPage: number;
   readonly #committed = new Set<number>();
   #pending: number[] = [];
-  /** Of the store after the last commit; 0 without one. */
+  /** The store's page count after the last commit; 0 without one. */
   #pageCount = 0;
 
   constructor(readonly pageBytes: number) {
@@ -25,8 +25,8 @@ export class JournalPages {
   }
 
   /**
-   * The last page that only the file has: all behind it are in the journal. Undefined when the
-   * journal has no commit. Never 0, because SQLite removes the journal of an empty file.
+   * The last page that only the file has: all later ones are in the WAL. Undefined if the WAL has
+   * no commit. Never 0, because SQLite removes the WAL of an empty file.
    */
   lastPageOfFile(): number | undefined {
     if (this.#pageCount === 0) return undefined;

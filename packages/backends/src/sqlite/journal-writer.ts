@@ -50,9 +50,9 @@ export class JournalWriter {
   }
 
   /**
-   * @param framesMax of the journal before; readers wait while SQLite reads all of it again
-   * @returns false, with nothing changed, if the journal is empty or longer, if there are no pages
-   *   to write, or if the process has no descriptors left
+   * @param framesMax the longest WAL to append to; readers wait while SQLite reads all of it again
+   * @returns false, with nothing changed, if the WAL is empty or longer, if there are no pages to
+   *   write, or if the process has no descriptors left
    * @throws BackendError; errors of SQLite and the file system. No commit or checkpoint may follow.
    */
   commit(change: PageChange, framesMax: number): boolean {
@@ -64,7 +64,8 @@ export class JournalWriter {
       // Taking the lock rebuilds the index, or waits for the reader that does.
       this.#locked(() => {
         const found = frameCountOf(files.index);
-        // With another header the journal has begun anew, after a checkpoint of all its frames.
+        // A different header means that the WAL has restarted, after a checkpoint of all its
+        // frames.
         if (found >= written.frameCount || !files.frames.header().equals(written.header)) return;
         const text = `SQLite finds ${found} of the ${written.frameCount} frames that were written`;
         throw new BackendError("IO", `${this.#connection.name}-wal: ${text}`);
@@ -94,7 +95,7 @@ export class JournalWriter {
     }
   }
 
-  /** @returns the journal's state afterwards; undefined if nothing was added */
+  /** @returns the WAL's state afterwards; undefined if nothing was added */
   #append({ file, index, journal, frames }: Files, change: PageChange, framesMax: number) {
     const before = frameCountOf(index);
     if (before === 0 || before > framesMax) return undefined;
@@ -102,7 +103,7 @@ export class JournalWriter {
     const pageBytes = this.#connection.pragma("page_size", { simple: true }) as number;
     const header = frames.header();
     frames.find(header, before, pageBytes);
-    // While it rebuilds the index, SQLite silently drops all commits from a damaged frame on.
+    // While it rebuilds the index, SQLite silently drops all commits from a corrupt frame on.
     const last = frames.checkedLast(header);
     const pageCount = last.readUInt32BE(FRAME_COMMIT_AT);
     const pages = change(new PageFile({ path, descriptor: file, pageBytes, pageCount, frames }));

@@ -1,26 +1,26 @@
 /**
- * What one step of SQLite's defragmentation gives back; a commit may wait behind it. Source: some 50 ms
- * in a file of 2 GB.
+ * What one step of SQLite's defragmentation reclaims; a commit may wait behind it. Source: some 50
+ * ms in a file of 2 GB.
  */
 export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
 
 export const SQLITE_FREE_LIST = {
   /** Source: a step took 380 ms with 6 GB unsorted, which makes 8 ms for this much. */
   unsortedBytesMax: 128 << 20,
-  /** The list's size as a share of the free space, with pages of 4 KiB. */
+  /** The list's size as a fraction of the free space, with pages of 4 KiB. */
   share: 1 / 1000,
-  /** It is not sorted behind a longer journal: readers would wait while SQLite reads all of that. */
+  /** The list is not sorted if the WAL is longer: readers would wait while SQLite rereads it. */
   journalBytesMax: 64 << 20,
 } as const;
 
-/** The journal above which those steps wait for views to close, and how often they look. */
+/** The WAL size above which those steps wait for views to close, and how often they poll. */
 export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;
 
 /**
- * Bytes of deleted records in one commit of SQLite. Each changes pages all over the file, and the log's
- * writes wait while these are synced. Source: beside a compaction the p99 of 500 changes a second was
- * 114 ms without a bound, and 16 to 20 with this one.
+ * The most bytes of records that one SQLite commit deletes. Each deletion changes scattered pages,
+ * and the member's WAL waits while these are synced. Source: during a compaction the p99 of 500
+ * changes a second was 114 ms without a bound, and 16 to 20 with this one.
  */
 export const SQLITE_DELETED_BYTES_MAX = 2 << 20;
 
@@ -31,21 +31,20 @@ export const SQLITE_VALUE_LEAVES_AHEAD = 512;
 export const SQLITE_CHAIN_PAGES_AHEAD = 384;
 
 /**
- * Pages that lie at most so far behind one another are found by the system's own reading ahead. Source:
- * Linux's default of 128 KiB.
+ * The kernel's read-ahead covers pages at most this far apart. Source: Linux's default of 128 KiB.
  */
 export const SQLITE_NEAR_PAGES = 32;
 
-/** Time without a commit after which SQLite's journal, some 8 MB under load, is emptied. */
+/** Time without a commit after which SQLite's WAL, some 8 MB under load, is emptied. */
 export const SQLITE_REST_MS = 1_000;
 
-/** What SQLite's journal keeps of its space when it begins anew. Source: twice what it is under load. */
+/** The size that SQLite's WAL is truncated to on restart. Source: twice its size under load. */
 export const SQLITE_JOURNAL_BYTES = 16 << 20;
 
-/** Above this a new view first has the journal emptied. Source: twice what the journal keeps. */
+/** Above this WAL size, a new view first empties the WAL. Source: twice the size it keeps. */
 export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
 
-/** Pages in SQLite's journal that are moved into the file after a commit. Source: SQLite's own number. */
+/** Pages in SQLite's WAL that trigger a checkpoint after a commit. Source: SQLite's default. */
 export const SQLITE_JOURNAL_PAGES = 1_000;
 
 /**
@@ -72,8 +71,8 @@ export const SQLITE_LULL = { ms: 10, pagesMin: 128 } as const;
 export const SQLITE_CACHE_KIB = 16_384;
 
 /**
- * The same for the writer, while the file has less than `belowBytes`. It would fill the cache with pages
- * that it never reads again. Source: puts took the same processor time as with 16 MiB.
+ * The same for the writer, while the file has less than `belowBytes`. It would fill the cache with
+ * pages that it never reads again. Source: puts took the same CPU time as with 16 MiB.
  */
 export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const;
 
@@ -86,15 +85,16 @@ export const SQLITE_SMALL_CACHE = { kib: 2_048, belowBytes: 128 << 20 } as const
 export const SQLITE_MMAP_BYTES = 0x7fff0000;
 
 /**
- * A store above this share of the process's memory limit may not stay in the system's cache. Source:
- * 0.9 GB under a limit of 0.6 were listed five times as fast with reading ahead as through the map alone.
+ * A store above this fraction of the process's memory limit may not fit in the page cache. Source:
+ * under a limit of 0.6 GB, 0.9 GB were listed five times as fast with prefetching as through the
+ * map alone.
  */
 export const SQLITE_CACHED_SHARE = 1 / 4;
 
 /**
- * The largest value, with its checksum, that stands with its key in SQLite; longer ones stand in a
- * table of their own. Source: with small values that takes more time than it saves. The smallest of
- * Kubernetes' objects are somewhat longer, and in a tree of keys without them a compaction changes
+ * The largest value, with its checksum, that SQLite stores with its key; longer ones go into a
+ * separate table. Source: for small values that costs more time than it saves. The smallest
+ * Kubernetes objects are somewhat longer, and without them in the key tree a compaction changes
  * fewer pages.
  */
 export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;

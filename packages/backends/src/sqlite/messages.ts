@@ -8,15 +8,15 @@ export interface WriterData {
   readonly values: ValueForm;
 }
 
-/** What the store asks of its writing thread besides commits. */
+/** The store's requests to its commit thread, other than commits. */
 export type Work =
   /** Answered when the store is open. */
   | "open"
   /** Gives one step of free pages back. */
   | "vacuum"
-  /** Sorts the free pages for those steps, unless the journal is very long. */
+  /** Sorts the free pages for those steps, unless the WAL is very long. */
   | "sort"
-  /** Moves the journal into the file and cuts both. */
+  /** Checkpoints the WAL, and truncates both it and the file. */
   | "checkpoint";
 
 /** Every answer is the size of the store after it. */
@@ -24,6 +24,6 @@ export type Committer = CommitThread<Work, BackendStat>;
 
 /** What a view in the scanning thread needs from the store. */
 export interface ViewParameters {
-  /** Of the file, for reading. */
+  /** A read-only descriptor of the file. */
   readonly descriptor: number;
 }

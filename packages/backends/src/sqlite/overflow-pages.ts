@@ -22,7 +22,7 @@ export class OverflowPages {
   }
 
   /**
-   * Fills `target` with what stands in the pages from `first` on.
+   * Fills `target` with the payload of the pages from `first` on.
    * @param overflowBytes of the payload in each page
    * @throws BackendError "CORRUPT"
    */
@@ -38,7 +38,7 @@ export class OverflowPages {
   }
 
   /**
-   * Copies a page of another kind that stands between them.
+   * Copies a page of another kind that lies between them.
    * @throws BackendError "CORRUPT"
    */
   copyPage(target: Buffer, number: number): void {
@@ -47,12 +47,12 @@ export class OverflowPages {
   }
 
   /**
-   * Where a page stands in the last run.
+   * A page's offset in the last run.
    * @throws BackendError "CORRUPT" if there is no such page
    */
   #find(number: number): number {
     if (!has(this.#last, number)) {
-      // What the page follows stays, and the other run makes room.
+      // Keep the run that this page follows, and evict the other.
       if (has(this.#other, number) || isBehind(this.#other, number)) this.#swap();
       if (!has(this.#last, number)) {
         const { end } = this.#last;
@@ -79,7 +79,7 @@ export class OverflowPages {
   }
 }
 
-/** Pages that stand side by side. */
+/** A run of contiguous pages. */
 interface Run {
   readonly bytes: Buffer;
   first: number;

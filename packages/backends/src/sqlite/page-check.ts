@@ -60,7 +60,7 @@ export class PageCheck {
     return count;
   }
 
-  /** The free blocks stand in the order of the page; NaN if they don't. */
+  /** The total size of the free blocks; NaN unless they are in ascending order. */
   #freeBytes(bytes: Buffer, at: number, cellsStart: number): number {
     let free = 0;
     let lowest = cellsStart;

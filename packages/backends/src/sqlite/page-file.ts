@@ -11,7 +11,7 @@ export interface PageFileOptions {
   /** Open for reading as long as pages are read. */
   readonly descriptor: number;
   readonly pageBytes: number;
-  /** Of the store, when the view was made. */
+  /** The store's page count when the view was made. */
   readonly pageCount: number;
   readonly frames: WalFrames;
   /** Without it each page that is not in memory is waited for by itself. */
@@ -38,7 +38,7 @@ export class PageFile {
   }
 
   /**
-   * Of each page: all but what is reserved at its end.
+   * The bytes of each page, less those reserved at its end.
    * @throws BackendError "CORRUPT"
    */
   get usableBytes(): number {
@@ -55,7 +55,7 @@ export class PageFile {
   }
 
   /**
-   * Reads `count` pages that stand side by side to the start of `target`.
+   * Reads `count` contiguous pages to the start of `target`.
    * @throws BackendError "CORRUPT" if there are no such pages
    */
   read(target: Buffer, page: number, count: number): void {
@@ -65,7 +65,7 @@ export class PageFile {
     if (count === 1 && frames.read(target, 0, page)) return;
     const start = (page - 1) * pageBytes;
     const length = readSync(this.#descriptor, target, 0, count * pageBytes, start);
-    // Pages in the journal may be on their way into the file: what was read there means nothing.
+    // A checkpoint may be writing pages that are in the WAL, so ignore what the file had for them.
     for (let i = 0; i < count; i++) {
       const isRead = (i + 1) * pageBytes <= length;
       if (isRead && frames.empty) continue;
@@ -78,8 +78,8 @@ export class PageFile {
   }
 
   /**
-   * Whether it pays to `fetch` these pages, which will be read in their order. SQLite gives free pages to
-   * new records, so after some compactions the system's own reading ahead is of no use.
+   * Whether it pays to `fetch` these pages, which will be read in order. SQLite reuses free pages
+   * for new records, so after some compactions the kernel's read-ahead is useless.
    */
   areScattered(pages: readonly number[]): boolean {
     const isNear = (gap: number): boolean => gap > 0 && gap <= SQLITE_NEAR_PAGES;

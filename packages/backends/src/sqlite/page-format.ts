@@ -58,10 +58,10 @@ export const INTEGER_BYTES: readonly (number | undefined)[] = [
 
 /** How much of a payload is stored in its cell. */
 export class LocalSizes {
-  /** The largest payload that stands in its cell as a whole. */
+  /** The largest payload that fits entirely in its cell. */
   readonly whole: number;
   readonly #least: number;
-  /** Of a payload in an overflow page. */
+  /** Payload bytes per overflow page. */
   readonly overflowBytes: number;
 
   /**
@@ -79,7 +79,7 @@ export class LocalSizes {
 
   of(payloadBytes: number): number {
     if (payloadBytes <= this.whole) return payloadBytes;
-    // As much as leaves whole overflow pages, if that fits.
+    // Keep as much locally as leaves only full overflow pages, if that fits.
     const bytes = this.#least + ((payloadBytes - this.#least) % this.overflowBytes);
     return bytes <= this.whole ? bytes : this.#least;
   }
@@ -98,7 +98,7 @@ export function readUint32(bytes: Uint8Array, at: number): number {
 /** Where SQLite locks a file. Source: SQLite's os.h. */
 const PENDING_BYTE = 0x4000_0000;
 
-/** The page with that byte is never written, neither to the file nor to the journal. */
+/** The page with that byte is never written, neither to the file nor to the WAL. */
 export function lockPageOf(pageBytes: number): number {
   return Math.floor(PENDING_BYTE / pageBytes) + 1;
 }

@@ -73,7 +73,7 @@ function nextToDelete(page: Buffer, id: number): readonly number[] {
   return page[0] === VALUES_BRANCH ? childrenOf(page, placeOfId(page, id), [0, -1, 1]) : [];
 }
 
-/** Overflow pages are a chain. Unless the store has many holes they stand in a row, which is guessed. */
+/** Overflow pages form a chain. We guess that they are contiguous, as in a store with few holes. */
 function nextToRead(page: Buffer, id: number): readonly number[] {
   if (page[0] === VALUES_BRANCH) return childrenOf(page, placeOfId(page, id), [0]);
   if (page[0] !== VALUES_LEAF) return [];

@@ -10,7 +10,7 @@ export class RunningSum {
     this.#isLittleEndian = !isBigEndian;
   }
 
-  /** In the byte order that a journal's header names. */
+  /** In the byte order that a WAL's header names. */
   static of(header: Buffer): RunningSum {
     return new RunningSum((header.readUInt32BE(0) & 1) === 1);
   }

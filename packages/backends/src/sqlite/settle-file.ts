@@ -33,7 +33,7 @@ export async function settleFile(file: string): Promise<void> {
   const journalBytes = await sizeOf(`${file}-wal`);
   // A checkpoint that moved all of it into the file has emptied it.
   if (journalBytes === 0) return;
-  // SQLite would begin a new one, and remove the journal.
+  // SQLite would create a new store, and remove the WAL.
   if ((await sizeOf(file)) === 0) throw missingFile(file);
   const handle = await open(file, "r+");
   try {
@@ -41,7 +41,7 @@ export async function settleFile(file: string): Promise<void> {
     const pages = await verifyWal(`${file}-wal`);
     const lastPage = pages?.lastPageOfFile();
     if (pages === undefined || lastPage === undefined) return;
-    // The copy of the journal must have its name before it is the only place of these pages.
+    // The WAL copy's name must be durable before it holds the only copy of these pages.
     await syncDirectory(dirname(file));
     const bytes = lastPage * pages.pageBytes;
     if ((await handle.stat()).size > bytes) await handle.truncate(bytes);
@@ -51,8 +51,8 @@ export async function settleFile(file: string): Promise<void> {
 }
 
 /**
- * Keeps other programs away until the file is closed. One that has the store open goes on with the old
- * journal, and would at its end write that into the file, over everything newer.
+ * Locks other programs out until the file is closed. One that has the store open would keep the old
+ * WAL, and on exit checkpoint it over everything newer.
  */
 function lockOut(file: string, { fd }: FileHandle): void {
   const tryLock = loadTryLock();

@@ -3,16 +3,16 @@ import { BackendError } from "../port.js";
 import type { Connection } from "./connection.js";
 import type { WalFrames } from "./wal-frames.js";
 
-/** What is asked for the state of the journal: a connection, at least. */
+/** The part of a connection that is needed to query the state of SQLite's WAL. */
 export interface Asker {
   pragma(source: string): unknown;
 }
 
 /** What a read transaction sees. */
 export interface Snapshot {
-  /** Frames of the journal that are to be read instead of pages of the file; 0 for none. */
+  /** WAL frames to read instead of pages of the file; 0 for none. */
   readonly frameCount: number;
-  /** Of the journal. */
+  /** The WAL's header. */
   readonly header: Buffer;
   readonly pageBytes: number;
   readonly pageCount: number;
@@ -46,7 +46,7 @@ export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames):
     const header = wal.header();
     const before = framesOf(asker);
     reader.exec("BEGIN");
-    // The transaction takes its place in the journal with its first read.
+    // A transaction takes its snapshot of the WAL at its first read.
     const tables = reader.prepare(TABLES).raw().all() as [string, number][];
     const after = framesOf(asker);
     const again = framesOf(asker);
@@ -70,10 +70,7 @@ export function beginSnapshot(reader: Connection, asker: Asker, wal: WalFrames):
 /** One attempt takes less than a millisecond, and commits come one after the other. */
 const ATTEMPTS_MAX = 1_000;
 
-/**
- * Views and triggers have no root. The casts make what a damaged schema has for them numbers and
- * texts.
- */
+/** Views and triggers have no root. The casts force the types even in a corrupt schema. */
 const TABLES =
   "SELECT CAST(name AS TEXT), CAST(rootpage AS INTEGER) FROM sqlite_schema WHERE rootpage <> 0";
 
@@ -86,8 +83,8 @@ function rootsOf(file: string, tables: readonly [string, number][]): Map<string,
 }
 
 /**
- * The frames of the journal, and how many of them are in the file. Nothing is moved there; only
- * SQLite before 3.51, which does not know of that, would move some and answer the same.
+ * The WAL's frame count, and how many frames are checkpointed. NOOP checkpoints nothing. SQLite
+ * before 3.51 does not know it, and would checkpoint some frames but answer alike.
  */
 function framesOf(asker: Asker): { readonly all: number; readonly inFile: number } {
   const [row] = asker.pragma("wal_checkpoint(NOOP)") as [{ log: number; checkpointed: number }];

@@ -60,15 +60,15 @@ function creationOf(table: string): string {
 }
 
 /**
- * Makes what is missing of a store. Views read the pages of its tables as those of tables of just
- * this form.
+ * Creates whatever the store's schema lacks. Views read pages directly, and assume exactly these
+ * table definitions.
  * @throws BackendError "ENGINE"
  */
 export function prepareTables(connection: Connection): void {
   const definition = connection.prepare("SELECT sql FROM sqlite_schema WHERE name = ?").pluck();
   // One transaction, hence one sync, for all.
   const prepare = connection.transaction(() => {
-    // As older releases have it, with all values in it.
+    // Migrate the table of older releases, which holds all values inline.
     if (definition.get(SPLIT_BUCKET) === creationOf(SPLIT_BUCKET)) {
       connection.exec(`ALTER TABLE "${SPLIT_BUCKET}" RENAME TO "${RECORDS}"`);
     }

@@ -27,9 +27,11 @@ export interface RecordVisitor {
   readonly isFull: boolean;
   /** Takes a record, whose value and checksum follow its key; valid until the next record. */
   record(bytes: Buffer, keyStart: number, valueStart: number, storedEnd: number): void;
-  /** Takes a key whose value stands apart under `valueId`, or throws. */
+  /** Takes a key whose value is stored separately under `valueId`, or throws. */
   reference(key: KeyPlace, valueId: number): void;
-  /** Throws unless a record beside the range is whole: damage may have put its key there. */
+  /**
+   * Throws unless a record next to the range is intact: corruption may have moved its key there.
+   */
   check(record: StoredCell): void;
 }
 
@@ -60,10 +62,10 @@ export class TreeScan {
   #leaf: number | undefined;
   /** Its records that were visited. */
   #visited = 0;
-  /** Which pages stand in `#leaves`. */
+  /** The pages that `#leaves` holds. */
   #firstLeaf = 0;
   #leafCount = 0;
-  /** The key before: in a branch or a copy, whenever `#leaves` are read anew. */
+  /** The previous key. It is in a branch or a copy whenever `#leaves` is refilled. */
   readonly #previous = { bytes: NO_BYTES, keyStart: 0, valueStart: 0 };
   /** A copy of the last record before the range, until it is checked. */
   #skipped: StoredCell | undefined;
@@ -257,7 +259,9 @@ export class TreeScan {
     this.#skipped = undefined;
   }
 
-  /** A damaged reference to a later page would end the range early: the keys above it tell. */
+  /**
+   * A corrupt reference to a later page would end the range early; the ancestors' keys reveal it.
+   */
   #endAt(record: StoredCell, number: number): void {
     this.#visitor.check(record);
     for (const branch of this.#branches.slice(0, this.#depth)) {
@@ -302,9 +306,9 @@ function placeOf(key: Buffer): KeyPlace {
 interface Branch {
   readonly bytes: Buffer;
   number: number;
-  /** Of records; it has one more child. */
+  /** The number of records; there is one more child. */
   count: number;
-  /** Of the child that was gone into last, and so of the record behind it. */
+  /** The index of the child visited last, and so of the record after it. */
   index: number;
 }
 

@@ -62,7 +62,7 @@ function chainsOf(leaf: Buffer, sizes: LocalSizes): Chain[] {
   return chains;
 }
 
-/** Pages that are guessed to stand in a row. */
+/** Pages that are guessed to be contiguous. */
 const ROW_PAGES = 8;
 /** Of a leaf of 4 KiB: a large value takes an eighth of a page in it at least. */
 const CELLS_MAX = 8;

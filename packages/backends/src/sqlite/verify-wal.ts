@@ -16,7 +16,7 @@ import {
 
 const MAGIC = 0x377f0682;
 
-/** Read at a time: a view that was open for long leaves a journal of gigabytes. */
+/** Bytes read at a time: a long-lived view leaves a WAL of gigabytes. */
 const PIECE_BYTES = 1 << 20;
 
 /** The disk writes so much of the copy while the next part is checked. */
@@ -118,7 +118,7 @@ class Journal {
     await this.#target.sync();
   }
 
-  /** @param start where the piece of whole frames begins in the journal */
+  /** @param start the offset in the WAL of `piece`, which holds complete frames */
   #check(piece: Buffer, start: number, pages: JournalPages): void {
     const frameBytes = FRAME_HEADER_BYTES + pages.pageBytes;
     for (let at = 0; at < piece.length; at += frameBytes) {

@@ -21,7 +21,7 @@ export class WalFrames {
   #frameCount = 0;
   #pageBytes = 0;
 
-  /** @param path of a journal; SQLite keeps the file as long as a connection is open */
+  /** @param path of the WAL; SQLite keeps the file as long as a connection is open */
   constructor(path: string) {
     this.#path = path;
     this.#descriptor = openSync(path, "r");
@@ -31,7 +31,7 @@ export class WalFrames {
     return this.#frameCount === 0;
   }
 
-  /** The header of the journal, which is another one after each time that it began anew. */
+  /** The WAL's header, which changes at each restart. */
   header(): Buffer {
     const header = Buffer.alloc(WAL_HEADER_BYTES);
     readSync(this.#descriptor, header, 0, WAL_HEADER_BYTES, 0);
@@ -39,7 +39,7 @@ export class WalFrames {
   }
 
   /**
-   * Finds the pages; the caller holds a read transaction that keeps the journal from beginning anew.
+   * Finds the pages; the caller holds a read transaction that keeps the WAL from restarting.
    * @param header as it was when the transaction began
    * @throws BackendError "CORRUPT"
    */
@@ -60,7 +60,7 @@ export class WalFrames {
     }
   }
 
-  /** Reads a page to `offset` of `target`; false when the journal does not have it. */
+  /** Reads a page to `offset` of `target`; false when the WAL does not have it. */
   read(target: Buffer, offset: number, page: number): boolean {
     const frame = this.#index?.find(page, this.#frameCount);
     if (frame === undefined) return false;
