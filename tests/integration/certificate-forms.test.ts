@@ -223,6 +223,23 @@ test("an intermediate in the CA file vouches until it is revoked", async () => {
   await expectAt([atListener, atDialer], { ca, leaf: namesake, config }, BAD_CHAIN);
 });
 
+test("a look-alike that is sent first does not hide a revoked intermediate", async () => {
+  const ca = await issueCa({ subject: "CN=root" });
+  const middle = await issueCa({ by: ca });
+  const leaf = await issue({ by: middle });
+  const unrelated = { crlFile: fileOf(await revoke({ ca, revoked: await issueCa({ by: ca }) })) };
+  await expectAt([atListener, atDialer], { ca, leaf, config: unrelated }, OK);
+
+  const config = { crlFile: fileOf(await revoke({ ca, revoked: middle })) };
+  const forger = await issueCa({ subject: "CN=root" });
+  // OpenSSL passes over an expired issuer, but Node reports it as the chain.
+  for (const sameKey of [{}, { keys: middle.keys }]) {
+    const decoy = await issueCa({ by: forger, days: [-2, -1], ...sameKey });
+    const cert = Buffer.from(`${leaf.parsed.toString("pem")}\n${decoy.cert}${middle.cert}`);
+    await expectAt([atListener, atDialer], { ca, leaf: { ...leaf, cert }, config }, /revo/);
+  }
+});
+
 test("an allowed host name matches a wildcard before one label", async () => {
   const ca = await issueCa();
   const leaf = await issue({ by: ca, hosts: ["*.store", "127.0.0.1"] });

@@ -25,7 +25,9 @@ function refusalOf(certificates: string[], lists: string[]): string | undefined 
     (pem) => new X509Certificate(pem).toLegacyObject() as DetailedPeerCertificate,
   );
   for (const [i, each] of chain.entries()) each.issuerCertificate = chain[i + 1] ?? each;
-  return new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile }).refusalOf(chain[0]!);
+  const trustedCaFile = join(directory, "ca");
+  writeFileSync(trustedCaFile, MIDDLE + ROOT);
+  return new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile, trustedCaFile }).refusalOf(chain[0]!);
 }
 
 test("a revocation is of one certificate, not of others of the chain with its number", () => {

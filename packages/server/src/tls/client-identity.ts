@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { matchesHost, parseAltNames } from "@kvorum/base/node";
+import { matchesHost, parseAltNames, parseCertificates } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import {
   issuerOf,
@@ -9,9 +9,11 @@ import {
   parseRevocationLists,
   type RevocationList,
 } from "./revocation-list.js";
-import { readConfiguredFile, WatchedFiles } from "./watched-files.js";
+import { readConfiguredFile, readPemFile, WatchedFiles } from "./watched-files.js";
 
 const REFUSED = "client certificate authentication failed";
+const UNVERIFIED_CHAIN =
+  "transport: can't check the chain for revocation: it has certificates that did not sign it";
 
 /**
  * The checks of a client's certificate that go beyond its chain: common name, host name, and the
@@ -21,10 +23,13 @@ export class ClientIdentityCheck {
   readonly #config: TlsConfig;
   readonly #crl: WatchedFiles | undefined;
   #lists: readonly RevocationList[] = [];
+  /** Undefined without a CA file. */
+  #authorities: readonly X509Certificate[] | undefined;
 
   constructor(config: TlsConfig) {
     this.#config = config;
-    this.#crl = config.crlFile === undefined ? undefined : new WatchedFiles([config.crlFile]);
+    const { crlFile, trustedCaFile } = config;
+    this.#crl = crlFile === undefined ? undefined : new WatchedFiles([crlFile, trustedCaFile]);
   }
 
   /** Why the client may not stay, or undefined. A list that can't be read refuses every client. */
@@ -62,15 +67,53 @@ export class ClientIdentityCheck {
     try {
       if (this.#crl.haveChanged()) {
         this.#lists = parseRevocationLists(readConfiguredFile(this.#config.crlFile!));
+        this.#readAuthorities();
       }
       // Throws for a certificate that OpenSSL accepts although it is not valid DER.
-      const serial = findRevoked(chainOf(leaf), this.#lists);
-      return serial && `transport: certificate serial ${serial.toLowerCase()} revoked`;
+      const chain = chainOf(leaf);
+      const serial = findRevoked(chain, this.#lists);
+      if (serial) return `transport: certificate serial ${serial.toLowerCase()} revoked`;
+      const isGenuine = this.#authorities === undefined || isSignedUpTo(chain, this.#authorities);
+      return isGenuine ? undefined : UNVERIFIED_CHAIN;
     } catch (error) {
       this.#crl.forget();
       return (error as Error).message;
     }
   }
+
+  /** Like the listener, it keeps the last good CA file while a new one is being written. */
+  #readAuthorities(): void {
+    const { trustedCaFile } = this.#config;
+    if (trustedCaFile === undefined) return;
+    try {
+      this.#authorities = parseCertificates(readPemFile(trustedCaFile, "certificate"));
+    } catch (error) {
+      if (this.#authorities === undefined) throw error;
+      this.#crl?.forget();
+    }
+  }
+}
+
+/**
+ * Whether each certificate is signed by the next, up to one that a CA of the CA file has signed.
+ *
+ * Node does not report the chain that OpenSSL verified. It links the certificates that were sent by
+ * their names alone, so a look-alike of a revoked intermediate could take that one's place.
+ */
+function isSignedUpTo(
+  chain: readonly DetailedPeerCertificate[],
+  authorities: readonly X509Certificate[],
+): boolean {
+  const certificates = chain.map(({ raw }) => new X509Certificate(raw));
+  for (const [i, certificate] of certificates.entries()) {
+    const isSignedBy = (issuer: X509Certificate | undefined) =>
+      issuer !== undefined &&
+      certificate.checkIssued(issuer) &&
+      certificate.verify(issuer.publicKey);
+    if (authorities.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(ca))) return true;
+    if (!isSignedBy(certificates[i + 1])) return false;
+  }
+  return false;
 }
 
 /**

@@ -29,6 +29,8 @@ export interface IssueOptions {
   readonly hash?: string;
   /** Default: a key on P-256. */
   readonly rsaBits?: number;
+  /** Instead of a new key. */
+  readonly keys?: webcrypto.CryptoKeyPair;
 }
 
 const DAY_MS = 86_400_000;
@@ -57,7 +59,8 @@ export async function issue(options: IssueOptions = {}): Promise<Issued> {
   const algorithm = modulusLength
     ? { name: "RSASSA-PKCS1-v1_5", modulusLength, publicExponent, hash }
     : { name: "ECDSA", namedCurve: "P-256" };
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+  const keys =
+    options.keys ?? (await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]));
   const signingKey = (by?.keys ?? keys).privateKey;
   const names = hosts.map((value) => ({ type: isIP(value) ? "ip" : "dns", value }) as const);
   const parsed = await x509.X509CertificateGenerator.create({
