@@ -63,7 +63,7 @@ async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
     const isNew = files.haveChanged();
     if (others !== undefined && !isNew) return others;
     others?.close();
-    const client = clientOptions(config.clientTls);
+    const client = clientOptions(config.clientTls, logger);
     others = new MemberConnections({ client, isGateway: true, clock: nodeClock });
     return others;
   };
@@ -101,12 +101,14 @@ function filesOf(config: TlsConfig) {
 }
 
 /** @throws Error that names a file and the remedy */
-function clientOptions(config: TlsConfig): ClientOptions {
+function clientOptions(config: TlsConfig, logger: Logger): ClientOptions {
   const { ca, cert, key } = filesOf(config);
   const tls: TlsOptions = {
     ...(ca === undefined ? {} : { ca: readPemFile(ca, "certificate") }),
     ...(cert === undefined ? {} : { cert: readPemFile(cert, "certificate") }),
     ...(key === undefined ? {} : { key: readPemFile(key, "private key") }),
   };
-  return { endpoints: [], tls };
+  const onWarning = (error: string) =>
+    logger.warn("problem with a connection to another member", { error });
+  return { endpoints: [], tls, onWarning };
 }
