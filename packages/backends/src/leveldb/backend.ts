@@ -45,11 +45,11 @@ export const CAPABILITIES: Capabilities = {
   blindDeletes: true,
 };
 
-/** What a start leaves to do while the store is open. */
+/** Startup work that continues in the background once the store is open. */
 interface LeftToDo {
-  /** Whose large part is to be verified, if any. */
+  /** The tables whose large part remains to be verified, if any. */
   readonly unverified: LinkedTables | undefined;
-  /** Directories of links that are to go. */
+  /** Directories of hard links to remove. */
   readonly leftovers: readonly string[];
 }
 
@@ -59,8 +59,8 @@ export interface LeveldbBackendOptions extends LeftToDo {
 }
 
 /**
- * A store in LevelDB: one space of keys, a bucket is a prefix byte, a commit is one synced batch.
- * Reads happen here, commits and scans in a second thread on the same LevelDB.
+ * A store in LevelDB. All buckets share one key space, with a prefix byte each; a commit is one
+ * synced batch. Reads run in this thread, commits and scans in a worker that shares the LevelDB.
  */
 export class LeveldbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
@@ -74,9 +74,9 @@ export class LeveldbBackend implements FastBackend {
   readonly #indexes = new BlockIndexes();
   #hints: BlockHints | undefined;
   readonly #views = new Set<ThreadView>();
-  /** What the store was opened with, until the thread has found all of it whole. */
+  /** The tables that the store was opened with, until the worker has verified all of them. */
   #unverified: UnverifiedTables | undefined;
-  /** The directory that keeps these tables. */
+  /** The directory of hard links that keeps these tables. */
   readonly #links: string | undefined;
   readonly #leftoversGone: Promise<void>;
   #startedThread: StoreThread | undefined;
@@ -84,10 +84,10 @@ export class LeveldbBackend implements FastBackend {
   readonly #defragmentation: Defragmentation;
   /** What commits have changed since the space of deleted records was last reclaimed. */
   #changedBytes = 0;
-  /** The records deleted since then, as far as `noteDeleted` was told. */
+  /** Bytes deleted since then, as reported by `noteDeleted`. */
   #deletedBytes = 0;
   #reclaiming: Promise<void> | undefined;
-  /** A defragmentation waits for the end of that, and does all of its work. */
+  /** A requested defragmentation is waiting for the reclaim to end, and takes over its work. */
   #isDefragmentAsked = false;
 
   private constructor(
@@ -122,7 +122,7 @@ export class LeveldbBackend implements FastBackend {
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#health.check();
-    const watched = this.#coldReads.before();
+    const sample = this.#coldReads.before();
     if (this.#unverified !== undefined && bucket === "key") this.#checkBlocks(key);
     let stored: Buffer | undefined;
     try {
@@ -130,7 +130,7 @@ export class LeveldbBackend implements FastBackend {
     } catch (error) {
       throw toBackendError(error, this.#directory);
     }
-    this.#coldReads.after(watched);
+    this.#coldReads.after(sample);
     if (stored === undefined) return undefined;
     return unseal({ bucket, key, stored, file: this.#directory });
   }
@@ -200,7 +200,10 @@ export class LeveldbBackend implements FastBackend {
     });
   }
 
-  /** Until then their links hold the space. A scan may hold the check up, so the wait for views is bounded. */
+  /**
+   * Waits until replaced tables are verified, since their links hold the space until then. A scan
+   * may pause the verification, so the wait is bounded while views are open.
+   */
   async #replacedChecked(): Promise<void> {
     let viewedMs = 0;
     while (this.#unverified !== undefined && viewedMs < LEVELDB_VIEWS_WAIT_MS) {
@@ -221,7 +224,7 @@ export class LeveldbBackend implements FastBackend {
     this.#hints?.close();
     this.#unverified?.close();
     await this.#leftoversGone;
-    // Also those that the thread was removing. A store whose directory is gone must close, too.
+    // Includes links that the worker was removing. Must not fail if the directory is gone.
     await removeLeftovers(await oldLinks(this.#directory, this.#links).catch(() => []));
     await this.#size.close();
     await this.#store.close();
@@ -238,7 +241,7 @@ export class LeveldbBackend implements FastBackend {
     this.#health.check();
     const { count, deletions, bytes: ownBytes } = totalsOf(ops);
     if (count === 0) return;
-    // Each key is stored behind the byte of its bucket.
+    // Each stored key has a one-byte bucket prefix.
     const bytes = count + ownBytes;
     try {
       const written = this.#thread().commit(ops);
@@ -261,7 +264,7 @@ export class LeveldbBackend implements FastBackend {
     this.#deletedBytes = 0;
     const isWanted = (): boolean => !this.#isDefragmentAsked;
     if (!isWanted()) return;
-    // Without it everything goes on, on more space; what the medium has to say the next commit tells.
+    // A failure here only costs space. If the disk has failed, the next commit reports it.
     this.#reclaiming = this.#defragmentation
       .run(() => this.#defragment((host) => reclaim(host, isWanted)))
       .catch(() => {})
@@ -293,7 +296,7 @@ export class LeveldbBackend implements FastBackend {
     }
   }
 
-  /** Those that LevelDB may read for a key, because it doesn't look at their checksums. */
+  /** Verifies the blocks that LevelDB may read for a key, since it does not check them itself. */
   #checkBlocks(key: Uint8Array): void {
     try {
       this.#unverified!.check(rangeOfKey("key", key));
@@ -311,7 +314,7 @@ export class LeveldbBackend implements FastBackend {
     this.#unverified = undefined;
   }
 
-  /** Started with the first use. */
+  /** The worker, started on first use. */
   #thread(unverified?: LinkedTables): StoreThread {
     this.#startedThread ??= new StoreThread({
       directory: this.#directory,
@@ -326,7 +329,7 @@ export class LeveldbBackend implements FastBackend {
   }
 }
 
-/** What can't be removed only takes space, and the next start tries again. */
+/** Ignores errors: a leftover only takes space, and the next start tries again. */
 async function removeLeftovers(leftovers: readonly string[]): Promise<void> {
   for (const links of leftovers) await removeLinks(links).catch(() => {});
 }

@@ -17,11 +17,11 @@ const LEVEL_1_BYTES = 10 << 20;
 const STOP_SCORE = 3;
 
 /**
- * The compactions that LevelDB has to do by itself:
+ * The compactions that LevelDB has pending:
  *
- * - "short": level 0 or 1 has twice its size. With 12 tables in level 0 commits wait, and if level 1
- *   is even further behind it is compacted first.
- * - "long": a lower level is above its size, and much under it has to be written anew.
+ * - "short": level 0 or 1 is at twice its target size. With 12 tables in level 0 commits wait, and
+ *   if level 1 is even further behind it is compacted first.
+ * - "long": a lower level is above its target size, and much under it has to be rewritten.
  */
 export type Backlog = "none" | "short" | "long";
 
@@ -35,7 +35,7 @@ export function backlogOf({ tables }: LiveFiles): Backlog {
 }
 
 /**
- * Slows commits down before LevelDB would stop them for long.
+ * Throttles commits to avoid a long LevelDB write stall.
  *
  * LevelDB compacts the level that is furthest above its target size, table by table in key order.
  * Deletions of old revisions make tiny tables that overlap all of the next level, and the new
@@ -45,7 +45,7 @@ export function backlogOf({ tables }: LiveFiles): Backlog {
  *     level 3   ################################         # records
  *
  * At three times its target size a level takes priority over a full level 0, and commits stall
- * until it shrinks. So the room left below that limit is spread over the time the rewrite takes.
+ * until it shrinks. So the headroom below that limit is spread over the time the rewrite takes.
  */
 export class CommitPace {
   readonly #clock: Clock;
@@ -91,7 +91,7 @@ function sizeOf(level: number): number {
   return LEVEL_1_BYTES * 10 ** (level - 1);
 }
 
-/** What it takes until a level shrinks, beyond the time that commits can wait for it. */
+/** The time until a level shrinks, less the stall that commits can tolerate. */
 function workMsOf(levels: Levels, level: number): number {
   return Math.max(0, levels.bytesUnder(level) - LEVELDB_PACE_FREE_BYTES) * LEVELDB_PACE_MS_OF_BYTE;
 }

@@ -5,8 +5,8 @@ import { prefixInto } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 
 /**
- * A chained batch as its engine implements it: unlike the public methods, these may be called again
- * after a write. No document promises that. Source: binding.cc of the pinned classic-level.
+ * The private methods of a chained batch. Unlike the public ones, they may be called again after a
+ * write. That is undocumented. Source: binding.cc of the pinned classic-level.
  */
 interface NativeBatch {
   _put(key: Buffer, value: Buffer): void;
@@ -26,7 +26,7 @@ export class BatchWriter {
   readonly #store: LeveldbStore;
   readonly #values: ValueForm;
   #batch: NativeBatch | undefined;
-  /** Commits until the batch is given up; unlimited while it has held no huge one. */
+  /** Commits until the batch is dropped; unlimited until it has held a huge commit. */
   #commitsLeft = Number.POSITIVE_INFINITY;
 
   constructor(store: LeveldbStore, values: ValueForm) {
@@ -44,7 +44,7 @@ export class BatchWriter {
     const batch = this.#batch ?? (this.#store.batch() as unknown as NativeBatch);
     this.#batch = undefined;
     unpackOps(packed, this.#values, {
-      // A batch copies at once, so the key may stand in memory that is used again.
+      // A batch copies at once, so the key can be in a reused buffer.
       put: (bucketId, key, sealed) => batch._put(prefixInto(bucketId, key), sealed),
       delete: (bucketId, key) => batch._del(prefixInto(bucketId, key)),
     });

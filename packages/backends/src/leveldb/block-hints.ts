@@ -14,7 +14,7 @@ export interface BlockHintsOptions {
   readonly directory: string;
   readonly clock: Clock;
   readonly indexes: BlockIndexes;
-  /** As they are about now. */
+  /** The current tables, possibly a little stale. */
   readonly liveTables: () => Promise<readonly LiveTable[]>;
 }
 

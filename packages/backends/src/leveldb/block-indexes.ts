@@ -57,7 +57,7 @@ function restartOf(index: Buffer, i: number): number {
   return index.readUInt32LE(index.length - 4 * (1 + countOf(index) - i));
 }
 
-/** The place of the first block whose index key is at or above a key. */
+/** The position of the first block whose index key is at or above a key. */
 function firstFrom(index: Buffer, key: Buffer): number {
   let start = 0;
   for (let end = countOf(index); start < end; ) {

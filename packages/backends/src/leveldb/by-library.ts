@@ -5,9 +5,9 @@ import { openStore } from "./open-store.js";
 import { SETTINGS } from "./settings.js";
 
 /**
- * The same stores, read and written by LevelDB alone, whatever its files look like. An iterator holds
- * a snapshot, and none may be open during a commit (`holdFiles` says why). So scans read a batch at a
- * time, in turn with the commits.
+ * The fallback engine: the same stores, accessed only through LevelDB's API, in any file format. An
+ * iterator holds a snapshot, and none may be open during a commit (see `holdFiles`). So scans read
+ * one batch at a time, between commits.
  */
 export const engine = defineEngine({
   name: "leveldb",

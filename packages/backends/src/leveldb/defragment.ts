@@ -33,14 +33,14 @@ export interface DefragmentHost {
   /** The bounds of parts of about so many bytes, as `boundsOfParts` has them. */
   cutTables(partBytes: number): Promise<readonly Buffer[]>;
   backlog(): Promise<Backlog>;
-  /** As the function of this name says. */
+  /** See `unusedShare` in `unused-share.ts`. */
   unusedShare(part: Part): Promise<number>;
 }
 
 type Part = StoredRange;
 
 interface Sampled extends Part {
-  /** The share of its bytes that deleted records take. */
+  /** The fraction of its bytes that deleted records take. */
   readonly unused: number;
 }
 
@@ -75,15 +75,15 @@ export async function defragment(
 }
 
 /**
- * Gives back the space of deleted records: compacts those parts of which a good share is unused.
- * LevelDB compacts a level that has grown, and deletions hardly let one grow, so by itself it keeps a
- * store that is updated at twice the size of its data. Commits wait for LevelDB when it is behind, and
- * it does what it is asked for first; so the parts are small, and its own work goes before each.
+ * Reclaims the space of deleted records by compacting the parts that are largely unused. LevelDB
+ * compacts a level only when it has grown, and deletions hardly grow one. Left alone, it keeps an
+ * updated store at twice the size of its data. Commits stall when LevelDB is behind, and manual
+ * compactions take priority; so the parts are small, and LevelDB's own work runs before each.
  *
- * Heavy writes can outrun that. So a store that is mostly unused is compacted without rests, and in
- * larger parts, since deleted records are only read. A calm pass ends when the store has grown a lot, so
- * that the next one can judge anew.
- * @param isWanted false leaves out the parts that have not begun
+ * Heavy writes can outrun that. So a mostly unused store is compacted without sleeping, and in
+ * larger parts, since deleted records are only read. A non-urgent pass ends when the store has
+ * grown a lot, so that the next pass can reassess.
+ * @param isWanted returning false skips the parts that have not begun
  */
 export async function reclaim(host: DefragmentHost, isWanted = (): boolean => true): Promise<void> {
   const isWorthwhile = async (part: Part): Promise<boolean> =>
@@ -128,7 +128,7 @@ async function sampleParts(host: DefragmentHost): Promise<Sampled[]> {
   return sampled;
 }
 
-/** Joins neighbours, as long as they have little more to write anew than a single part. */
+/** Merges adjacent parts, as long as they have little more to rewrite than a single part. */
 function joined(parts: readonly Sampled[]): Part[] {
   const runs: { readonly gte: Buffer; lt: Buffer; work: number }[] = [];
   for (const { gte, lt, unused } of parts) {
@@ -143,8 +143,9 @@ function joined(parts: readonly Sampled[]): Part[] {
 }
 
 /**
- * A short one is waited for only `shortMs`, since a store under full load always has one. A long one
- * would begin anew: LevelDB goes on behind the keys that it compacted last, whoever asked for it.
+ * Waits for LevelDB's backlog. A short one gets only `shortMs`, since a store under full load
+ * always has one. A long one must finish, or it would start over: LevelDB continues after the keys
+ * that it compacted last, even in a manual compaction.
  */
 async function backlogDone(
   host: DefragmentHost,
@@ -161,7 +162,7 @@ async function backlogDone(
 
 interface PartsWork {
   readonly partBytes: number;
-  /** Whether to leave out the rest after a part. */
+  /** Whether to skip the sleep after a part. */
   mayHurry(): boolean;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
@@ -173,14 +174,14 @@ interface PartsWork {
 
 async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
   const { store, steps } = host;
-  // LevelDB tells no error of a compaction, and fails each commit after it. An open view keeps the
-  // tables that are replaced, so the room is asked for again and again.
+  // LevelDB reports no compaction errors, and fails every commit after one. An open view keeps
+  // replaced tables, so free space is checked repeatedly.
   const roomBytes = Math.min(host.totalBytes, STEP_ROOM_FACTOR * work.partBytes);
   await checkRoom(host.directory, roomBytes);
   await host.spanCommits(true);
   try {
-    // What LevelDB has in memory becomes a table now: a compaction writes it first, but decides
-    // before that how many levels it has to go down.
+    // Flush the memtable now. A compaction flushes it too, but only after deciding how many levels
+    // to go down.
     await store.compactRange(FIRST_KEY, FIRST_KEY);
     const parts = await work.parts();
     for (const [i, { gte, lt }] of parts.entries()) {

@@ -34,7 +34,7 @@ export const engine: FastEngine = engineWith({});
 
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
-  const form: KnownForm = {
+  const format: KnownForm = {
     open: (options) => open(options, settings),
     byLibrary: () => import("./by-library.js"),
     library: "LevelDB",
@@ -47,13 +47,13 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     fileForm: "1",
     takesCompressed: settings.values === "zstd",
     configure: engineWith,
-    open: (options) => openByForm(options, form),
+    open: (options) => openByForm(options, format),
     openToFill: (options) =>
       open(options, { ...settings, writeBufferBytes: LEVELDB_FILL_BUFFER_BYTES }),
   });
 }
 
-/** @throws BackendError "ENGINE" when the files are not in the form that is known */
+/** @throws BackendError "ENGINE" if the files are not in the known format */
 async function open(
   { directory, warn }: OpenOptions,
   { values, ...settings }: StoreSettings & { readonly values: ValueForm },
@@ -73,7 +73,7 @@ async function open(
       replaced = await linkReplaced(directory, live);
     }
     store = await openOrRepair(directory, settings);
-    // LevelDB has made a new CURRENT and a new log, and leaves their names to the file system.
+    // LevelDB has created a new CURRENT and a new log, but does not sync their directory entries.
     await syncDirectory(directory);
     if (logs.length > 1) await redoLogs(store, logs);
     const leftovers = await oldLinks(directory, unverified?.links);
@@ -82,7 +82,7 @@ async function open(
   } catch (error) {
     await store?.close();
     if (unverified !== undefined) await releaseLinks(directory, unverified.links);
-    // A full disk may be the cause, so what only takes space goes.
+    // The cause may be a full disk, so remove links that only take space.
     if (replaced !== undefined) await removeLinks(replaced);
     throw explainOpen(toBackendError(error, directory), directory);
   }
@@ -106,7 +106,7 @@ async function verifyReplaced(directory: string, live: LiveFiles): Promise<void>
     try {
       for (const number of numbers) for (const _ of verifyTables([files.table(number)], ["large"]));
     } catch (error) {
-      // Another process has the store open and has found it whole. LevelDB's lock will tell.
+      // Another process has the store open and has verified the table. LevelDB's lock reports that.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     } finally {
       files.close();
@@ -115,8 +115,8 @@ async function verifyReplaced(directory: string, live: LiveFiles): Promise<void>
 }
 
 /**
- * Checks of every table what tells where its records are, and the small buckets. Returns the tables
- * whose large part is left to verify while the store is open.
+ * Verifies each SSTable's index and filter, and the data blocks of the small buckets. Returns the
+ * tables whose large part remains to be verified in the background.
  */
 async function verifyBeforeOpen(
   directory: string,
@@ -138,10 +138,10 @@ async function verifyBeforeOpen(
   }
 }
 
-/** A damaged name in CURRENT or the manifest shows as a file that isn't there. */
+/** A corrupt name in CURRENT or the manifest shows up as a missing file. */
 function explainOpen(error: BackendError, directory: string): BackendError {
   const isOfName = /no such file|invalid argument|is a directory/i.test(error.message);
-  // "create_if_missing" means that LevelDB could not look for CURRENT: no damage.
+  // "create_if_missing" means that LevelDB could not look for CURRENT, which is not corruption.
   if (error.code !== "IO" || !isOfName || /create_if_missing/.test(error.message)) return error;
   return new BackendError(
     "CORRUPT",

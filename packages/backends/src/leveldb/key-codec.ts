@@ -36,10 +36,7 @@ export function rangeOfKey(
   return { gte: lt.subarray(0, -1), lt };
 }
 
-/**
- * Prefixes keys in memory that is used again, one piece for each length: for calls that are done
- * with the bytes when they return.
- */
+/** Prefixes keys in reused buffers, one per length. For calls that don't keep the bytes. */
 export class KeyScratch {
   readonly #byLength = new Map<number, Buffer>();
 

@@ -27,7 +27,9 @@ export class Levels {
     return (this.#levels[level] ?? []).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
-  /** Of the tables in the next level that are written anew when all above them has come down. */
+  /**
+   * Bytes of the next level's tables that are rewritten when all levels above are compacted down.
+   */
   bytesUnder(level: number): number {
     const above = this.#levels.slice(0, level + 1).flat();
     above.sort((a, b) => a.smallest.compare(b.smallest));
@@ -59,7 +61,7 @@ export class Levels {
   }
 }
 
-/** Of tables that don't overlap, in their order, those that can hold keys of the range. */
+/** The tables that can hold keys of the range, given sorted tables that don't overlap. */
 function tablesIn(tables: readonly LiveTable[], { gte, lt }: StoredRange): readonly LiveTable[] {
   let start = 0;
   for (let end = tables.length; start < end; ) {

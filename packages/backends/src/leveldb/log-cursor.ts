@@ -4,7 +4,9 @@ import type { RecordCursor } from "./record-cursor.js";
 import { readVarint } from "./varint.js";
 import { unknownFormat } from "./version-edit.js";
 
-/** A change of one record that stands in a log. One commit may have millions, so it has no Buffers. */
+/**
+ * A change of one record in a log. It has no Buffers of its own, since a commit may have millions.
+ */
 export interface LoggedVersion {
   readonly batch: Buffer;
   readonly keyStart: number;
@@ -14,7 +16,7 @@ export interface LoggedVersion {
   readonly isPut: boolean;
 }
 
-/** The records of live logs: what LevelDB has in memory and in no table yet. */
+/** The records of the live logs: those in LevelDB's memtables, and not yet in a table. */
 export class LogCursor implements RecordCursor {
   key: Buffer = NONE;
   keyLength = 0;
@@ -89,7 +91,7 @@ function readBatch(file: string, batch: Buffer, versions: LoggedVersion[]): void
   }
 }
 
-/** Where the key or the value ends whose length stands at `at`. */
+/** The end offset of the key or value whose length is at `at`. */
 function endOfBytes(batch: Buffer, at: number): number {
   const { value, next } = readVarint(batch, at);
   return Math.min(batch.length, next + value);

@@ -15,8 +15,8 @@ export interface OpenLog {
 }
 
 /**
- * The records of a log, up to the first fragment that is not whole; returns the position behind the
- * last record.
+ * Yields the records of a log, up to the first broken fragment. Returns the offset after the last
+ * record.
  *
  *     block of 32,768 bytes = fragments, then fewer than 7 zero bytes
  *     fragment = masked CRC-32C of type and data (4, LE) | length (2, LE) | type (1) | data

@@ -17,17 +17,17 @@ const SECTOR_BYTES = 512;
  * torn by a power loss. LevelDB syncs each record before it writes the next, so only the last can
  * be unacknowledged. Any subset of its pages may have reached the disk:
  *
- *     whole records | fragments, some of them with a sector of zeros, or cut short | end, or zeros
+ *     intact records | fragments, some of them with a sector of zeros, or cut short | end, or zeros
  *
- * If another record begins after it, the broken record had been synced and was damaged later.
+ * If another record begins after it, the broken record had been synced and was corrupted later.
  *
- * Source: the rule of the zero sector is that of etcd's WAL.
- * @param file what to name
- * @param recordsEnd where the whole records end
+ * Source: etcd's WAL has the same zero-sector rule.
+ * @param file the path to name in errors
+ * @param recordsEnd where the intact records end
  * @throws BackendError "CORRUPT"
  */
 export function checkLogTail(file: string, log: Buffer, recordsEnd: number): void {
-  // Where a block has no room left for a header, LevelDB pads it and begins in the next one.
+  // If a block has no space left for a header, LevelDB pads it and continues in the next one.
   const left = BLOCK_BYTES - (recordsEnd % BLOCK_BYTES);
   const first = left < HEADER_BYTES ? recordsEnd + left : recordsEnd;
   let at = recordsEnd;
@@ -39,7 +39,7 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
       at = next;
       continue;
     }
-    // With the checksum of all that is there nothing was cut off: the length is damaged.
+    // If the checksum matches all remaining bytes, nothing was cut off: the length is corrupt.
     const isCutShort = next > log.length && !isWhole(log, at, log.length);
     if (!isCutShort && !hasZeroSector(log, at, Math.min(next, blockEnd), recordsEnd)) {
       throw damagedLog(file, at);

@@ -5,8 +5,8 @@ import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.js";
 import { applyEdit, type ChangingFiles, type LiveFiles } from "./version-edit.js";
 
 /**
- * The manifest of a store, a log of changes to its live files. It grows as long as the store is
- * open, so each reading goes on where the last one ended.
+ * A store's manifest: the log of changes to its live files. It grows while the store is open, so
+ * each read continues where the last one ended.
  */
 export class Manifest {
   readonly file: string;
@@ -32,7 +32,7 @@ export class Manifest {
     return name === undefined ? undefined : ifThere(() => new Manifest(join(directory, name)));
   }
 
-  /** What the file CURRENT says; undefined when it is absent or damaged. */
+  /** The manifest's name from the file CURRENT; undefined if that is absent or corrupt. */
   static nameIn(directory: string): string | undefined {
     const current = ifThere(() => readFileSync(join(directory, "CURRENT"), "latin1"));
     return /^(MANIFEST-\d+)\n$/.exec(current ?? "")?.[1];
@@ -80,7 +80,7 @@ export class Manifest {
     return this.#live;
   }
 
-  /** What stands behind the whole records, from the beginning of its block on. */
+  /** The bytes after the intact records, from the start of their block. */
   tail(): { readonly log: Buffer; readonly recordsEnd: number } {
     const start = this.#recordsEnd - (this.#recordsEnd % BLOCK_BYTES);
     const log = this.#bytes(start, this.#sizeBytes - start);

@@ -12,7 +12,7 @@ export interface StoreThreadData {
   readonly unverified: LinkedTables | undefined;
 }
 
-/** What the store asks of its thread, besides scans; answered in the order of asking. */
+/** The store's requests to its worker, other than scans; answered in order. */
 export type ThreadRequest =
   /** The first `length` bytes of `packed` are the operations; the memory comes back. */
   | {
@@ -29,7 +29,7 @@ export type ThreadRequest =
   | { readonly kind: "backlog"; readonly id: number }
   /** Asks for the tables that there are. */
   | { readonly kind: "tables"; readonly id: number }
-  /** Asks which share of the tables between two stored keys is unused. */
+  /** Asks which fraction of the tables between two stored keys is unused. */
   | {
       readonly kind: "unused";
       readonly id: number;

@@ -2,8 +2,8 @@ import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../port.js";
 
 /**
- * A place in one sorted run of a store: the versions of records by key, the newest version of a key
- * first. Its fields hold until it is moved.
+ * A cursor in one sorted run of a store: record versions by key, the newest version first. Its
+ * fields are valid until it moves.
  */
 export interface RecordCursor {
   /** The stored key is the first `keyLength` bytes. */
@@ -33,7 +33,7 @@ export interface StoredRange {
   readonly lt: Buffer;
 }
 
-/** What is passed over between two pauses: as much as a batch of a scan has. */
+/** Bytes skipped between two pauses: the size of a scan batch. */
 const PASSED_BYTES_MAX = 1 << 20;
 
 /** Bytewise order of the key at the cursor and another one. */
@@ -52,8 +52,8 @@ export function compareKey(cursor: RecordCursor, key: Buffer, keyLength: number)
  * version in any run, unless that is a deletion.
  *
  * An unchecked key is trusted only for returning its own record. Before a key makes the merge skip
- * a version, switch to another run or stop, the merge has the cursor check that version. So damage
- * can't hide a record unnoticed.
+ * a version, switch to another run or stop, the merge has the cursor check that version. So
+ * corruption can't hide a record unnoticed.
  */
 export class RecordMerge {
   readonly #directory: string;
@@ -93,7 +93,7 @@ export class RecordMerge {
   }
 
   /**
-   * The run that stands at the next record, until the next call; undefined at the end.
+   * The run positioned at the next record, until the next call; undefined at the end.
    * @throws BackendError "CORRUPT" when a run is out of order; errors of the runs
    */
   next(): RecordCursor | undefined {
@@ -139,8 +139,8 @@ export class RecordMerge {
   }
 
   /**
-   * Of runs at the same key the one with the newest version. LevelDB believes that this is the one
-   * of the upper level, and is wrong where versions were parted (`holdFiles` says how).
+   * Among runs at the same key, picks the newest version. LevelDB assumes that it is in the upper
+   * level, which is wrong if versions were split across tables (see `holdFiles`).
    */
   #choose(): void {
     let first: RecordCursor | undefined;

@@ -5,8 +5,8 @@ import { missingFile } from "../common/missing-file.js";
 import { Manifest } from "./manifest.js";
 
 /**
- * For a directory without a list of live files. LevelDB would begin a new store there, replay the logs
- * into it and remove all tables. Source: DBImpl::Recover.
+ * Refuses a directory that has data but no list of live files. LevelDB would start a new store
+ * there, replay the logs into it and remove all tables. Source: DBImpl::Recover.
  * @throws BackendError "CORRUPT" when something was stored there
  */
 export async function refuseUnlisted(directory: string): Promise<void> {

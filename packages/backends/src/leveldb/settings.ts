@@ -14,7 +14,7 @@ export type LeveldbSettings = SettingValues<typeof SETTINGS>;
 /** LevelDB would silently take the nearest of these. Source: SanitizeOptions in its db_impl.cc. */
 const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
 
-/** @throws BackendError "ENGINE" that names a wrong one */
+/** @throws BackendError "ENGINE" that names the invalid setting */
 export function settingsOf(
   given: Readonly<Record<string, string>>,
 ): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {

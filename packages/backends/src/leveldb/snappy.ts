@@ -1,4 +1,4 @@
-/** The plain bytes of a raw Snappy block whose checksum was right. */
+/** Decompresses a raw Snappy block whose checksum has been verified. */
 export function inflateSnappy(packed: Buffer): Buffer {
   const plain = Buffer.allocUnsafe(plainLength(packed, 0));
   inflateInto(plain, packed, 0, packed.length);
@@ -16,8 +16,8 @@ export function plainLength(packed: Buffer, at: number): number {
 }
 
 /**
- * Writes the plain bytes of the block at [at, end) to the start of `plain`, which has room for them.
- * What stands behind them in `plain` may be overwritten. Source: Snappy, format_description.txt.
+ * Decompresses the block at [at, end) to the start of `plain`, which must be large enough. Later
+ * bytes of `plain` may be overwritten. Source: Snappy, format_description.txt.
  */
 export function inflateInto(plain: Buffer, packed: Buffer, at: number, end: number): void {
   const source = viewOf(packed);

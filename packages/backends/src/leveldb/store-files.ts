@@ -13,8 +13,8 @@ import type { OpenTable } from "./table-format.js";
 import { verifyTables } from "./verify-tables.js";
 
 /**
- * All records of a store as its files have them at one moment: the tables, and the logs of what is
- * in no table. That is what LevelDB itself would find after a kill.
+ * A store's files at one moment: the tables, and the logs of records not yet in a table. They hold
+ * what LevelDB itself would recover after a kill.
  */
 export class StoreFiles {
   readonly #held: HeldFiles;
@@ -53,7 +53,7 @@ export class StoreFiles {
   }
 
   /**
-   * Checks every block of every table, to tell which one a damaged record stands in.
+   * Checks every block of every table, to find the one with a corrupt record.
    * @throws BackendError "CORRUPT" naming the table
    */
   verify(): void {
@@ -62,8 +62,8 @@ export class StoreFiles {
   }
 
   /**
-   * What another LevelDB needs to open the store as it is here. Each table is checked first; of the
-   * logs and the manifest that is done by whoever opens them.
+   * The files that another LevelDB needs to open this store. Each table is verified first; the logs
+   * and the manifest are verified by whoever opens them.
    * @throws (while iterating) BackendError "CORRUPT" naming the table
    */
   *toSend(): Generator<SentFile, void> {

@@ -17,9 +17,9 @@ interface Waiter {
 }
 
 /**
- * The second thread of a store, which shares the LevelDB of this one. It fills batches and reads
- * for scans, because both cost some microseconds a record in calls between JavaScript and LevelDB;
- * this thread only packs what is committed.
+ * The handle on a store's worker thread, which shares this thread's LevelDB. The worker fills
+ * batches and runs scans, because both cost some microseconds per record in native calls. This
+ * thread only packs the operations.
  */
 export class StoreThread {
   readonly scans: ScanThread;
@@ -30,7 +30,7 @@ export class StoreThread {
   constructor(options: {
     readonly directory: string;
     readonly values: ValueForm;
-    /** Whose large part is to be verified, if any. */
+    /** The tables whose large part remains to be verified, if any. */
     readonly unverified: LinkedTables | undefined;
     readonly onVerify: (message: VerifyMessage) => void;
     readonly onGone: (error: BackendError) => void;
@@ -38,14 +38,14 @@ export class StoreThread {
     const { directory, values, unverified } = options;
     const workerData: StoreThreadData = { directory, values, unverified };
     this.scans = new ScanThread({
-      // The built file from both the sources and the build: a worker can't run TypeScript.
+      // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/leveldb/worker.js", import.meta.url),
       workerData,
       reusesMemory: true,
       file: directory,
       onOther: (other) => {
         const message = other as ThreadAnswer | VerifyMessage;
-        if (message.kind === "done") this.#settle(message);
+        if (message.kind === "done") this.#receive(message);
         else if (message.kind === "verified" || message.kind === "damaged")
           options.onVerify(message);
       },
@@ -63,12 +63,14 @@ export class StoreThread {
     await this.#ask({ kind: "commit", id: this.#nextId++, packed, length }, [packed]);
   }
 
-  /** Whether each later commit is to change the last key, too, as `defragment` needs it. */
+  /** Sets whether each later commit also changes the last key, which `defragment` needs. */
   async spanCommits(isOn: boolean): Promise<void> {
     await this.#ask({ kind: "span", id: this.#nextId++, isOn });
   }
 
-  /** The bounds of parts of about so many bytes that hold all tables, as `boundsOfParts` says. */
+  /**
+   * Splits the tables into parts of about `partBytes`, and returns their bounds (`boundsOfParts`).
+   */
   async cutTables(partBytes: number): Promise<Buffer[]> {
     const { bounds } = await this.#ask({ kind: "cut", id: this.#nextId++, partBytes });
     return bounds!.map(asBuffer);
@@ -82,13 +84,13 @@ export class StoreThread {
     return (await this.#ask({ kind: "tables", id: this.#nextId++ })).tables!.map(withBuffers);
   }
 
-  /** About which share of the tables in a range is unused. */
+  /** Estimates the unused fraction of the tables in a range. */
   async unusedShare({ gte, lt }: StoredRange): Promise<number> {
     const { unusedShare } = await this.#ask({ kind: "unused", id: this.#nextId++, gte, lt });
     return unusedShare!;
   }
 
-  /** Waits for what was asked before, then ends the thread. */
+  /** Waits for earlier requests, then ends the thread. */
   async close(): Promise<void> {
     await this.#ask({ kind: "closeStore", id: this.#nextId++ }).catch(() => {});
     await this.scans.close();
@@ -102,7 +104,7 @@ export class StoreThread {
     return this.scans.held(answered);
   }
 
-  #settle(answer: ThreadAnswer): void {
+  #receive(answer: ThreadAnswer): void {
     const { id, packed, error } = answer;
     const waiter = this.#waiters.get(id);
     this.#waiters.delete(id);

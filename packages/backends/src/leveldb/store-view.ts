@@ -16,7 +16,7 @@ const NAMES_TABLE = /\d{6}\.ldb\b/;
 
 /** The verification of the tables, in the thread that scans. */
 export interface TableVerification extends ServedVerification {
-  /** What scans have checked is left out of it. */
+  /** The verification skips blocks that scans have checked. */
   readonly tables: UnverifiedTables;
 }
 
@@ -29,13 +29,14 @@ export class StoreView implements ServedView {
   readonly #directory: string;
   readonly #files: StoreFiles;
   readonly #verification: TableVerification | undefined;
-  /** Scans that hold the verification up. */
+  /** Scans that are pausing the verification. */
   #pauses = 0;
   #isClosed = false;
 
   /**
-   * @param files become the view's, which closes them
-   * @param verification when tables are left to verify: it waits for scans and skips what they read
+   * @param files owned and closed by the view
+   * @param verification set if tables remain to be verified; it waits for scans and skips what they
+   *   read
    */
   constructor(directory: string, files: StoreFiles, verification?: TableVerification) {
     this.#directory = directory;
@@ -60,15 +61,16 @@ export class StoreView implements ServedView {
         inOrder: true,
       });
       for (let found = records.nextOrPause(); found !== undefined; found = records.nextOrPause()) {
-        if (found === "pause") await this.#giveWay();
+        if (found === "pause") await this.#yieldToCommits();
         else builder.addStored(found);
         if (builder.full) yield builder.take();
       }
-      // What the files of the view hold of tables that were replaced since the start.
+      // Verify this range in the tables that were replaced since startup: their data is in the
+      // view.
       this.#verification?.tables.check(stored, (number) => this.#files.has(number));
       if (!builder.empty) yield builder.take();
     } catch (error) {
-      // Finding the table may take minutes, in which nothing is committed.
+      // Finding the corrupt table may take minutes, during which nothing is committed.
       if (!this.#isClosed && !NAMES_TABLE.test(messageOf(error))) this.#files.verify();
       throw error;
     } finally {
@@ -77,13 +79,13 @@ export class StoreView implements ServedView {
   }
 
   *files(): Iterable<SentFile> {
-    // A table that LevelDB made of a damaged one is whole by itself.
+    // A table that LevelDB compacted from a corrupt one passes its own checksums.
     this.#verification?.tables.check(storedRange("key", {}), (number) => this.#files.has(number));
     yield* this.#files.toSend();
   }
 
-  /** This thread also makes the commits. */
-  async #giveWay(): Promise<void> {
+  /** Yields, because this thread also runs the commits. */
+  async #yieldToCommits(): Promise<void> {
     await turn(nodeClock);
     if (this.#isClosed) throw new BackendError("CLOSED", `${this.#directory}: the view is closed`);
   }
@@ -101,7 +103,7 @@ export class StoreView implements ServedView {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    // Of scans that nobody has read to their end.
+    // Release the pauses of abandoned scans.
     while (this.#pauses > 0) this.#resume();
     await this.#files.close();
   }

@@ -25,16 +25,16 @@ const PLAIN = 0;
  *     entry = shared key bytes | other key bytes | value length (varints) | key part | value
  *
  * Each put has its own checksum over bucket, key and value, which the record's consumer checks. So
- * if an uncompressed block holds only puts and all are consumed, damage is found without a second
- * pass over its bytes. The block's own checksum is checked in the other cases:
+ * if an uncompressed block holds only puts and all are consumed, corruption is found without a
+ * second pass over its bytes. The block's own checksum is checked in the other cases:
  *
- * - the block is compressed: damaged bytes must not be decompressed;
+ * - the block is compressed: corrupt bytes must not be decompressed;
  * - the merge calls `check`, as it does whenever it uses a record without returning it. This covers
- *   deletions, which have no checksum, and records that damage has turned into deletions;
+ *   deletions, which have no checksum, and records that corruption has turned into deletions;
  * - the block is to be marked as verified.
  *
  * No record marks the end of the entries, but the first restart offset does: it is 0, and no entry
- * begins with four zero bytes. So damage can neither hide entries nor fake them.
+ * begins with four zero bytes. So corruption can neither hide entries nor fake them.
  *
  * Source: LevelDB, doc/table_format.md and table/block_builder.cc.
  */
@@ -60,7 +60,7 @@ export class TableCursor implements RecordCursor {
   /** The plain bytes of a packed block. */
   #plain: Buffer = Buffer.alloc(0);
   #isChecked = false;
-  /** Of the key before this one in its block, in its stored form. */
+  /** The stored length of the previous key in this block. */
   #storedLength = 0;
   #at = 0;
   #entriesEnd = 0;
@@ -214,7 +214,7 @@ export function blocksIn(
   return blocks.slice(firstFrom(blocks, gte), firstFrom(blocks, lt) + 1);
 }
 
-/** The place of the first block whose index key is at or above a key. */
+/** The index of the first block whose index key is at or above a key. */
 function firstFrom(blocks: readonly IndexEntry[], key: Buffer): number {
   let start = 0;
   for (let end = blocks.length; start < end; ) {

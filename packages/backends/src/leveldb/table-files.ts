@@ -9,7 +9,7 @@ interface Opened {
   parts: TableParts | undefined;
 }
 
-/** Opens the tables of a view when they are read, and keeps those open that were read last. */
+/** Opens a view's tables on demand, and keeps the most recently read ones open. */
 export class TableFiles {
   readonly #directory: string;
   readonly #from: string;

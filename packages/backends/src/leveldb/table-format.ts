@@ -13,7 +13,7 @@ const MAGIC = Buffer.from("57fb808b247547db", "hex");
 const SNAPPY = 1;
 /** After each block: compression type (1) and masked CRC-32C of block and type (4). */
 export const TRAILER_BYTES = 5;
-/** Behind a key stand its kind (1) and the sequence number (7, LE). */
+/** A key is followed by its kind (1) and sequence number (7, LE). */
 export const SUFFIX_BYTES = 8;
 
 /** Where a block lies; its trailer follows. */
@@ -30,7 +30,7 @@ export interface OpenTable {
   readonly parts?: TableParts;
 }
 
-/** What tells where the records of a table are. */
+/** The metadata that locates a table's records. */
 export interface TableParts {
   readonly meta: readonly Block[];
   readonly data: readonly IndexEntry[];
@@ -38,13 +38,13 @@ export interface TableParts {
 
 /** A data block as the index of its table tells of it. */
 export interface IndexEntry {
-  /** At least the last key of the block and below all keys after it; the internal form. */
+  /** An internal key: at least the block's last key, and below all later keys. */
   readonly key: Buffer;
   readonly block: Block;
 }
 
 /**
- * What tells where records are, checked.
+ * Reads and verifies a table's footer, index and other metadata.
  *
  *     table = data blocks | filter block | metaindex block | index block | footer
  *     footer = handles of metaindex and index (varints, padded to 40) | magic (8)
@@ -61,7 +61,10 @@ export function readTable(table: OpenTable): TableParts {
   throw unknownFormat(table.file, `the table ends with ${magic.toString("hex")}`);
 }
 
-/** The index block alone, plain and checked, of a table whose form is known. @throws as `readTable` */
+/**
+ * Only the index block, decompressed and verified, of a table whose format is known.
+ * @throws as `readTable`
+ */
 export function readIndex(table: OpenTable): Buffer {
   return readBlock(table, readFooter(table).index);
 }
@@ -75,7 +78,7 @@ function readFooter({ file, descriptor }: OpenTable): {
   if (size < FOOTER_BYTES) throw damaged(file, "footer");
   const footer = readAt(descriptor, size - FOOTER_BYTES, FOOTER_BYTES);
   const magic = footer.subarray(40);
-  // Damage that leaves the rest whole changes a few bytes of it.
+  // Corruption changes only a few bytes of the magic; another format changes most.
   if (magic.filter((byte, i) => byte === MAGIC[i]).length >= 4 && !magic.equals(MAGIC)) {
     throw damaged(file, "footer");
   }
@@ -142,7 +145,7 @@ function entriesOf(index: Buffer): IndexEntry[] {
 /** An entry as it stands in an index block. */
 export interface StoredEntry {
   readonly block: Block;
-  /** Of its key, with that of the entry before; the rest stands in [keyStart, keyEnd). */
+  /** Key bytes shared with the previous entry; the remainder is at [keyStart, keyEnd). */
   readonly sharedBytes: number;
   readonly keyStart: number;
   readonly keyEnd: number;
@@ -189,7 +192,7 @@ export function readAt(descriptor: number, position: number, length: number): Bu
   return bytes.subarray(0, readSync(descriptor, bytes, 0, length, position));
 }
 
-/** The error that tells of a damaged part of a table. */
+/** The error for a corrupt part of a table. */
 export function damaged(file: string, part: string): BackendError {
   return new BackendError(
     "CORRUPT",

@@ -15,12 +15,12 @@ export interface LinkedTables {
 
 /** How directories of links begin; each has another end, so that no process takes those of another. */
 const LINKS = "unverified-";
-/** Of these, the ones that hold tables which were in use, and so must be whole. */
+/** The prefix of those that hold tables which were live, and so must be verified. */
 const LINKS_TO_CHECK = `${LINKS}live-`;
 
 /**
- * Keeps tables for `UnverifiedTables`, before LevelDB opens the store; undefined where the file
- * system has no hard links.
+ * Hard-links the tables for `UnverifiedTables`, before LevelDB opens the store. Undefined if the
+ * file system has no hard links.
  */
 export async function linkTables(
   directory: string,
@@ -33,11 +33,10 @@ export async function linkTables(
 }
 
 /**
- * Gives a second name to the tables that are no part of the store, before LevelDB removes them.
- * It does so under the lock that every read takes, and to free one takes milliseconds: a view that
- * was open for minutes leaves so many that the event loop would stand for seconds. A name that is not
- * the last one goes at once.
- * @returns the directory for `removeLinks`; undefined when LevelDB is left to free them
+ * Hard-links obsolete tables before LevelDB removes them, so that its unlinks are instant. LevelDB
+ * removes them under the lock that every read takes, and freeing one takes milliseconds. A view
+ * that was open for minutes leaves so many that the event loop would stall for seconds.
+ * @returns the directory for `removeLinks`; undefined if LevelDB is left to free them
  */
 export async function linkReplaced(
   directory: string,
@@ -55,7 +54,7 @@ export async function linkReplaced(
   }
 }
 
-/** One after the other: together they would take all threads of Node's pool from the log. */
+/** Removes them one at a time: in parallel they would starve the WAL of pool threads. */
 export async function removeLinks(links: string): Promise<void> {
   // The last line tells what is wrong with the directory, unless it is gone.
   const names = await readdir(links).catch(() => []);
@@ -73,8 +72,8 @@ export async function oldLinks(directory: string, own: string | undefined): Prom
 }
 
 /**
- * Tables that LevelDB replaced before they were checked, in a run that ended first or found damage.
- * Nothing else would tell that their successors lack a key.
+ * Tables that LevelDB replaced before they were verified, in a run that ended early or found
+ * corruption. Nothing else would reveal that their successors lack a key.
  */
 export async function* replacedUnchecked(
   directory: string,
@@ -100,7 +99,7 @@ export async function releaseLinks(directory: string, links: string): Promise<vo
     if (released.length === names.length) await removeLinks(links);
     else for (const name of released) await rm(join(links, name), { force: true });
   } catch {
-    // What stays only takes space until the next start. A store whose directory is gone must close.
+    // A leftover only takes space until the next start. A store whose directory is gone must close.
   }
 }
 
@@ -137,7 +136,7 @@ function linkIfThere(from: string, to: string): void {
   }
 }
 
-/** What systems say where there are none, none between directories, or too many of one file. */
+/** Error codes for: no hard links at all, none across directories, or too many for one file. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   "EPERM",
   "EACCES",

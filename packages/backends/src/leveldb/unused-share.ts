@@ -13,7 +13,7 @@ const BLOCKS_LOOKED_AT = 8;
 const RECORDS_LOOKED_AT = 12;
 
 /**
- * Estimates what share of the tables in a range is taken by deleted records, by looking up the
+ * Estimates what fraction of the tables in a range is taken by deleted records, by looking up the
  * first records of some blocks. Sampling works at any time, even after a restart. It also weighs
  * records by their size on disk, which is known nowhere else.
  */

@@ -11,12 +11,12 @@ import { type LiveTable, withBuffers } from "./version-edit.js";
 
 /**
  * The tables that a store was opened with, until the large part of each has been checked. LevelDB
- * compacts without verifying checksums: a damaged key would be missing from the new table, which
+ * compacts without verifying checksums: a corrupt key would be missing from the new table, which
  * would look intact. So every original table is checked, even after LevelDB has replaced it. Hard
  * links keep the tables until then, and need no file descriptors, however many tables there are.
  *
  *     000012.ldb                    LevelDB's name, which it removes with the table
- *     unverified-live-x/000012.ldb  the same file; the name goes when it is known to be whole
+ *     unverified-live-x/000012.ldb  the same file; unlinked once it is verified
  *
  * Until then, readers check what they read. If every block of these tables that can hold a key is
  * intact, LevelDB's answer for that key is right, however it has compacted them since.

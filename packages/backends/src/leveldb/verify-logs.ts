@@ -10,10 +10,10 @@ import { fileNumber } from "./manifest.js";
 import type { LiveFiles } from "./version-edit.js";
 
 /**
- * Checks the logs before LevelDB opens the store. Its replay silently skips what is damaged or
+ * Checks the logs before LevelDB opens the store. Its replay silently skips what is corrupt or
  * missing, so acknowledged commits would vanish. LevelDB then drops an incomplete last commit
  * entirely and keeps those before it. The loss of the newest log can't be detected.
- * @returns the whole commits of each log, the oldest first
+ * @returns the complete commits of each log, the oldest first
  * @throws BackendError "CORRUPT"
  */
 export async function verifyLogs(directory: string, live: LiveFiles): Promise<ReadLog[]> {
@@ -24,7 +24,7 @@ export async function verifyLogs(directory: string, live: LiveFiles): Promise<Re
     const number = fileNumber(file);
     if (number < live.firstLog && number !== live.previousLog) continue;
     const log = await readFile(file);
-    // The log of a start that was cut short is empty, and the last commit stands in the one before.
+    // An interrupted start leaves an empty log; the last commit is in the previous one.
     if (log.length === 0) continue;
     if (live.firstLog > 0 && !files.includes(first)) throw missingFile(first);
     const read = readLog(file, log);
@@ -61,8 +61,8 @@ function readLog(file: string, log: Buffer): ReadLog {
 }
 
 /**
- * An older manifest, as from a backup that was laid over the store, does not know the later tables.
- * LevelDB would remove these, and the newest log would make the rest look whole.
+ * Refuses an outdated manifest, as from a backup copied over the store. It lacks the later tables,
+ * so LevelDB would remove them, and the newest log would make the result look intact.
  * @param logs the oldest first
  */
 function refuseGap(logs: readonly ReadLog[], inTables: number): void {

@@ -18,10 +18,9 @@ const READ_BYTES = 1 << 20;
 type Part = "small" | "large";
 
 /**
- * Checks blocks of tables against their checksums; yields after each megabyte or less. LevelDB has
- * these checksums and reads without looking at them, so a key that was damaged would only be
- * missing.
- * @param checked blocks that are left out; more may be added meanwhile
+ * Verifies table blocks against their checksums, yielding after each megabyte or less. LevelDB
+ * stores these checksums but reads without checking them, so a corrupt key would just seem missing.
+ * @param checked blocks to skip; more may be added meanwhile
  * @throws BackendError "CORRUPT" naming the table
  */
 export function* verifyTables(

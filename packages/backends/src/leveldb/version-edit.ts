@@ -31,12 +31,12 @@ export interface LiveTable {
   readonly largest: Buffer;
 }
 
-/** A table as another thread has told of it, with plain bytes for keys. */
+/** Restores the Buffer keys of a table received from another thread. */
 export function withBuffers(table: LiveTable): LiveTable {
   return { ...table, smallest: asBuffer(table.smallest), largest: asBuffer(table.largest) };
 }
 
-/** Of LevelDB's default order of keys, which is that of their bytes. */
+/** LevelDB's default comparator, which orders keys bytewise. */
 const COMPARATOR = "leveldb.BytewiseComparator";
 
 /**
@@ -62,7 +62,7 @@ export function applyEdit(edit: Buffer, live: ChangingFiles, manifest: string): 
     at += length;
     return edit.subarray(at - length, at);
   };
-  // Behind a key stand its kind and sequence number. The copy lets go of the manifest's memory.
+  // Strip the key's kind and sequence number. Copying releases the manifest's buffer.
   const key = (): Buffer => Buffer.from(bytes().subarray(0, -8));
   while (at < edit.length) {
     const tag = number();

@@ -22,16 +22,16 @@ import { unusedShare } from "./unused-share.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 import type { LiveTable } from "./version-edit.js";
 
-/** The thread that fills batches and scans, on the LevelDB that the store has opened. */
+/** The worker thread for commits and scans. It shares the LevelDB that the store has opened. */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
 const { directory, values, unverified } = workerData as StoreThreadData;
-// Now, since a commit must not fail for want of a descriptor.
+// Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
 const store = await openStore(directory);
 const manifest = Manifest.open(directory);
 assert(manifest !== undefined, "an open store has a manifest");
-/** Others are for `serveScans`. */
+/** All other requests go to `serveScans`. */
 const OWN_REQUESTS: ReadonlySet<ThreadRequest["kind"]> = new Set([
   "commit",
   "span",
@@ -42,18 +42,18 @@ const OWN_REQUESTS: ReadonlySet<ThreadRequest["kind"]> = new Set([
   "closeStore",
 ]);
 /**
- * Set by the first failure of a commit, or by damage; everything after it is refused, because it was
- * asked without knowing.
+ * Set by the first failed commit, or by corruption. Later requests fail with it too: they were sent
+ * before it was known.
  */
 let failure: SentError | undefined;
 /**
- * One at a time: LevelDB keeps no order between two asynchronous writes, and a view is made while
- * none is under way.
+ * Requests run one at a time: LevelDB does not order two asynchronous writes, and a view is made
+ * only while none is in flight.
  */
 let last: Promise<unknown> = Promise.resolve();
 /** Each commit changes the last key, too; `defragment` says why. */
 let isSpanning = false;
-const pace = new CommitPace(nodeClock);
+const throttle = new CommitPace(nodeClock);
 const writer = new BatchWriter(store, values);
 
 /** Undefined when all tables are verified. */
@@ -96,7 +96,7 @@ function* verifySteps(tables: UnverifiedTables): Generator<string | undefined, v
 async function answer(request: ThreadRequest): Promise<void> {
   const packed = request.kind === "commit" ? request.packed : undefined;
   let bounds: Buffer[] | undefined;
-  let share: number | undefined;
+  let unusedFraction: number | undefined;
   let backlog: Backlog | undefined;
   let tables: LiveTable[] | undefined;
   let error: SentError | undefined;
@@ -105,15 +105,22 @@ async function answer(request: ThreadRequest): Promise<void> {
     else if (request.kind === "cut") bounds = boundsOfParts(manifest!.read(), request.partBytes);
     else if (request.kind === "backlog") backlog = backlogOf(manifest!.read());
     else if (request.kind === "tables") tables = [...manifest!.read().tables.values()];
-    else if (request.kind === "unused") share = unusedIn(request);
+    else if (request.kind === "unused") unusedFraction = unusedIn(request);
     else if (request.kind === "closeStore") await close();
     else if (failure === undefined) await write(Buffer.from(request.packed, 0, request.length));
   } catch (cause) {
     error = sentError(cause, directory);
-    // A look that fails, as for want of a descriptor, has changed nothing.
+    // A failed query, say for lack of a descriptor, has changed nothing.
     if (request.kind === "commit" || error.code === "CORRUPT") failure ??= error;
   }
-  const answered = { packed, bounds, unusedShare: share, backlog, tables, error: failure ?? error };
+  const answered = {
+    packed,
+    bounds,
+    unusedShare: unusedFraction,
+    backlog,
+    tables,
+    error: failure ?? error,
+  };
   const message: ThreadAnswer = { kind: "done", id: request.id, ...answered };
   port!.postMessage(message, packed === undefined ? [] : [packed]);
 }
@@ -129,9 +136,9 @@ async function close(): Promise<void> {
 }
 
 async function write(packed: Buffer): Promise<void> {
-  // It grows by a little with every few commits; a view would have to wait for all of it.
+  // Read the manifest as it grows, so that a view need not read all of it at once.
   const live = manifest!.read();
-  const pauseMs = pace.admit(packed.length, live);
+  const pauseMs = throttle.admit(packed.length, live);
   if (pauseMs > 0) await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
   await writer.write(packed, isSpanning ? LAST_KEY : undefined);
 }
