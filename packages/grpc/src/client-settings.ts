@@ -1,7 +1,7 @@
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, Setting, WINDOW_BYTES_MAX } from "./http2/frame.js";
 import { ErrorCode, Http2Error, protocolError } from "./http2/http2-error.js";
 
-/** What a client's SETTINGS frame says that matters to a server that never pushes. */
+/** The values in a client's SETTINGS frame that matter to a server that never pushes. */
 export interface ClientSettings {
   initialWindow: number | undefined;
   frameBytesMax: number | undefined;
@@ -9,7 +9,7 @@ export interface ClientSettings {
   headerTableBytesMin: number | undefined;
 }
 
-/** Reads and checks the payload of a SETTINGS frame; of a repeated setting the last value counts. */
+/** Parses and validates a SETTINGS payload. If a setting repeats, its last value wins. */
 export function readSettings(payload: Buffer): ClientSettings {
   if (payload.length % 6 !== 0) {
     throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `SETTINGS of ${payload.length} bytes`);
@@ -49,6 +49,6 @@ function readSetting(settings: ClientSettings, id: number, value: number): void 
       );
       return;
     default:
-    // Unknown settings are ignored, RFC 9113 6.5.2; so are those that bind pushes only.
+    // Unknown settings are ignored (RFC 9113 6.5.2), as are those that only limit pushes.
   }
 }

@@ -10,10 +10,10 @@ import type { ServerContext } from "./server-context.js";
 type WindowContext = Pick<ServerContext, "limits" | "clock">;
 
 /**
- * The bytes that a client may have in flight on one connection. The window starts small, because it
- * bounds the requests that queue up when a client sends faster than it is served. It widens for a
- * client that sends large messages, which would otherwise wait for network round trips. Until then,
- * a distant client gets a `DistanceCredit`.
+ * A connection's receive window: the bytes that a client may have in flight. It starts small,
+ * because it bounds the requests that queue up under overload. It widens for a client that sends
+ * large messages, which would otherwise wait for network round trips. Until then, a distant client
+ * gets a `DistanceCredit`.
  */
 export class ConnectionWindow {
   readonly #output: Output;
@@ -25,7 +25,7 @@ export class ConnectionWindow {
   #isWide = false;
   #grantedMs = 0;
 
-  /** @param wake there is output */
+  /** @param wake schedules a flush of the output */
   constructor(output: Output, { limits, clock }: WindowContext, wake: () => void) {
     this.#output = output;
     this.#limits = limits;
@@ -40,13 +40,16 @@ export class ConnectionWindow {
     this.#credit.onSettingsAck(arrivedMs);
   }
 
-  /** Settles a DATA frame of `bytes`. @throws Http2Error when the client was not allowed to send it */
+  /**
+   * Accounts for a DATA frame of `bytes`. @throws Http2Error when the client was not allowed to
+   * send it
+   */
   receive(bytes: number): void {
     if (!this.#window.receive(bytes)) {
       throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
     }
     const update = this.#window.takeUpdate(this.#isSignDue);
-    if (update > 0) this.#giveBack(update);
+    if (update > 0) this.#returnCredit(update);
   }
 
   /** A message of this length has begun. */
@@ -66,14 +69,14 @@ export class ConnectionWindow {
   }
 
   /**
-   * On a slow link a client's ping waits behind its long message. It takes any frame as a sign of
-   * life, but half a wide window may take minutes to fill.
+   * On a slow link a client's ping waits behind its long message, and half a wide window may take
+   * minutes to fill. An early WINDOW_UPDATE shows the client that the server is alive.
    */
   get #isSignDue(): boolean {
     return this.#isWide && this.#clock.nowMs() - this.#grantedMs >= this.#limits.uploadSignMs;
   }
 
-  #giveBack(bytes: number): void {
+  #returnCredit(bytes: number): void {
     const change = this.#isWide ? 0 : this.#credit.adjust(bytes, this.#clock.nowMs());
     this.#window.adjust(change);
     if (bytes + change > 0) this.#grant(bytes + change);

@@ -24,7 +24,7 @@ import { StreamTable } from "./stream-table.js";
 import { StreamWindows } from "./stream-windows.js";
 import type { Method, Peer } from "./types.js";
 
-/** Tells the acknowledgement of the drain's PING from that of a keepalive PING. */
+/** Distinguishes the ack of the drain's PING from that of a keepalive PING. */
 const DRAIN_PING = Buffer.from("kv-drain", "latin1");
 const KEEPALIVE_PING = Buffer.from("kv-alive", "latin1");
 
@@ -35,8 +35,8 @@ const KEEPALIVE_PING = Buffer.from("kv-alive", "latin1");
  *        |                                                                  ^
  *        +------------------ fail(error): GOAWAY, streams cancelled --------+
  *
- * Lingering: the last bytes are written and the client's are read and dropped, since a close with
- * bytes unread would make the kernel send RST and the client lose the GOAWAY.
+ * Lingering: the server writes its last bytes and discards the client's. Closing with unread bytes
+ * would make the kernel send RST, and the client would lose the GOAWAY.
  */
 export class Connection implements Reader {
   readonly context: ServerContext;
@@ -111,7 +111,7 @@ export class Connection implements Reader {
     return queuedBytes > soft && (!method?.isRefusedLast || queuedBytes > (soft + hard) / 2);
   }
 
-  /** There is output: `flush` comes at the end of this turn. */
+  /** Schedules `flush` for the end of this event-loop turn. */
   wake(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -123,7 +123,7 @@ export class Connection implements Reader {
     this.#isScheduled = false;
     if (this.#isBlocked || this.#phase === "lingering" || this.#phase === "closed") return 0;
     const { sender } = this;
-    // Else queued replies that block the socket each time would never let these streams go on.
+    // Resume these first, or queued replies that keep blocking the socket would starve them.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
     this.room.look(bytes);
@@ -137,7 +137,7 @@ export class Connection implements Reader {
     return bytes;
   }
 
-  // What the turns of reading ask for.
+  // Called by `ReadingTurns`.
 
   read(chunk: Buffer, { offset, framesMax, arrivedMs, nowMs }: ReadFrom): number {
     this.nowMs = arrivedMs;
@@ -164,7 +164,7 @@ export class Connection implements Reader {
     this.#socket.resume();
   }
 
-  // What streams ask for.
+  // Called by streams.
 
   abandon(stream: Stream): void {
     writeResetStream(this.sender.output, stream.id, ErrorCode.CANCEL);
@@ -176,7 +176,7 @@ export class Connection implements Reader {
     this.#messages.onResumed(stream);
   }
 
-  // What the sender reports.
+  // Called by the sender.
 
   onSent(stream: Stream): void {
     if (!stream.remoteDone) {
@@ -195,9 +195,9 @@ export class Connection implements Reader {
     this.fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "replies are not read"));
   }
 
-  // What the frame receiver asks for.
+  // Called by the frame receiver.
 
-  /** Ends a stream for what the client did. @throws Http2Error when that happens too often */
+  /** Resets a stream after a client error. @throws Http2Error when that happens too often */
   resetStream(streamId: number, errorCode: ErrorCode): void {
     writeResetStream(this.sender.output, streamId, errorCode);
     this.wake();
@@ -225,7 +225,7 @@ export class Connection implements Reader {
     if (this.#refusesNew && this.streams.size === 0) this.#linger();
   }
 
-  /** The client's first SETTINGS came; its acknowledgement of ours is due. */
+  /** The client's first SETTINGS arrived. It must now acknowledge ours. */
   onHandshake(): void {
     if (this.#phase !== "serving") return;
     this.#setTimer(this.context.limits.settingsAckTimeoutMs, () =>
@@ -241,11 +241,12 @@ export class Connection implements Reader {
     if (this.#phase === "draining" && data.equals(DRAIN_PING)) this.#refuseNew();
   }
 
-  // The end.
+  // Shutdown.
 
   /**
-   * Lets open calls finish and takes no new ones: GOAWAY for "soon", a PING, and when that is
-   * answered (so that nothing is on its way any more) GOAWAY with the last stream (RFC 9113 6.8).
+   * Lets open calls finish and refuses new ones (RFC 9113 6.8). Sends a warning GOAWAY and a PING.
+   * The PING's ack proves that no request is in flight; the final GOAWAY then names the last
+   * stream.
    */
   drain(): void {
     if (this.#phase !== "serving") return;
@@ -328,7 +329,7 @@ export class Connection implements Reader {
     this.#parser.stop();
     this.context.turns.drop(this);
     this.pings.release();
-    // What the socket holds back goes out before its end, or the linger time cuts it off.
+    // The socket sends its buffered bytes before it ends, unless the linger timeout cuts them off.
     this.sender.output.flushTo(this.#socket);
     this.#socket.end();
     const { lingerMs, drainBehindRepliesMs } = this.context.limits;

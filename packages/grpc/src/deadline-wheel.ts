@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
 
-/** What a deadline needs of its owner: the wheel links entries through themselves. */
+/** An entry of the deadline wheel. The list is intrusive: entries hold their own links. */
 export interface DeadlineEntry {
   readonly deadlineMs: number;
   wheelNext: DeadlineEntry | undefined;
@@ -93,7 +93,7 @@ export class DeadlineWheel {
       this.remove(entry);
       entry.expire();
     }
-    // The timer outlives a short pause between calls, and no longer than that.
+    // The timer stops at the first tick that leaves the wheel empty.
     if (this.#size === 0) this.close();
   }
 }

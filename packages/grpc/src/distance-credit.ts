@@ -1,15 +1,15 @@
 import { distance, type TransportLimits } from "./limits.js";
 
 /**
- * What a distant client may send beyond `connectionWindowBytes`, to fill its link. The window
- * follows the bytes that the server has worked off in a round trip, not those that the client
- * offers. So it shrinks again under overload, and what waits in it is a few round trips' work.
+ * Extra receive window beyond `connectionWindowBytes`, so that a distant client can fill its link.
+ * It follows the bytes that the server processes per round trip, not those that the client offers.
+ * So it shrinks under overload, and at most a few round trips' work is queued.
  */
 export class DistanceCredit {
   readonly #limits: TransportLimits;
   readonly #greetedMs: number;
   #roundTripMs: number | undefined;
-  /** The start of the current measurement, and the bytes worked off since. */
+  /** The start of the current measurement, and the bytes processed since. */
   #sinceMs: number;
   #doneBytes = 0;
   #wantedBytes = 0;
@@ -40,7 +40,7 @@ export class DistanceCredit {
   }
 
   /**
-   * A batch of `batchBytes` is about to be given back to the client.
+   * Adjusts a window update of `batchBytes` that is about to be sent.
    * @returns what to add to it; at least `-batchBytes`, since credit shrinks only by being withheld
    */
   adjust(batchBytes: number, nowMs: number): number {

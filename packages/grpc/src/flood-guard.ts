@@ -1,7 +1,7 @@
 import { ErrorCode, Http2Error } from "./http2/http2-error.js";
 import type { TransportLimits } from "./limits.js";
 
-/** Tokens that come back at a steady rate, up to a burst. */
+/** Refills at a steady rate, up to a burst size. */
 class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
@@ -41,19 +41,19 @@ export class FloodGuard {
 
   /** A stream was reset by the client, or by this end because of what the client did. */
   onReset(nowMs: number): void {
-    if (!this.#resets.take(nowMs)) throw calm("too many resets");
+    if (!this.#resets.take(nowMs)) throw floodError("too many resets");
   }
 
   onSettings(nowMs: number): void {
-    if (!this.#settings.take(nowMs)) throw calm("too many settings");
+    if (!this.#settings.take(nowMs)) throw floodError("too many settings");
   }
 
-  /** A frame that moves nothing. */
+  /** Counts a frame that makes no progress. */
   onIdleFrame(nowMs: number): void {
-    if (!this.#idleFrames.take(nowMs)) throw calm("too many empty frames");
+    if (!this.#idleFrames.take(nowMs)) throw floodError("too many empty frames");
   }
 }
 
-function calm(reason: string): Http2Error {
+function floodError(reason: string): Http2Error {
   return new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, reason);
 }

@@ -11,7 +11,7 @@ import type { RequestHost, RequestReceiver } from "./request-receiver.js";
 import type { Sender } from "./sender.js";
 import type { Stream } from "./stream.js";
 
-/** What the frames of a connection do beyond opening requests. */
+/** What the frame receiver needs from its connection, beyond opening requests. */
 export interface FrameHost extends RequestHost {
   readonly sender: Sender;
   /** The connection also carries requests that are not gRPC. */
@@ -27,8 +27,8 @@ export interface FrameHost extends RequestHost {
 }
 
 /**
- * Checks every frame against RFC 9113 section 6 and carries it out. What breaks the connection is
- * thrown as Http2Error; what breaks one stream resets that stream.
+ * Validates each frame against RFC 9113 section 6 and applies it. A connection error is thrown as
+ * Http2Error; a stream error resets that stream.
  */
 export class FrameReceiver implements FrameSink {
   readonly #host: FrameHost;

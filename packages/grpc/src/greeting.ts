@@ -4,7 +4,7 @@ import type { Output } from "./http2/output.js";
 import { firstWindowBytesOf } from "./limits.js";
 import type { ServerContext } from "./server-context.js";
 
-/** The server's preface: its settings, and the window of the whole connection. */
+/** Writes the server's preface: its settings and the connection window. */
 export function writeGreeting(
   output: Output,
   { limits, concurrentStreamsMax }: Pick<ServerContext, "limits" | "concurrentStreamsMax">,

@@ -23,7 +23,7 @@ export interface GrpcServerOptions {
   readonly concurrentStreamsMax?: number;
   /** Default: 5 s, 2 h, 20 s as etcd's. An interval of 0 sends no pings. */
   readonly keepalive?: Partial<KeepaliveOptions>;
-  /** What may wait for a slow client on one stream before its call fails. Default 16 MiB. */
+  /** Bytes queued for a slow client on one stream before its call fails. Default 16 MiB. */
   readonly streamQueueBytesMax?: number;
   /** Called for a path that is not in `methods`, once per header block. */
   readonly onUnknownMethod?: (path: string) => Method | undefined;
@@ -44,15 +44,15 @@ const DEFAULT_CONCURRENT_STREAMS = 0xffff_ffff;
 const DEFAULT_STREAM_QUEUE_BYTES = 16 * 1024 * 1024;
 
 /**
- * A gRPC server over HTTP/2 (RFC 9113). It does not listen: whoever accepts a connection, and has
- * found out that it speaks HTTP/2 (ALPN or `sniffProtocol`), hands the socket over.
+ * A gRPC server over HTTP/2 (RFC 9113). It does not listen. The caller accepts a connection,
+ * detects HTTP/2 (by ALPN or `sniffProtocol`) and hands the socket over.
  */
 export class GrpcServer {
   readonly #context: ServerContext;
   readonly #counters: TransportCounters = { receivedBytes: 0, sentBytes: 0 };
   readonly #connections = new Set<Connection>();
   readonly #onClose: ((peer: Peer) => void) | undefined;
-  /** Connections with output of this turn. */
+  /** Connections that have output to flush in this turn. */
   #dirty: Flushable[] = [];
   #whenDrained: (() => void)[] = [];
   #isDraining = false;
@@ -124,17 +124,17 @@ export class GrpcServer {
   }
 
   /**
-   * Every connection writes what its calls were answered in this turn. What waits in queues is
-   * written as far as a turn's share goes; connections that come too late are first in the next.
+   * Flushes this turn's replies on every connection. Queued data is written up to a budget of
+   * `turnBytesMax`; connections that miss out go first in the next turn.
    */
   #flushAll(): void {
     const dirty = this.#dirty;
     this.#dirty = [];
-    let shareLeft = this.#context.limits.turnBytesMax;
+    let budgetLeft = this.#context.limits.turnBytesMax;
     let served = -1;
     for (const connection of dirty) {
-      shareLeft -= connection.flush(shareLeft > 0);
-      if (shareLeft <= 0 && served < 0) served = this.#dirty.length;
+      budgetLeft -= connection.flush(budgetLeft > 0);
+      if (budgetLeft <= 0 && served < 0) served = this.#dirty.length;
     }
     if (served <= 0) return;
     this.#dirty = this.#dirty.slice(served).concat(this.#dirty.slice(0, served));

@@ -2,7 +2,7 @@ import type { Field } from "./http2/hpack/encoder.js";
 import type { StatusCode } from "./types.js";
 
 /**
- * Bytes that stand for themselves in grpc-message: printable ASCII but "%".
+ * In grpc-message, everything except printable ASCII is escaped, and so is "%".
  * https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Percent-Encoded"
  */
 const NEEDS_ESCAPE = /[^\x20-\x24\x26-\x7e]/;
@@ -24,7 +24,7 @@ export function percentEncode(message: string): string {
 export interface Refusal {
   readonly code: StatusCode;
   readonly message: string;
-  /** The HTTP status beside it; 200 but for requests that are not gRPC. */
+  /** The HTTP status: 200, except for requests that are not gRPC. */
   readonly httpStatus: number;
   /** Further fields of the reply. */
   readonly fields?: readonly Field[];

@@ -10,25 +10,25 @@ export class HeaderAssembly {
   /** The stream whose block is open, or 0. */
   streamId = 0;
   endsStream = false;
-  #pieces: Buffer[] = [];
+  #fragments: Buffer[] = [];
   #bytes = 0;
 
   constructor(limits: TransportLimits) {
     this.#limits = limits;
   }
 
-  begin(streamId: number, endsStream: boolean, piece: Buffer): void {
+  begin(streamId: number, endsStream: boolean, fragment: Buffer): void {
     this.streamId = streamId;
     this.endsStream = endsStream;
-    this.#pieces = [piece];
-    this.#bytes = piece.length;
+    this.#fragments = [fragment];
+    this.#bytes = fragment.length;
   }
 
   /** @throws Http2Error ENHANCE_YOUR_CALM above a limit */
-  append(piece: Buffer): void {
-    this.#pieces.push(piece);
-    this.#bytes += piece.length;
-    if (this.#pieces.length - 1 > this.#limits.continuationFramesMax) {
+  append(fragment: Buffer): void {
+    this.#fragments.push(fragment);
+    this.#bytes += fragment.length;
+    if (this.#fragments.length - 1 > this.#limits.continuationFramesMax) {
       throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many CONTINUATION frames");
     }
     if (this.#bytes > this.#limits.headerBlockBytesMax) {
@@ -38,8 +38,8 @@ export class HeaderAssembly {
 
   /** The whole block; the assembly is free for the next one. */
   finish(): Buffer {
-    const block = Buffer.concat(this.#pieces, this.#bytes);
-    this.#pieces = [];
+    const block = Buffer.concat(this.#fragments, this.#bytes);
+    this.#fragments = [];
     this.streamId = 0;
     return block;
   }

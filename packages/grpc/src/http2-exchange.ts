@@ -3,8 +3,8 @@ import type { Stream } from "./stream.js";
 import type { Metadata, Peer } from "./types.js";
 
 /**
- * A plain HTTP/2 request, whole, and the way to answer it. For the pages of a port that serves gRPC
- * as well; bodies are bounded by `limits.requestBodyBytesMax`.
+ * A complete plain HTTP/2 request and its response, for HTTP endpoints on a port that also serves
+ * gRPC. `limits.requestBodyBytesMax` bounds the request body.
  */
 export interface Http2Exchange {
   readonly method: string;

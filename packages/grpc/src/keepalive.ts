@@ -47,9 +47,9 @@ export class Keepalive {
   }
 
   /**
-   * Judges a client's ping by grpc-go's rule: a ping after the server has sent HEADERS or DATA is
-   * free (clients measure bandwidth with it), others must keep their distance. Unlike there, those
-   * that a pause of this process held back may come at once.
+   * Enforces grpc-go's ping policy. A ping is free after the server has sent HEADERS or DATA, since
+   * clients measure bandwidth with it. Other pings must keep a minimum interval. Unlike in grpc-go,
+   * pings that were delayed by a pause of this process may arrive together.
    * @throws Http2Error ENHANCE_YOUR_CALM "too_many_pings", the text that clients look for
    */
   onPing(

@@ -12,31 +12,31 @@ export interface PartMaker {
 
 type Context = Pick<ServerContext, "clock" | "limits" | "queued">;
 
-/** Whether the replies of all connections have used up the memory for reading ahead. */
+/** Whether the replies of all connections have used up the shared prefetch budget. */
 export function isSharedRoomSpent({ limits, queued }: Context): boolean {
   return queued.bytes >= limits.sharedQueueBytes * portions.queueShare;
 }
 
 /**
- * One connection's line for parts of replies that can't be made in portions, such as a large value.
- * While the shared room is spent, a part is made only when those before it have nearly left. So a
+ * One connection's admission queue for reply parts that can't be split, such as a large value.
+ * While the shared budget is spent, a part is built only when earlier ones are nearly sent. So a
  * connection waits for its own client, never for another.
  *
  *     admits: false --> waiting --> onDrain --> invited --> admits: true --> sending
  *
  * A client may leave one stream unread while it waits for another. Such a stream's part stops
- * counting, and makes room for one more: the parts double until the connection is busy again.
+ * counting, which admits one more: the parts double until the connection is busy again.
  */
 export class LargeParts {
   readonly #context: Context;
-  /** With the bytes of each part; oldest first. */
+  /** Waiting streams and the size of each one's part, oldest first. */
   readonly #waiting = new Map<PartMaker, number>();
-  /** Their bytes count as queued, so that the same room is not offered twice. */
+  /** Their bytes count as queued, so that the same budget is not offered twice. */
   readonly #invited = new Map<PartMaker, number>();
   #invitedBytes = 0;
-  /** With what it had queued at the last check. */
+  /** Each stream's queued bytes at the last check. */
   readonly #sending = new Map<PartMaker, number>();
-  /** Room that stalled streams have added; it lasts while any part waits. */
+  /** Extra budget granted for stalled streams. It lasts while any part waits. */
   #extraBytes = 0;
   #timer: Timer | undefined;
 
@@ -51,7 +51,7 @@ export class LargeParts {
 
   /** See `UnaryCall.admitsLarge`. */
   admits(stream: PartMaker, bytes: number): boolean {
-    if (this.#invited.has(stream) || (this.#waiting.size === 0 && this.#hasRoom())) {
+    if (this.#invited.has(stream) || (this.#waiting.size === 0 && this.#hasBudget())) {
       this.remove(stream);
       this.#sending.set(stream, Number.POSITIVE_INFINITY);
       return true;
@@ -65,7 +65,7 @@ export class LargeParts {
   look(hasSent: boolean): void {
     if (hasSent) this.#forgetSent();
     for (const [stream, bytes] of this.#waiting) {
-      if (!this.#hasRoom()) return;
+      if (!this.#hasBudget()) return;
       this.#waiting.delete(stream);
       this.#invited.set(stream, bytes);
       this.#reserve(bytes);
@@ -77,7 +77,7 @@ export class LargeParts {
     this.#timer = undefined;
   }
 
-  /** Gives up the stream's place; `look` passes it on. */
+  /** Releases the stream's slot; `look` passes it on. */
   remove(stream: PartMaker): void {
     this.#reserve(-(this.#invited.get(stream) ?? 0));
     this.#waiting.delete(stream);
@@ -85,7 +85,7 @@ export class LargeParts {
     this.#sending.delete(stream);
   }
 
-  #hasRoom(): boolean {
+  #hasBudget(): boolean {
     if (!isSharedRoomSpent(this.#context)) return true;
     let left = this.#context.limits.ownQueueBytes + this.#extraBytes - this.#invitedBytes;
     for (const { queuedBytes } of this.#sending.keys()) {

@@ -8,13 +8,13 @@ export interface TransportLimits {
   /** Receive window of a stream once it is open, see `StreamWindows`. */
   readonly streamWindowBytes: number;
   /**
-   * Large requests of all connections that arrive or await their answers, see `UploadRoom`.
+   * Budget for all large requests that are arriving or await a reply, see `UploadRoom`.
    * Source: twice what a member has in flight of such writes.
    */
   readonly uploadsBytesMax: number;
   /**
    * Receive window of a connection, raised from 65,535 by the first WINDOW_UPDATE. It bounds what a
-   * client that sends more than is served has under way: some ten thousand small requests.
+   * client has in flight under overload: some ten thousand small requests.
    */
   readonly connectionWindowBytes: number;
   /**
@@ -27,15 +27,15 @@ export interface TransportLimits {
   readonly largeMessageBytes: number;
   /** Such a connection gets a WINDOW_UPDATE at least this often while its data arrive. */
   readonly uploadSignMs: number;
-  /** A chunk below this is read at once, however much others have sent: about 30 small requests. */
+  /** A smaller chunk is processed at once, whatever the load: about 30 small requests. */
   readonly lightChunkBytes: number;
-  /** How long larger chunks are read in one turn of the event loop before the others wait. */
+  /** Time budget for processing larger chunks in one turn of the event loop. */
   readonly readTurnMs: number;
-  /** Bytes that are read in a turn, however long it takes. */
+  /** A turn processes at least this many bytes, however long that takes. */
   readonly readTurnBytesMin: number;
-  /** How long one of the connections that wait is read before the next one. */
+  /** The time slice of one backlogged connection. */
   readonly readShareMs: number;
-  /** Read-ahead bytes at which a waiting socket is paused: per connection, then in total. */
+  /** Backlog size at which a socket is paused: per connection, then in total. */
   readonly backlogBytesMax: number;
   readonly backlogsBytesMax: number;
   /** HPACK table offered to the client: SETTINGS_HEADER_TABLE_SIZE, RFC 9113 6.5.2 (initial value). */
@@ -55,40 +55,43 @@ export interface TransportLimits {
   /** Bytes of unfinished or undelivered messages per connection; exceeding it fails the call. */
   readonly heldReceiveBytesMax: number;
   /**
-   * Reply bytes queued for one connection above which its `ConnectionRoom` is short, and new streams are
-   * REFUSED_STREAM. Those of a method that `isRefusedLast` are taken up to half the way to the hard
-   * limit: behind a proxy the connection is that of many clients, and some must not fail the others.
+   * Queued reply bytes of one connection above which `ConnectionRoom.isShort` holds and new streams
+   * get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard limit:
+   * behind a proxy many clients share a connection, and some must not fail the others.
    */
   readonly queuedReplySoftBytesMax: number;
   /** Reply bytes queued for one connection above which a unary call with a long reply is failed. */
   readonly queuedReplyHardBytesMax: number;
-  /** A connection above that limit is closed when its client takes nothing for so long. */
+  /** A connection above that limit is closed if its client reads nothing for this long. */
   readonly stuckReaderMs: number;
   /**
-   * Reply bytes queued for all connections. Portions are shortest from half of it on, and busy
-   * connections are crowded beyond it. Nothing waits for it, or one client could stop all others.
+   * Budget for the queued replies of all connections. From half of it on, `portionBytes` is
+   * smallest; beyond it, busy connections count as congested. Nothing blocks on this budget, or one
+   * client could stop all others.
    */
   readonly sharedQueueBytes: number;
-  /** The shortest portion. Source: `streamHighBytes`, so that its handler waits after each. */
+  /** The least `portionBytes`. Source: `streamHighBytes`, so that its handler waits after each. */
   readonly portionBytesMin: number;
   /** What a connection may have queued at full speed, whatever the others have. */
   readonly ownQueueBytes: number;
   /** A client that resets a stream within this time has not waited for an answer. */
   readonly rapidResetMs: number;
-  /** Such resets, and those that a client provokes: burst and refill. CVE-2023-44487, CVE-2025-8671. */
+  /** Rapid resets and those for client errors: burst and refill. CVE-2023-44487, CVE-2025-8671. */
   readonly resetBurst: number;
   readonly resetsPerSecond: number;
   /** SETTINGS frames: burst and refill. CVE-2019-9515. */
   readonly settingsBurst: number;
   readonly settingsPerSecond: number;
-  /** Frames that move nothing (empty DATA, PRIORITY, unknown types...): CVE-2019-9518, -9513. */
+  /** Frames without progress (empty DATA, PRIORITY, unknown types...): CVE-2019-9518, -9513. */
   readonly idleFrameBurst: number;
   readonly idleFramesPerSecond: number;
-  /** A WINDOW_UPDATE that leaves a window below this moves nothing: CVE-2019-9511 (data dribble). */
+  /**
+   * A WINDOW_UPDATE that leaves a smaller window is an idle frame: CVE-2019-9511 (data dribble).
+   */
   readonly tinyWindowBytes: number;
   /**
-   * Replies outside flow control (acknowledgements, resets, trailers) that wait for a client which
-   * does not read, above which it is closed: CVE-2019-9512, -9514, -9515.
+   * A connection is closed above this many unread bytes outside flow control (acknowledgements,
+   * resets, trailers): CVE-2019-9512, -9514, -9515.
    */
   readonly unreadReplyBytesMax: number;
   /** Pings beyond the keepalive policy before GOAWAY: grpc-go's maxPingStrikes. */
@@ -98,7 +101,7 @@ export interface TransportLimits {
   /** After a pause, properly spaced pings from this long a period may arrive all at once. */
   readonly heldPingsMs: number;
   /**
-   * Between two answers to the pings that measure bandwidth; see `PingAnswers`. Source: several times
+   * Minimum interval between acks of bandwidth pings; see `PingAnswers`. Source: several times
    * what a call takes with 1,000 busy connections.
    */
   readonly measuringPingIntervalMs: number;
@@ -124,12 +127,12 @@ export interface TransportLimits {
   /** Output handed to the socket at one time before the queues wait for the next turn. */
   readonly outputHighBytes: number;
   /**
-   * Queued bytes written in one turn, over all connections, so that calls are answered in between:
-   * some 2 ms of copying and system calls. What one connection hands to its socket at one time may
-   * come on top. A smaller share makes a list of a megabyte wait for many busy turns of the others.
+   * Budget of queued bytes written per turn over all connections, so that calls are answered in
+   * between: about 2 ms of copying and system calls. One connection's flush may overshoot it. With
+   * a smaller budget, a 1 MB list would wait for many busy turns.
    */
   readonly turnBytesMax: number;
-  /** A stream with this much queued asks its sender to wait; half of it is low enough to go on. */
+  /** High-water mark of a stream's queue: backpressure begins here and ends at half of it. */
   readonly streamHighBytes: number;
   /**
    * Replaces `outputHighBytes` and `streamHighBytes` for a feed, see `StreamCall.isFeed`. Source: with
@@ -149,7 +152,7 @@ export const REPLY_BYTES_MAX = 2 ** 31 - 1;
  */
 export const QUEUE_CEILING_FACTOR = 4;
 
-/** Above this share of `heldReceiveBytesMax`, messages reserve no memory ahead: calls would fail. */
+/** Above this fraction of `heldReceiveBytesMax`, messages don't preallocate: calls would fail. */
 export const RESERVING_SHARE = 1 / 16;
 
 const KIB = 1024;
@@ -220,25 +223,30 @@ export function firstWindowBytesOf({ streamWindowBytes }: TransportLimits): numb
   return Math.min(streamWindowBytes, 64 * KIB);
 }
 
-/** How large requests take turns, see `uploads/`. Own figures. */
+/** Admission control for large requests, see `uploads/`. Own figures. */
 export const uploads = {
-  /** An admitted one counts for this long at most: more than a member's time-out for a write. */
+  /** An admitted upload counts for at most this long: more than a member's write timeout. */
   claimMs: 10_000,
-  /** If none was admitted for this long, one is, although the room is full. */
+  /** If no upload was admitted for this long, one is admitted even though the budget is spent. */
   stepMs: 100,
-  /** One of which nothing has come for so many steps stops counting. */
+  /** An upload stops counting after this many steps without data. */
   silentStepsMax: 10,
-  /** The share of the room that may be arriving on one connection. */
+  /** The fraction of the budget that may be arriving on one connection. */
   connectionShare: 1 / 4,
-  /** A connection on which all have been silent for so many steps gets that share anew. */
+  /** A connection gets that fraction anew when all its uploads are silent for this many steps. */
   blockedSteps: 2,
-  /** Windows narrow only while the first windows of all that wait exceed this share of the room. */
+  /**
+   * Windows narrow only when waiting uploads' initial windows exceed this fraction of the budget.
+   */
   longLinesShare: 1 / 4,
-  /** They narrow on the connections where at least so many wait. */
+  /** They narrow only on connections with at least this many waiting uploads. */
   longLineUploads: 8,
-  /** The first window behind a long line. Source: `heldReceiveBytesMax` over `openStreamsMax`. */
+  /** The narrowed initial window. Source: `heldReceiveBytesMax` over `openStreamsMax`. */
   narrowWindowBytes: 4 * KIB,
-  /** A head start is denied for this long after a wait, and may pass on after this long unused. */
+  /**
+   * A full initial window is denied for this long after a wait. If unused for this long, it may
+   * pass to another connection.
+   */
   calmMs: 10_000,
 } as const;
 
@@ -251,8 +259,8 @@ export const distance = {
   /** A longer handshake counts as this long: one of the two ends was probably busy. */
   roundTripMsMax: 300,
   /**
-   * The window holds what is worked off in so many round trips. It could not grow with two, since
-   * a full window may carry only half its size in a round trip.
+   * The window holds what the server processes in this many round trips. With two it could not
+   * grow, since a full window may carry only half its size per round trip.
    */
   roundTrips: 3,
 } as const;
@@ -271,13 +279,14 @@ export const backedUp = {
 
 /** How much of a long reply is made at a time. */
 export const portions = {
-  /** The part of `sharedQueueBytes` that they fill, so that lists don't crowd watches. */
+  /** The fraction of `sharedQueueBytes` for long replies, so that lists don't crowd out watches. */
   queueShare: 1 / 2,
-  /** One takes this share of what is free of that. Source: a member runs 16 long reads at once. */
+  /** A chunk takes this fraction of what is free. Source: a member runs 16 long reads at once. */
   freeShare: 1 / 16,
   /**
-   * So much of a reply in pieces takes the connection's room from its start. Otherwise all waiting
-   * reads would begin at once, share the link, and miss their deadlines together.
+   * A chunked reply reserves up to this much of the connection's send budget when it begins.
+   * Otherwise all waiting reads would begin at once, share the link, and miss their deadlines
+   * together.
    */
   promisedBytesMax: 8 * MIB,
   /** A stream has stalled if its window is closed and it sent less than `stalledBytes` in this time. */
@@ -286,15 +295,16 @@ export const portions = {
   stalledBytes: 32 * KIB,
 } as const;
 
-/** When a connection is crowded, so that its watches get short responses. */
+/** When a connection counts as congested, so that its watches get short responses. */
 export const crowding = {
   /**
-   * Room below `queuedReplySoftBytesMax` that is kept free for each stream: two short responses.
-   * With three quarters always kept free, 200 watches of Go's client took a fifth longer.
+   * Headroom below `queuedReplySoftBytesMax` that is kept free for each stream: two short
+   * responses. With three quarters always kept free, 200 watches of Go's client took a fifth
+   * longer.
    */
   streamBytes: 64 * 1024,
-  /** At least this share of that limit is kept free, for streams that are yet to be opened. */
+  /** At least this fraction of that limit is kept free, for streams that are yet to be opened. */
   freeShareMin: 1 / 8,
-  /** It is never crowded below this share, however many streams are open. */
+  /** A connection is never congested below this fraction, however many streams are open. */
   shareMin: 1 / 4,
 } as const;

@@ -13,7 +13,7 @@ export function writePrefix(output: Output, length: number): void {
   output.offset = offset + MESSAGE_PREFIX_BYTES;
 }
 
-/** The same in memory of its own, for a message that is queued. */
+/** The same prefix in its own buffer, for a queued message. */
 export function prefixOf(length: number): Buffer {
   const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
   prefix[0] = 0;

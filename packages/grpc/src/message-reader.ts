@@ -16,13 +16,13 @@ export interface MessageSink<Target> {
   onPrefix(target: Target, flag: number, length: number): boolean;
   /** @returns false to stop: the call is over */
   onMessage(target: Target, flag: number, message: Buffer): boolean;
-  /** Whether the message may take memory well ahead of its bytes, which saves copying them. */
+  /** Whether to preallocate well beyond the bytes received, which saves copies. */
   mayReserve(target: Target): boolean;
 }
 
 /** A message up to this length gets all its memory at once. */
 const WHOLE_BYTES_MAX = 16 * 1024;
-/** One that may reserve takes up to this many times the bytes that have arrived. */
+/** A message that may preallocate takes up to this many times the bytes received. */
 const RESERVE_FACTOR = 8;
 const NO_BYTES = Buffer.alloc(0);
 

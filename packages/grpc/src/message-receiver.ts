@@ -11,7 +11,7 @@ import type { StreamWindows } from "./stream-windows.js";
 import { Status } from "./types.js";
 
 export interface MessageHost {
-  /** There is output. */
+  /** Schedules a flush of the output. */
   readonly wake: () => void;
   readonly window: ConnectionWindow;
   readonly streamWindows: StreamWindows;
@@ -41,12 +41,12 @@ export class MessageReceiver implements MessageSink<Stream> {
     this.#onHttp2Request = host.onHttp2Request;
   }
 
-  /** Somebody answers requests that are not gRPC. */
+  /** Whether a handler for non-gRPC requests is set. */
   get servesPlain(): boolean {
     return this.#onHttp2Request !== undefined;
   }
 
-  /** A plain request may hold its body back until it is told to go on (RFC 9110, 10.1.1). */
+  /** Sends "100 Continue" to a plain request that waits for it (RFC 9110, 10.1.1). */
   inviteBody(stream: Stream): void {
     if (stream.metadata.get("expect")?.toLowerCase() !== "100-continue") return;
     this.#sender.headers.writeFields(this.#sender.output, stream.id, [[":status", "100"]]);
@@ -170,7 +170,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     else tellHalfClose(stream);
   }
 
-  /** The stream is closed: what it held is free. */
+  /** Releases the memory that a closed stream held. */
   onClosed(stream: Stream): void {
     this.#heldBytes -= stream.heldBytes;
     stream.heldBytes = 0;

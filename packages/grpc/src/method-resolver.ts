@@ -1,7 +1,7 @@
 import type { Refusal } from "./grpc-status.js";
 import { type Method, type MethodTable, Status } from "./types.js";
 
-/** Finds methods by path, and says what is unknown about a path that has none. */
+/** Finds methods by path, and builds the error for an unknown path. */
 export class MethodResolver {
   readonly #methods: MethodTable;
   readonly #services: ReadonlySet<string>;

@@ -11,7 +11,7 @@ export interface PingAnswersOptions {
   readonly clock: Clock;
   /** The least time between two answers to measuring pings, while no reply waits. */
   readonly intervalMs: number;
-  /** There is output. */
+  /** Schedules a flush of the output. */
   readonly wake: () => void;
 }
 
@@ -58,7 +58,7 @@ export class PingAnswers {
     return true;
   }
 
-  /** Nothing is owed any more. */
+  /** Cancels the pending answer. */
   close(): void {
     this.#timer?.clear();
     this.#timer = undefined;

@@ -17,7 +17,7 @@ interface QueueRoomHost {
  * harmless as long as the client keeps reading.
  */
 export class QueueRoom implements ConnectionRoom {
-  /** Of all streams together; see `portions.promisedBytesMax`. */
+  /** Bytes reserved by all streams' chunked replies; see `portions.promisedBytesMax`. */
   promisedBytes = 0;
   readonly #host: QueueRoomHost;
   readonly #waiting: (() => void)[] = [];
@@ -91,7 +91,7 @@ export class QueueRoom implements ConnectionRoom {
     for (const callback of this.#waiting.splice(0)) callback();
   }
 
-  /** The queues have grown, beyond the hard limit. */
+  /** Called when the queues have grown beyond the hard limit. */
   onOverflow(): void {
     const { sender, context } = this.#host;
     if (sender.queuedBytes > QUEUE_CEILING_FACTOR * context.limits.queuedReplyHardBytesMax) {

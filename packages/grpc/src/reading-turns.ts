@@ -11,10 +11,10 @@ export interface Backlog {
   isPaused: boolean;
 }
 
-/** A connection, as far as its turn to read is concerned. */
+/** A connection, as the read scheduler sees it. */
 export interface Reader {
   backlog: Backlog | undefined;
-  /** Works off frames from `offset` on, `framesMax` at most. @returns where it stopped */
+  /** Processes at most `framesMax` frames from `offset` on. @returns where it stopped */
   read(chunk: Buffer, from: ReadFrom): number;
   pause(): void;
   resume(): void;
@@ -33,8 +33,8 @@ export interface ReadFrom {
  * clients that send more than can be served would keep everybody else waiting for seconds:
  *
  * ```
- *  chunk --> small, or little was read in this turn --> worked off at once
- *       `--> its connection waits in a ring            --> a share each, in turns
+ *  chunk --> small, or little was read in this turn --> processed at once
+ *       `--> its connection waits in a ring            --> a time slice each, round-robin
  * ```
  * A waiting connection's socket is still read, within bounds. So calls whose deadline passes
  * meanwhile are answered without being run, and the calls of a closed connection are dropped.
@@ -54,12 +54,12 @@ export class ReadingTurns {
     this.#limits = limits;
   }
 
-  /** Bytes that wait, of all connections. */
+  /** The backlog of all connections, in bytes. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
 
-  /** Bytes have come from the socket: reads them now, or when it is the connection's turn. */
+  /** Processes bytes from the socket now, or adds them to the connection's backlog. */
   arrived(reader: Reader, bytes: Buffer, nowMs: number): void {
     let offset = 0;
     if (reader.backlog === undefined && this.#isFree(bytes.length, nowMs)) {
@@ -69,7 +69,7 @@ export class ReadingTurns {
     this.#hold(reader, { bytes, arrivedMs: nowMs }, offset);
   }
 
-  /** The connection is closed: what it sent goes without work. */
+  /** Discards the backlog of a closed connection. */
   drop(reader: Reader): void {
     const { backlog } = reader;
     if (backlog === undefined) return;
@@ -111,16 +111,16 @@ export class ReadingTurns {
     reader.pause();
   }
 
-  /** Reads for those who wait, one share after the other, until the turn is over. */
+  /** Gives backlogged connections one time slice each, round-robin, until the turn's time is up. */
   readonly #turn = (): void => {
     this.#endMs = undefined;
     this.#readBytes = 0;
     let nowMs = this.#clock.nowMs();
     const endMs = nowMs + this.#limits.readTurnMs;
     let next = 0;
-    // Those that still have something join the end and may come up again.
+    // A connection with data left rejoins the end of the ring, and may run again in this turn.
     for (; next < this.#ring.length && !this.#isOver(nowMs, endMs); next++) {
-      nowMs = this.#readShare(this.#ring[next]!, nowMs);
+      nowMs = this.#readTimeSlice(this.#ring[next]!, nowMs);
     }
     this.#ring = this.#ring.slice(next);
     if (this.#ring.length === 0) return;
@@ -128,8 +128,8 @@ export class ReadingTurns {
     this.#clock.soon(this.#turn);
   };
 
-  /** @returns the time after it */
-  #readShare(reader: Reader, startMs: number): number {
+  /** @returns the time at the end of the slice */
+  #readTimeSlice(reader: Reader, startMs: number): number {
     const { backlog } = reader;
     if (backlog === undefined) return startMs;
     const endMs = startMs + this.#limits.readShareMs;
@@ -152,7 +152,7 @@ export class ReadingTurns {
     const { bytes, arrivedMs } = backlog.chunks[0]!;
     const { offset } = backlog;
     const end = reader.read(bytes, { offset, framesMax: FRAMES_AT_ONCE, arrivedMs, nowMs });
-    // Reading may have ended the connection, which counted all that was left.
+    // Reading may have closed the connection; `drop` has then subtracted its whole backlog.
     if (reader.backlog !== backlog) return;
     backlog.bytes -= end - offset;
     this.#heldBytes -= end - offset;
@@ -164,7 +164,7 @@ export class ReadingTurns {
   }
 }
 
-/** Frames of a chunk that are read without a look at the clock: some milliseconds of small calls. */
+/** Frames processed without checking the clock: a few milliseconds of small calls. */
 const FRAMES_MAX = 1_024;
-/** The same for those who wait for their turn. */
+/** The same limit for backlogged connections. */
 const FRAMES_AT_ONCE = 32;

@@ -13,7 +13,7 @@ export class ReceiveWindow {
     this.#available = windowBytes;
   }
 
-  /** Bytes that were received and not yet given back. */
+  /** Bytes received whose credit has not been returned yet. */
   get owed(): number {
     return this.#owed;
   }
@@ -37,7 +37,7 @@ export class ReceiveWindow {
   }
 
   /**
-   * How much to give back now, 0 for nothing yet; the caller sends the WINDOW_UPDATE.
+   * The credit to return now, 0 for nothing yet; the caller sends the WINDOW_UPDATE.
    * @param isUrgent all that is owed, however little
    */
   takeUpdate(isUrgent = false): number {

@@ -32,13 +32,13 @@ export interface RequestHead {
 
 interface HeadContext {
   readonly resolver: MethodResolver;
-  /** Somebody answers requests that are not gRPC; otherwise they are refused with 415. */
+  /** Whether non-gRPC requests have a handler; otherwise they are refused with 415. */
   readonly servesPlain: boolean;
 }
 
 /**
- * Builds the head from decoded fields. A client whose deadlines differ from call to call sends a new
- * block each time, so this runs once a call for it: one pass over the fields, no copies.
+ * Builds the head from decoded fields, in one pass and without copies. This runs for every call of
+ * a client whose deadlines vary, since each of its header blocks differs.
  */
 export function buildRequestHead(
   fields: FieldList,

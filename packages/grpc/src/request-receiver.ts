@@ -16,13 +16,13 @@ export interface RequestHost extends StreamHost {
   readonly streams: StreamTable<Stream>;
   readonly closedStreams: ClosedStreams;
   readonly guard: FloodGuard;
-  /** The clock at the chunk being read. */
+  /** When the current chunk arrived. */
   readonly nowMs: number;
   /** New streams above this id are ignored: the final GOAWAY named it. */
   readonly lastAcceptedStreamId: number;
-  /** Too many reply bytes wait for this client to take on more. */
+  /** Whether too many reply bytes are queued for this client to accept a new call. */
   isOverloadedFor(method: RequestHead["method"]): boolean;
-  /** Resets a stream for what the client did. @throws Http2Error when it does so too often */
+  /** Resets a stream after a client error. @throws Http2Error when it does so too often */
   resetStream(streamId: number, errorCode: ErrorCode): void;
 }
 
@@ -85,7 +85,7 @@ export class RequestReceiver {
     this.#onBlock(streamId, endsStream, block, 0, block.length);
   }
 
-  /** Flow control of the connection is settled by the caller. */
+  /** The caller accounts for the connection's flow control. */
   onData(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const host = this.#host;
     let from = start;
@@ -123,7 +123,7 @@ export class RequestReceiver {
     else this.#messages.onMore(stream);
   }
 
-  /** A request's DATA mostly follows its HEADERS at once: then no table is searched. */
+  /** DATA usually follows its HEADERS directly, which saves the table lookup. */
   #streamOf(streamId: number): Stream | undefined {
     const newest = this.#newest;
     if (newest !== undefined && newest.id === streamId && !newest.closed) return newest;
@@ -139,7 +139,7 @@ export class RequestReceiver {
     if (by === "end") {
       throw new Http2Error(ErrorCode.STREAM_CLOSED, `DATA on closed stream ${streamId}`);
     }
-    // Of a stream that was reset, DATA may still be on its way; it costs the connection's window only.
+    // DATA may still be in flight for a reset stream; it only uses up the connection window.
     if (by === "unknown") host.guard.onIdleFrame(host.nowMs);
   }
 

@@ -11,13 +11,14 @@ const COMPACT_MIN = 256;
 /** Pieces may keep alive a buffer of up to this many times their own size. */
 const HELD_FACTOR_MAX = 16;
 
-const NO_ROOM = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 /**
- * The bytes of one stream that wait for a window or the socket, in order. A short piece keeps alive
- * the whole buffer that it was cut from, which `bytes` does not count: 64 KiB for an event of 50
- * bytes. So a queue that backs up copies short pieces into memory of its own, unless those before
- * them already make up a good part of the same buffer: many streams may share the events of a
+ * One stream's bytes that wait for a window or the socket, in order.
+ *
+ * A short slice pins the whole buffer that it came from, which `bytes` does not count: 64 KiB for a
+ * 50-byte event. So a queue that backs up copies short slices into its own memory. It doesn't if
+ * consecutive slices cover much of one buffer, since many streams may share the events of a
  * history.
  */
 export class SendQueue {
@@ -25,8 +26,8 @@ export class SendQueue {
   #first = 0;
   /** Bytes of the first piece that are gone already. */
   #consumed = 0;
-  /** What is left of its own memory. */
-  #room = NO_ROOM;
+  /** The unused part of the buffer for copies. */
+  #copySpace = EMPTY;
   /** The buffer of the latest pieces, and their bytes. */
   #run: ArrayBufferLike | undefined;
   #runBytes = 0;
@@ -63,7 +64,7 @@ export class SendQueue {
     this.#pieces = [];
     this.#first = 0;
     this.#consumed = 0;
-    this.#room = NO_ROOM;
+    this.#copySpace = EMPTY;
     this.#run = undefined;
     this.bytes = 0;
   }
@@ -78,21 +79,22 @@ export class SendQueue {
   }
 
   #copyOf(piece: Uint8Array): Buffer {
-    if (this.#room.length < piece.length) this.#room = Buffer.allocUnsafeSlow(backedUp.ownBytes);
-    const copy = this.#room.subarray(0, piece.length);
-    this.#room = this.#room.subarray(piece.length);
+    if (this.#copySpace.length < piece.length)
+      this.#copySpace = Buffer.allocUnsafeSlow(backedUp.ownBytes);
+    const copy = this.#copySpace.subarray(0, piece.length);
+    this.#copySpace = this.#copySpace.subarray(piece.length);
     copy.set(piece);
     return copy;
   }
 
   #dropFirst(): void {
     this.#consumed = 0;
-    // The queue of a slow client is refilled before it is empty, and a piece may have megabytes.
-    this.#pieces[this.#first++] = NO_ROOM;
+    // Release it now: it may hold megabytes, and a slow client's queue never runs empty.
+    this.#pieces[this.#first++] = EMPTY;
     if (this.#first === this.#pieces.length) {
       this.#pieces = [];
       this.#first = 0;
-      this.#room = NO_ROOM;
+      this.#copySpace = EMPTY;
       this.#run = undefined;
     } else if (this.#first >= COMPACT_MIN && this.#first * 2 >= this.#pieces.length) {
       this.#pieces = this.#pieces.slice(this.#first);

@@ -20,8 +20,8 @@ import type { Stream, StreamSender } from "./stream.js";
 import type { FrameSpace, MessagePart, SplicedMessage } from "./types.js";
 import { writeEnd } from "./write-end.js";
 
-/** A frame begins in a new chunk of memory when the present one has less room than this. */
-const ROOM_BYTES_MIN = 4 * 1024;
+/** A frame starts a new chunk when the current one has less free space than this. */
+const FREE_BYTES_MIN = 4 * 1024;
 const NO_BYTES: Uint8Array = Buffer.alloc(0);
 
 /** What the sender tells its connection. */
@@ -46,7 +46,7 @@ export class Sender implements StreamSender {
   readonly #limits: TransportLimits;
   readonly #counters: TransportCounters;
   readonly #queuedInServer: ServerContext["queued"];
-  /** Bytes of DATA that the client takes on all streams together. */
+  /** The connection's send window: DATA bytes that the client accepts on all streams together. */
   connectionWindow = INITIAL_WINDOW_BYTES;
   /** What the client grants a new stream: its SETTINGS_INITIAL_WINDOW_SIZE. */
   initialWindow = INITIAL_WINDOW_BYTES;
@@ -57,9 +57,9 @@ export class Sender implements StreamSender {
   /** A HEADERS or DATA frame was written since the last ping; see `Keepalive`. */
   hasSentSincePing = false;
   #ring: Stream[] = [];
-  /** What `openFrame` gives. */
+  /** The reused result of `openFrame`. */
   readonly #space = { bytes: NO_BYTES, start: 0, end: 0 };
-  /** Streams that wait only for room in the output: they have nothing queued here. */
+  /** Streams that wait only for space in the output; they have nothing queued. */
   #waiting: Stream[] = [];
 
   constructor(host: SenderHost, { pool, limits, counters, queued }: ServerContext) {
@@ -75,8 +75,8 @@ export class Sender implements StreamSender {
     return this.#ring.length > 0 ? this.connectionWindow > 0 : this.#waiting.length > 0;
   }
 
-  /** Is there so much output that streams of many messages wait for their next turn? */
-  get #isPortionFull(): boolean {
+  /** Whether the output is so full that streams of many messages must yield until the next turn. */
+  get #mustYield(): boolean {
     return this.output.pendingBytes >= this.#limits.outputHighBytes >> 1;
   }
 
@@ -140,7 +140,7 @@ export class Sender implements StreamSender {
     if (!stream.closed) this.#enqueueRaw(stream, parts);
   }
 
-  /** Messages that stand back to back, each behind its prefix already, to be sent when they can. */
+  /** Queues a copy of consecutive messages that already have their prefixes. */
   sendFramed(stream: Stream, source: Uint8Array, length: number): void {
     if (stream.closed) return;
     this.#counters.sentBytes += length;
@@ -148,28 +148,28 @@ export class Sender implements StreamSender {
   }
 
   /**
-   * Room for messages in the output itself, behind a frame header to come; undefined when they
-   * could not go out at once.
+   * Reserves space for messages directly in the output, after a frame header that `closeFrame`
+   * writes. Returns undefined if they could not be sent at once.
    */
   openFrame(stream: Stream, bytesMin: number): FrameSpace | undefined {
     if (stream.closed || !this.#fitsNow(stream, bytesMin)) return undefined;
     this.#writeHead(stream);
     const { output } = this;
     const left = output.bytes.length - output.offset - FRAME_HEADER_BYTES;
-    const isRoomy = left >= bytesMin && left >= ROOM_BYTES_MIN;
+    const fitsInChunk = left >= bytesMin && left >= FREE_BYTES_MIN;
     const frameMax = Math.min(this.frameBytesMax, this.connectionWindow, stream.sendWindow);
-    const room = Math.min(frameMax, isRoomy ? left : Math.max(bytesMin, FRAME_BYTES_MIN));
-    output.reserve(FRAME_HEADER_BYTES + room);
+    const spaceBytes = Math.min(frameMax, fitsInChunk ? left : Math.max(bytesMin, FRAME_BYTES_MIN));
+    output.reserve(FRAME_HEADER_BYTES + spaceBytes);
     this.#space.bytes = output.bytes;
     this.#space.start = output.offset + FRAME_HEADER_BYTES;
-    this.#space.end = this.#space.start + room;
+    this.#space.end = this.#space.start + spaceBytes;
     return this.#space;
   }
 
   /**
-   * Sends what was written into the room. With a share of the output filled the stream is told to
-   * wait, before anything of it has to be queued: a turn stays short, so that calls get answered
-   * between the portions, and its memory in the processor's cache.
+   * Sends what was written into the space from `openFrame`. Once the output is partly full, the
+   * stream gets backpressure before it has to queue anything. This keeps turns short, so that other
+   * calls are answered in between, and keeps the output in the CPU cache.
    */
   closeFrame(stream: Stream, length: number): void {
     writeFrameHeader(this.output, length, FrameType.DATA, Flag.NONE, stream.id);
@@ -177,7 +177,7 @@ export class Sender implements StreamSender {
     this.#counters.sentBytes += length;
     stream.sendWindow -= length;
     this.connectionWindow -= length;
-    if (this.#isPortionFull && !stream.wantsDrain && !this.#feedsOn(stream)) {
+    if (this.#mustYield && !stream.wantsDrain && !this.#feedsOn(stream)) {
       stream.wantsDrain = true;
       this.#waiting.push(stream);
     }
@@ -268,7 +268,7 @@ export class Sender implements StreamSender {
     );
   }
 
-  /** Writes what stands before a message of `length` bytes; the caller appends it at once. */
+  /** Writes the headers and prefix of a message; the caller appends its `length` bytes at once. */
   #beginMessage(stream: Stream, length: number): void {
     const { output } = this;
     const isPlain = stream.plainBody !== undefined;
@@ -346,13 +346,13 @@ export class Sender implements StreamSender {
     this.#tellDrained(stream);
   }
 
-  /** Lets streams that wait for the output go on, in turn, until it is full again. */
+  /** Resumes the streams that wait for the output, in order, until it is full again. */
   resumeWaiting(): void {
     const waiting = this.#waiting;
     if (waiting.length === 0) return;
     this.#waiting = [];
     for (let i = 0; i < waiting.length; i++) {
-      if (this.#isPortionFull) {
+      if (this.#mustYield) {
         this.#waiting = waiting.slice(i).concat(this.#waiting);
         return;
       }

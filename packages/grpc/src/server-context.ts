@@ -41,7 +41,7 @@ export interface ServerContext {
 
 export interface Flushable {
   /**
-   * Writes what this turn has produced; with `mayPump`, also of what waits in queues.
+   * Writes this turn's output and, with `mayPump`, some queued data.
    * @returns bytes that came from queues
    */
   flush(mayPump: boolean): number;

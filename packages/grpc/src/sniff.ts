@@ -3,8 +3,8 @@ import { type Clock, type Timer, waitForSign } from "@kvorum/base";
 import { CLIENT_PREFACE } from "./http2/frame.js";
 
 /**
- * "http2" also for what begins like it; the server itself checks the whole preface. "tls" is a
- * client that begins with a handshake.
+ * "http2" means that the first bytes match the preface; the server checks the rest. "tls" means
+ * that the client began with a handshake.
  */
 export type Protocol = "http1" | "http2" | "tls";
 

@@ -33,7 +33,7 @@ export class StreamTable<S extends { readonly id: number }> {
     if (slots[gap] === undefined) return;
     this.#size--;
     const mask = slots.length - 1;
-    // Whoever stands behind the gap and belongs at or before it moves up.
+    // Shift back each later entry whose home slot is at or before the gap.
     for (let at = (gap + 1) & mask; ; at = (at + 1) & mask) {
       const stream = slots[at];
       if (stream === undefined) break;
@@ -50,7 +50,7 @@ export class StreamTable<S extends { readonly id: number }> {
     return this.#slots.filter((stream) => stream !== undefined);
   }
 
-  /** Where the stream stands, or would. */
+  /** The slot that holds the stream, or the free slot where it would go. */
   #slotOf(id: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -71,7 +71,7 @@ export class StreamTable<S extends { readonly id: number }> {
 /** A power of two. */
 const SLOTS_MIN = 128;
 
-/** Odd, and another one in each process: a client can't choose ids that share a place. */
+/** Odd, and random per process, so that a client can't choose ids that collide. */
 const MULTIPLIER = randomBytes(4).readUInt32LE(0) | 1;
 
 function homeOf(id: number, mask: number): number {

@@ -10,11 +10,11 @@ interface WindowsHost {
   readonly context: ServerContext;
   readonly sender: { readonly output: Output };
   readonly streams: { values(): Iterable<Stream> };
-  /** There is output. */
+  /** Schedules a flush of the output. */
   wake(): void;
 }
 
-/** A first window counts as used up with this much left: room for a prefix and a frame's padding. */
+/** An initial window counts as used up with this much left: enough for a prefix and padding. */
 const SLACK_BYTES = 512;
 
 /**
@@ -33,7 +33,7 @@ export class StreamWindows {
   #usableBytes: number;
   #isLookDue = false;
   /** Most connections never need one. */
-  #line: UploadLine | undefined;
+  #uploadQueue: UploadLine | undefined;
 
   constructor(host: WindowsHost) {
     this.#host = host;
@@ -48,7 +48,7 @@ export class StreamWindows {
   /** A message of this length has begun. */
   onMessage(stream: Stream, bytes: number): void {
     if (bytes > this.#shortBytesMax && stream.head.method!.kind === "unary")
-      this.#lineUp(stream, bytes);
+      this.#enqueueUpload(stream, bytes);
   }
 
   /** Bytes have come, and more are wanted: returns the window to the client once half is used up. */
@@ -62,31 +62,31 @@ export class StreamWindows {
 
   /** The client has sent its last byte. */
   onEnd({ upload }: Stream): void {
-    if (upload !== undefined) this.#line!.onArrived(upload);
+    if (upload !== undefined) this.#uploadQueue!.onArrived(upload);
   }
 
   onClosed({ upload }: Stream): void {
-    if (upload !== undefined) this.#line!.onClosed(upload);
+    if (upload !== undefined) this.#uploadQueue!.onClosed(upload);
   }
 
   /** The connection is closed. */
   close(): void {
-    this.#line?.close();
+    this.#uploadQueue?.close();
   }
 
-  /** A request that is not gRPC is gathered whole, too, but need not declare its length. */
+  /** A non-gRPC request is also buffered whole, but need not declare its length. */
   #onUsedUp(stream: Stream): void {
     const { contentLength, method } = stream.head;
     const { requestBodyBytesMax, streamWindowBytes } = this.#host.context.limits;
     const bytes =
       contentLength < 0 ? streamWindowBytes : Math.min(contentLength, requestBodyBytesMax);
-    if (method === undefined && bytes > this.#shortBytesMax) this.#lineUp(stream, bytes);
+    if (method === undefined && bytes > this.#shortBytesMax) this.#enqueueUpload(stream, bytes);
     else this.#open(stream);
   }
 
-  #lineUp(stream: Stream, bytes: number): void {
-    this.#line ??= new UploadLine(this.#host.context, (first) => this.#announce(first));
-    stream.upload = this.#line.begin(bytes, () => this.#open(stream));
+  #enqueueUpload(stream: Stream, bytes: number): void {
+    this.#uploadQueue ??= new UploadLine(this.#host.context, (first) => this.#announce(first));
+    stream.upload = this.#uploadQueue.begin(bytes, () => this.#open(stream));
   }
 
   #announce(firstBytes: number): void {
@@ -100,7 +100,10 @@ export class StreamWindows {
     context.clock.soon(() => this.#openUsedUp());
   }
 
-  /** A stream that had used more than a narrow window, as a watch may have, could send no more. */
+  /**
+   * Opens the windows of streams, such as watches, that have already used more than the narrowed
+   * window and would be stuck.
+   */
   #openUsedUp(): void {
     this.#isLookDue = false;
     for (const stream of this.#host.streams.values()) {

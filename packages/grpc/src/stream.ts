@@ -21,14 +21,14 @@ import {
 } from "./types.js";
 import type { Upload } from "./uploads/upload-room.js";
 
-const NO_ROOM_TEXT =
+const OVER_BUDGET_TEXT =
   "too many replies wait on this connection; what the request wrote stands. Send fewer at once";
 
 /** How a stream's messages go out; `Sender` does it. */
 export interface StreamSender {
   /** What the client grants a new stream. */
   readonly initialWindow: number;
-  /** Of all streams together. */
+  /** Bytes queued for all streams together. */
   readonly queuedBytes: number;
   /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
   send(stream: Stream, message: Uint8Array): void;
@@ -75,7 +75,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   readonly head: RequestHead;
   readonly #host: StreamHost;
 
-  // The handler's.
+  // Owned by the handler.
   startMs = 0;
   state: unknown = undefined;
   cancelled = false;
@@ -85,14 +85,14 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   onHalfClose: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
 
-  // The receiving side's.
+  // Owned by the receiving side.
   /** When its HEADERS arrived, truncated to 32 bits: a fraction would be heap-allocated. */
   openedMs = 0;
-  /** The handler was called: its observer is told of the end. */
+  /** The handler was called, so its observer must be told when the call ends. */
   begun = false;
   /** The client has sent END_STREAM. */
   remoteDone = false;
-  /** ... and the handler of a stream knows. */
+  /** `onHalfClose` has been called. */
   halfCloseTold = false;
   /** How much of the declared body length is still to come; -1 without a declaration. */
   bodyLeft: number;
@@ -108,18 +108,18 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   /** Messages that came while the handler had paused. */
   inbox: Fifo<Buffer> | undefined = undefined;
   paused = false;
-  /** `inbox` is being worked off. */
+  /** `inbox` is being delivered. */
   delivering = false;
   /** Bytes of `inbox`, `reader` and a waiting `request`, counted against the connection's bound. */
   heldBytes = 0;
   /** The request body when this is no gRPC call but plain HTTP/2. */
   plainBody: GatheredBytes | undefined = undefined;
 
-  // The sending side's.
+  // Owned by the sending side.
   sendWindow: number;
   queue: SendQueue | undefined = undefined;
   #promisedBytes = 0;
-  /** Stands in the sender's ring of streams that can go on. */
+  /** Whether it is in the sender's round-robin ring. */
   inRing = false;
   headSent = false;
   wantsDrain = false;
@@ -130,7 +130,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   statusCode: StatusCode = Status.OK;
   statusMessage = "";
 
-  // The deadline wheel's.
+  // Owned by the deadline wheel.
   deadlineMs = Number.POSITIVE_INFINITY;
   wheelNext: DeadlineEntry | undefined = undefined;
   wheelPrevious: DeadlineEntry | undefined = undefined;
@@ -169,24 +169,24 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   admitsLarge(bytes: number): boolean {
-    // A call that is over must not take a place, nor wait for one.
+    // A finished call must not take a slot or wait for one.
     return this.ended || this.cancelled || this.#host.room.admitsLarge(this, bytes);
   }
 
-  /** Sets how much of the connection's room is kept for pieces that are still to come. */
+  /** Sets how much of the connection's send budget is reserved for chunks still to come. */
   promise(bytes: number): void {
     this.#host.room.promisedBytes += bytes - this.#promisedBytes;
     this.#promisedBytes = bytes;
   }
 
   respond(message: Uint8Array): void {
-    if (this.ended || this.cancelled || this.#failsForRoom(message.length)) return;
+    if (this.ended || this.cancelled || this.#failsOverBudget(message.length)) return;
     this.#host.sender.send(this, message);
     this.#finish();
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    if (this.ended || this.cancelled || this.#failsForRoom(lengthOf(parts))) return;
+    if (this.ended || this.cancelled || this.#failsOverBudget(lengthOf(parts))) return;
     this.#host.sender.sendParts(this, parts);
     this.#finish();
   }
@@ -204,7 +204,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   refusesReply(length: number): boolean {
-    if (this.head.method?.kind === "unary" && this.#failsForRoom(length)) return true;
+    if (this.head.method?.kind === "unary" && this.#failsOverBudget(length)) return true;
     if (length <= REPLY_BYTES_MAX) return false;
     const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
     this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
@@ -294,7 +294,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     return this.receiveWindow;
   }
 
-  /** The deadline has passed: tells the handler, then the client. An answer under way ends there. */
+  /** Handles the deadline: tells the handler, then the client. A reply in flight is cut off. */
   expire(): void {
     if (this.closed) return;
     if (this.ended) {
@@ -316,7 +316,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     this.cancel();
   }
 
-  /** Fails the call for what its client did, and tells the handler to stop working for it. */
+  /** Fails the call after a client error, and tells the handler to stop. */
   abort(code: StatusCode, message: string): void {
     if (this.ended || this.cancelled) return;
     this.fail(code, message);
@@ -338,14 +338,14 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   }
 
   /**
-   * Unlike a read, a write does not wait for room; without a bound, the replies of one batch could
-   * use up all memory.
+   * Fails a long reply while the connection is above its hard limit. Unlike reads, writes don't
+   * wait for send budget, so the replies of one batch could otherwise use up all memory.
    */
-  #failsForRoom(length: number): boolean {
+  #failsOverBudget(length: number): boolean {
     const { sender, context } = this.#host;
     if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
     if (length <= context.limits.copyReplyBytesMax) return false;
-    this.fail(Status.RESOURCE_EXHAUSTED, NO_ROOM_TEXT);
+    this.fail(Status.RESOURCE_EXHAUSTED, OVER_BUDGET_TEXT);
     return true;
   }
 

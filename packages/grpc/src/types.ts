@@ -39,7 +39,7 @@ export interface Metadata {
   getAll(name: string): readonly string[];
 }
 
-/** The far end of a connection. One object a connection; `state` is the host's to use. */
+/** The client's end of a connection. One object per connection; the host may use `state`. */
 export interface Peer {
   readonly socket: Socket;
   /** "address:port" for logs. */
@@ -49,15 +49,15 @@ export interface Peer {
   state: unknown;
 }
 
-/** Lets a handler put off a long reply while the client has much else to take. */
+/** A connection's send budget. Lets a handler defer a long reply while much is already queued. */
 export interface ConnectionRoom {
-  /** More than `queuedReplySoftBytesMax` is queued, or promised by replies in pieces. */
+  /** More than `queuedReplySoftBytesMax` is queued or reserved by chunked replies. */
   readonly isShort: boolean;
-  /** Short even without what is promised; like `isShort` where absent. */
+  /** Like `isShort`, but ignores reservations. If absent, use `isShort`. */
   readonly isFull?: boolean;
-  /** Little is left for each stream, or in the server: what can be sent in smaller portions should be. */
+  /** The connection or the server is congested: send smaller chunks where possible. */
   readonly isCrowded?: boolean;
-  /** Call while `isShort`: calls back once, when there is room again or the connection ends. */
+  /** Call while `isShort`. Calls back once, when budget is free again or the connection ends. */
   whenFree(callback: () => void): void;
 }
 
@@ -96,8 +96,8 @@ interface Call {
 }
 
 /**
- * A long part of a message that is made while it is sent: into the output's own memory, a few
- * kilobytes at a time. The whole is never in memory at once, and never encoded in one go.
+ * A long message part that is encoded while it is sent, directly into the output, a few kilobytes
+ * at a time. It is never in memory as a whole.
  */
 export interface MessageSource {
   /** Bytes of the whole part. */
@@ -124,24 +124,25 @@ export interface SplicedMessage {
 export interface UnaryCall extends Call {
   /** Ends the call with OK and `message`; ownership of the bytes passes to the transport. */
   respond(message: Uint8Array): void;
-  /** Same, for a message that stands in several pieces, in order; none may change afterwards. */
+  /** Same, for a message in several parts; none may change afterwards. */
   respondParts(parts: readonly MessagePart[]): void;
   /** Same, for `scratch[0, length)`, which is copied before the call returns. The fast path. */
   respondCopy(scratch: Uint8Array, length: number): void;
-  /** Same, for a message that stands in three pieces, which are copied before the call returns. */
+  /** Same, for a message in three parts, which are copied before the call returns. */
   respondSpliced(message: SplicedMessage): void;
   /**
-   * Fails the call if no reply of this length can be sent, before it is made. Absent: any can.
-   * @returns whether it did
+   * Call before building a reply: fails the call if this length can't be sent. If the method is
+   * absent, any length can.
+   * @returns whether the call was failed
    */
   refusesReply?(length: number): boolean;
   /** Begins a reply that is produced as the client reads. Absent if the call needs it whole. */
   respondInPieces?(length: number): ReplyPieces;
-  /** Replies up to this length are better given whole. Absent: none. */
+  /** Replies up to this length should not be chunked. If absent, there is no such preference. */
   readonly wholeReplyBytesMax?: number;
 }
 
-/** A reply under way. The call's `fail` ends it amid the message. */
+/** A chunked reply in flight. The call's `fail` ends it mid-message. */
 export interface ReplyPieces extends Pick<StreamCall, "cancelled" | "onCancel" | "onDrain"> {
   /** The next bytes of the message. @returns false asks the sender to wait for `onDrain` */
   writePieces(parts: readonly MessagePart[]): boolean;
@@ -162,8 +163,8 @@ export interface StreamCall extends Call {
   /** The client will send no more. */
   onHalfClose: (() => void) | undefined;
   /**
-   * The handler sets this when its messages come at the pace of others, as a watch's events do. Asked
-   * to wait, it would fall behind; so it may send more in a turn, as far as the client's window goes.
+   * The handler sets this when others produce its messages, as with a watch's events. Backpressure
+   * would make such a stream fall behind, so it may send more per turn, up to the client's window.
    */
   isFeed?: boolean;
   /**
@@ -174,13 +175,13 @@ export interface StreamCall extends Call {
    * nothing: false.
    */
   write(message: Uint8Array): boolean;
-  /** Same, for a message that stands in several pieces, in order. */
+  /** Same, for a message in several parts. */
   writeParts(parts: readonly MessagePart[]): boolean;
-  /** As that of a unary call. */
+  /** See `UnaryCall.refusesReply`. */
   refusesReply(length: number): boolean;
-  /** Begins a message that is made as the client takes it. No other may be sent before its end. */
+  /** Begins a message that is produced as the client reads. No other may be sent until it ends. */
   beginPieces(length: number): void;
-  /** Its next bytes; as `write`. The call's `fail` ends it amid the message. */
+  /** Sends its next bytes, like `write`. The call's `fail` ends it mid-message. */
   writePieces(parts: readonly MessagePart[]): boolean;
   /**
    * Many messages at once: `scratch[0, length)` holds them back to back, each behind gRPC's prefix (a
@@ -188,9 +189,9 @@ export interface StreamCall extends Call {
    */
   writeFramed(scratch: Uint8Array, length: number, messages: number): boolean;
   /**
-   * The way without a copy: room in the output's own memory for whole messages, each behind its
-   * prefix, of `bytesMin` bytes at least. Fill it from its start and call `closeFrame` before anything
-   * else of the transport. undefined: now is not the time, and `writeFramed` would queue.
+   * The zero-copy path: reserves at least `bytesMin` bytes in the output for whole messages, each
+   * with its prefix. Fill the space from its start, and call `closeFrame` before any other
+   * transport call. Returns undefined if the data can't be sent now; `writeFramed` would queue it.
    */
   openFrame(bytesMin: number): FrameSpace | undefined;
   /** Sends the first `length` bytes of what `openFrame` gave, which hold `messages`; as `write`. */
@@ -227,7 +228,7 @@ export type Method =
       readonly isRefusedLast?: boolean;
     };
 
-/** Told of what happens on a method's calls, for metrics and logs. One object a method, not a call. */
+/** Observes a method's calls, for metrics and logs. One object per method, not per call. */
 export interface CallObserver {
   /** The status of a call is decided; called once for each call whose handler was called. */
   ended(call: UnaryCall | StreamCall, code: StatusCode): void;
@@ -240,7 +241,7 @@ export interface CallObserver {
 /** Full method path -> method. A path that is absent answers UNIMPLEMENTED. */
 export type MethodTable = ReadonlyMap<string, Method>;
 
-/** Counters of the transport, read by the metrics page. Bytes are those of gRPC messages. */
+/** Counters of the transport, read by the metrics endpoint. Bytes are those of gRPC messages. */
 export interface TransportStat {
   readonly connections: number;
   readonly receivedBytes: number;

@@ -20,16 +20,15 @@ const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Cuts the bytes of a connection into the preface and frames. Whole frames are handed over where
- * they lie in the chunk; only a frame that is split between chunks is copied together, so payloads
- * stay valid as long as they are referenced.
+ * Splits a connection's bytes into the preface and frames. Whole frames are delivered in place;
+ * only a frame that spans chunks is copied. Payloads stay valid as long as they are referenced.
  */
 export class FrameParser {
   readonly #sink: FrameSink;
   readonly #frameBytesMax: number;
   readonly #preface: Uint8Array;
   #prefaceSeen = 0;
-  /** The beginning of a frame whose rest is still to come: its header, then the whole frame. */
+  /** The buffer for an incomplete frame: first sized for its header, then for the whole frame. */
   #partial: Buffer = EMPTY;
   #partialFilled = 0;
   #stopped = false;
@@ -41,7 +40,7 @@ export class FrameParser {
     this.#preface = preface;
   }
 
-  /** From now on everything is dropped, also the rest of the chunk at hand. */
+  /** Drops all further input, including the rest of the current chunk. */
   stop(): void {
     this.#stopped = true;
     this.#partial = EMPTY;
@@ -101,7 +100,7 @@ export class FrameParser {
     this.#partialFilled = chunk.copy(this.#partial, 0, offset);
   }
 
-  /** Goes on filling the split frame from `chunk[offset..]`; answers where the next frame begins. */
+  /** Continues the split frame from `chunk[offset..]`. Returns where the next frame begins. */
   #completePartial(chunk: Buffer, offset: number): number {
     let from = this.#fillPartial(chunk, offset);
     if (this.#partialFilled < this.#partial.length) return from;

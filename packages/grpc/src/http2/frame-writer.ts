@@ -2,7 +2,7 @@ import { Flag, FRAME_HEADER_BYTES, FrameType } from "./frame.js";
 import type { ErrorCode } from "./http2-error.js";
 import type { Output } from "./output.js";
 
-/** Appends the frames that are not part of a reply, and the header of any frame. */
+/** Writers for control frames, and for the header of any frame. */
 
 /** Writes a frame header; the caller appends `length` bytes of payload next. */
 export function writeFrameHeader(

@@ -31,7 +31,7 @@ export class Http2Error extends Error {
     this.errorCode = errorCode;
   }
 
-  /** Whether the far end went beyond a limit, as a working client may. */
+  /** Whether the peer exceeded a limit, which even a correct client may do. */
   get isOfLimit(): boolean {
     return this.errorCode === ErrorCode.ENHANCE_YOUR_CALM;
   }

@@ -2,15 +2,15 @@ import type { Socket } from "node:net";
 import type { MessagePart, MessageSource } from "../types.js";
 
 const EMPTY = Buffer.alloc(0);
-/** A chunk with less room than this is not worth handing on before its writes are done. */
+/** A chunk with less free space than this is not reused until its writes are done. */
 const REUSE_BYTES_MIN = 4096;
-/** Idle chunks kept for the next connection that has something to say. */
+/** Idle chunks kept for the next connection that has output. */
 const IDLE_CHUNKS_MAX = 128;
 /** Chunks that are written into at one time. */
 const HELD_CHUNKS_MAX = 64;
 
 /**
- * A chunk of memory of which everything below `offset` is given away already.
+ * A pooled output buffer. The bytes below `offset` are in use.
  * ```
  *   held by an output --give--> idle (in the pool) --take--> held
  *                      `------> loose (too full) --last write done--> idle, empty again
@@ -19,10 +19,10 @@ const HELD_CHUNKS_MAX = 64;
 interface Chunk {
   readonly bytes: Buffer;
   offset: number;
-  /** Pieces of it that wait for a socket or are being written. */
+  /** The number of its slices that wait for a socket or are being written. */
   pieces: number;
   state: "held" | "idle" | "loose";
-  /** While it is held: its holder's place in the pool. */
+  /** While it is held: its holder's slot in the pool. */
   place: number;
 }
 
@@ -39,20 +39,20 @@ interface Chunk {
 export class ChunkPool {
   readonly #chunkBytes: number;
   readonly #idle: Chunk[] = [];
-  /** Who holds a chunk, as a ring in the order in which they took it. */
+  /** The outputs that hold a chunk: a ring, in the order in which they took one. */
   readonly #holders: (Output | undefined)[] = new Array(HELD_CHUNKS_MAX).fill(undefined);
-  #nextPlace = 0;
+  #nextSlot = 0;
 
   constructor(chunkBytes: number) {
     this.#chunkBytes = chunkBytes;
   }
 
   take(bytesMin: number, holder: Output): Chunk {
-    const place = this.#nextPlace;
-    this.#nextPlace = (place + 1) % HELD_CHUNKS_MAX;
+    const place = this.#nextSlot;
+    this.#nextSlot = (place + 1) % HELD_CHUNKS_MAX;
     this.#holders[place]?.passOn();
     this.#holders[place] = holder;
-    // The first is mostly the one that the holder has just left for lack of room.
+    // The first idle chunk is usually the one that the holder just returned as too full.
     while (bytesMin <= this.#chunkBytes && this.#idle.length > 0) {
       const idle = this.#idle.pop()!;
       if (idle.bytes.length - idle.offset >= bytesMin) {
@@ -73,7 +73,7 @@ export class ChunkPool {
     this.#putAway(chunk, REUSE_BYTES_MIN);
   }
 
-  /** A piece of `chunk` is with the kernel. */
+  /** A slice of `chunk` has been written to the kernel. */
   written(chunk: Chunk): void {
     chunk.pieces--;
     if (chunk.pieces > 0 || chunk.state === "held") return;
@@ -82,9 +82,9 @@ export class ChunkPool {
   }
 
   #putAway(chunk: Chunk, bytesMin: number): void {
-    const hasRoom = chunk.bytes.length - chunk.offset >= bytesMin;
+    const hasSpace = chunk.bytes.length - chunk.offset >= bytesMin;
     const isIdle =
-      hasRoom && chunk.bytes.length === this.#chunkBytes && this.#idle.length < IDLE_CHUNKS_MAX;
+      hasSpace && chunk.bytes.length === this.#chunkBytes && this.#idle.length < IDLE_CHUNKS_MAX;
     chunk.state = isIdle ? "idle" : "loose";
     if (isIdle) this.#idle.push(chunk);
   }
@@ -119,7 +119,7 @@ export class Output {
     return this.#sealedBytes + this.offset - this.#start;
   }
 
-  /** Makes room for `count` more bytes in one piece. */
+  /** Reserves `count` contiguous bytes. */
   reserve(count: number): void {
     if (this.bytes.length - this.offset < count) this.#renew(count);
   }
@@ -182,7 +182,7 @@ export class Output {
     if (socket.writableLength === 0 && !socket.destroyed) this.#recycleAll();
   }
 
-  /** Lets others write behind what is written here. */
+  /** Returns the chunk to the pool, so that other connections can use its free space. */
   passOn(): void {
     this.#seal();
     this.#release();
@@ -197,8 +197,8 @@ export class Output {
   }
 
   /**
-   * The kernel took everything at once: the next connection of this turn writes into the same, still
-   * cached memory, without waiting for the callbacks, which come when the turn is over.
+   * The kernel took everything at once, so recycle without waiting for the callbacks at the end of
+   * the turn. The next connection then writes into memory that is still in the CPU cache.
    */
   #recycleAll(): void {
     const writing = this.#writing;

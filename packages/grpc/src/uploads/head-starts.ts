@@ -6,8 +6,9 @@ export interface HeadStarter {
 }
 
 /**
- * The few connections whose streams begin with the full window, so that their large requests don't
- * wait a round trip for admission. They are few because each may send a connection's window unasked.
+ * Grants a few connections the full initial stream window, so that their large requests don't wait
+ * a round trip for admission. Only a few get it, because each may then send a whole connection
+ * window without admission.
  */
 export class HeadStarts {
   readonly #countMax: number;
@@ -18,10 +19,10 @@ export class HeadStarts {
     this.#countMax = countMax;
   }
 
-  /** Renews a head start, or gives one that is free or has lain idle. */
+  /** Renews the connection's grant, or gives it one that is free or idle. */
   ask(starter: HeadStarter, nowMs: number): void {
     if (!this.#holders.delete(starter)) {
-      if (!this.#makePlace(nowMs)) return;
+      if (!this.#freeSlot(nowMs)) return;
       starter.announceHeadStart(true);
     }
     this.#holders.set(starter, nowMs);
@@ -36,7 +37,7 @@ export class HeadStarts {
     this.#holders.delete(starter);
   }
 
-  #makePlace(nowMs: number): boolean {
+  #freeSlot(nowMs: number): boolean {
     if (this.#holders.size < this.#countMax) return true;
     const [oldest, usedMs] = this.#holders.entries().next().value!;
     if (nowMs - usedMs < uploads.calmMs) return false;

@@ -11,8 +11,8 @@ type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadRoom" | "head
  *     prefix read --> waiting --admitted--> arriving --END_STREAM--> with its handler --> closed
  *                     holds a first window  `------------ counts in the `UploadRoom` ------------'
  *
- * Only their streams' windows hold them back, so small requests pass. Only a share of the room
- * arrives at once, so that a client on a slow link leaves the rest to others.
+ * Backpressure uses only their stream windows, so small requests pass. Only a fraction of the
+ * budget may be arriving at once, so that a client on a slow link leaves the rest to others.
  */
 export class UploadLine implements Uploader, HeadStarter {
   readonly #context: LineContext;
@@ -21,9 +21,9 @@ export class UploadLine implements Uploader, HeadStarter {
   readonly #waiting = new Map<Upload, () => void>();
   readonly #arriving = new Set<Upload>();
   #arrivingBytes = 0;
-  /** From a long line until it is empty. */
+  /** Set when the queue gets long, until it is empty. */
   #isNarrow = false;
-  #crowdedMs = Number.NEGATIVE_INFINITY;
+  #congestedMs = Number.NEGATIVE_INFINITY;
 
   /** @param announce tells the client the window that its streams begin with */
   constructor(context: LineContext, announce: (windowBytes: number) => void) {
@@ -42,20 +42,20 @@ export class UploadLine implements Uploader, HeadStarter {
     const nowMs = clock.nowMs();
     uploadRoom.expire(nowMs);
     if (this.#isBusy || uploadRoom.isFull) {
-      this.#crowdedMs = nowMs;
+      this.#congestedMs = nowMs;
       headStarts.withdraw(this);
       this.#waiting.set(upload, onAdmitted);
       uploadRoom.countWaiting(1);
       uploadRoom.update(this);
       this.#narrowIfLong();
     } else {
-      if (nowMs - this.#crowdedMs >= uploads.calmMs) headStarts.ask(this, nowMs);
+      if (nowMs - this.#congestedMs >= uploads.calmMs) headStarts.ask(this, nowMs);
       this.#admit(upload, onAdmitted);
     }
     return upload;
   }
 
-  /** The request is complete; with a head start that may be before its admission. */
+  /** The request is complete. With a full initial window, that may happen before admission. */
   onArrived(upload: Upload): void {
     upload.silentSteps = undefined;
     if (this.#stopWaiting(upload)) this.#context.uploadRoom.enter(upload);
@@ -74,7 +74,7 @@ export class UploadLine implements Uploader, HeadStarter {
     this.#context.headStarts.forget(this);
   }
 
-  // What the room and the head starts ask for.
+  // Called by `UploadRoom` and `HeadStarts`.
 
   admitFirst(): void {
     const [upload, onAdmitted] = this.#waiting.entries().next().value!;
@@ -107,7 +107,7 @@ export class UploadLine implements Uploader, HeadStarter {
     return this.#arrivingBytes >= this.#context.limits.uploadsBytesMax * uploads.connectionShare;
   }
 
-  /** Thousands of first windows would take the memory that the room is to save. */
+  /** Thousands of initial windows would use the memory that the budget is meant to save. */
   #narrowIfLong(): void {
     if (this.#isNarrow || this.#waiting.size < uploads.longLineUploads) return;
     const { uploadRoom, limits } = this.#context;

@@ -1,11 +1,11 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { uploads } from "../limits.js";
 
-/** A connection's line of uploads, as the room sees it. */
+/** A connection's queue of uploads, as `UploadRoom` sees it. */
 export interface Uploader {
-  /** Whether an upload waits for nothing but the room. */
+  /** Whether an upload waits only for the budget. */
   readonly isReady: boolean;
-  /** Lets the first one in, by `UploadRoom.enter`. */
+  /** Admits the first waiting upload, through `UploadRoom.enter`. */
   admitFirst(): void;
   /** An upload has stopped counting, before or after it arrived. */
   onLeft?(upload: Upload): void;
@@ -17,22 +17,22 @@ export interface Uploader {
 export interface Upload {
   readonly owner: Uploader;
   readonly bytes: number;
-  /** Counted by the room, and reset by the owner when bytes come; undefined while none are due. */
+  /** Steps without data. `UploadRoom` counts, the owner resets; undefined while no data is due. */
   silentSteps: number | undefined;
 }
 
 /**
- * Bounds the bytes of the large requests that all clients are sending, or that await their answers.
- * Further ones stay with their clients, and connections take turns. Slow clients can't stop the
- * others: an upload counts only while it makes progress and for `uploads.claimMs` at most, and the
- * line moves every `uploads.stepMs`.
+ * The byte budget for all large requests that are arriving or await a reply. Further requests stay
+ * with their clients, and connections are admitted round-robin. Slow clients can't block others: an
+ * upload counts only while it makes progress, and for at most `uploads.claimMs`. The queue also
+ * advances every `uploads.stepMs`.
  */
 export class UploadRoom {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   /** When each upload entered, oldest first. */
   readonly #inside = new Map<Upload, number>();
-  /** In the order of their turns. */
+  /** In round-robin order. */
   readonly #ready = new Set<Uploader>();
   #bytes = 0;
   #hasMoved = false;
@@ -49,12 +49,12 @@ export class UploadRoom {
     return this.#bytes >= this.#bytesMax;
   }
 
-  /** The uploads in all lines. */
+  /** The number of waiting uploads on all connections. */
   get waitingCount(): number {
     return this.#waitingCount;
   }
 
-  /** Counts the upload, even in a full room. Its owner calls `leave` when the call is over. */
+  /** Counts the upload, even over budget. Its owner calls `leave` when the call is over. */
   enter(upload: Upload): void {
     this.#inside.set(upload, this.#clock.nowMs());
     this.#bytes += upload.bytes;
@@ -69,7 +69,7 @@ export class UploadRoom {
     this.update(upload.owner);
   }
 
-  /** Stops counting the uploads that have had their time. */
+  /** Stops counting uploads that were admitted `uploads.claimMs` ago or more. */
   expire(nowMs: number): void {
     for (const [upload, enteredMs] of this.#inside) {
       if (nowMs - enteredMs < uploads.claimMs) return;
@@ -77,7 +77,7 @@ export class UploadRoom {
     }
   }
 
-  /** An upload has joined a line (1), or left it (-1). */
+  /** An upload has joined a queue (1) or left it (-1). */
   countWaiting(change: 1 | -1): void {
     this.#waitingCount += change;
     if (this.#waitingCount > 0) {
@@ -88,7 +88,7 @@ export class UploadRoom {
     this.#timer = undefined;
   }
 
-  /** The uploader's `isReady` may have changed. Admits all that there is room for. */
+  /** Call when the uploader's `isReady` may have changed. Admits as many as the budget allows. */
   update(uploader: Uploader): void {
     if (uploader.isReady) this.#ready.add(uploader);
     else this.#ready.delete(uploader);
@@ -104,7 +104,7 @@ export class UploadRoom {
 
   #step(): void {
     this.expire(this.#clock.nowMs());
-    // Steps and not time: while this process stands still, all clients seem silent.
+    // Count steps, not time: while this process is paused, all clients seem silent.
     for (const upload of [...this.#inside.keys()]) {
       if (upload.silentSteps === undefined) continue;
       if (++upload.silentSteps > uploads.silentStepsMax) this.leave(upload);

@@ -5,7 +5,7 @@ import { STATIC_TABLE, STATIC_TABLE_END } from "./static-table.js";
 
 const NO_BLOCK: Buffer = Buffer.alloc(0);
 
-/** Names and values in turn: [name, value, name, value, ...]; one character a byte. */
+/** Alternating names and values: [name, value, name, value, ...]; one character per byte. */
 export type FieldList = readonly string[];
 
 interface DecoderOptions {
@@ -63,10 +63,10 @@ export class HpackDecoder {
       else if (first & 0x40) this.#literal(fields, 6, true);
       else this.#literal(fields, 4, false);
       listBytes += fields[count]!.length + fields[count + 1]!.length + ENTRY_OVERHEAD_BYTES;
-      // What is too long is dropped at once, so a small block can't grow into a large list.
+      // Drop an oversized list at once, so that a small block can't expand into a large list.
       if (listBytes > this.#listBytesMax) fields.length = 0;
     }
-    // It is part of all that was read with it, and the connection may be idle for days.
+    // The block pins its whole read buffer, and the connection may be idle for days.
     this.#bytes = NO_BLOCK;
     return listBytes > this.#listBytesMax ? undefined : fields;
   }

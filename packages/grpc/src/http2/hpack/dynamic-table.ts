@@ -12,7 +12,7 @@ export class DynamicTable {
   #first = 0;
   #sizeBytes = 0;
   #maxBytes: number;
-  /** Grows with every change, so that what was derived from one state is known to be out of date. */
+  /** Increases with every change, so that caches can detect stale entries. */
   version = 0;
 
   constructor(maxBytes: number) {
