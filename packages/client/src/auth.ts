@@ -186,7 +186,7 @@ export class Auth {
   }
 }
 
-/** The encoder makes a text of anything, so a variable that is not set would become a password. */
+/** The encoder converts anything to a string, so an unset variable would become a password. */
 function requireText(what: string, value: unknown): void {
   const isText = !["object", "undefined", "function"].includes(typeof value);
   if (!isText && !Buffer.isBuffer(value)) throw wrongType(what, value, "a text");

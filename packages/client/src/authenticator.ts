@@ -15,25 +15,25 @@ type Send = <Request, Response>(
   request: Request,
 ) => Promise<Response>;
 
-/** Settles as `promise` does, unless the caller gives up before. */
+/** Waits for `promise`, unless the caller aborts or times out first. */
 type Patience = <Value>(promise: Promise<Value>) => Promise<Value>;
 
-/** Holds the token of the user, fetched once and again when the server calls it stale. */
+/** Caches the user's token. Fetches it once, and again when the server rejects it as stale. */
 export class Authenticator {
   readonly #auth: AuthOptions | undefined;
   #token: Promise<string | undefined> | undefined;
-  /** What `#token` has brought; undefined while it is being fetched. */
+  /** The result of `#token`; undefined while it is being fetched. */
   #fetched: { readonly token: string | undefined } | undefined;
 
   constructor(auth: AuthOptions | undefined) {
-    // A program may fill in all three from variables, of which some are not set.
+    // A program may set all three from variables, some of which are undefined.
     const { username, password = "", token } = Object(auth);
     const hasUnsetToken = username !== undefined && token === undefined && "token" in Object(auth);
     this.#auth = hasUnsetToken ? { username, password } : auth;
   }
 
   /**
-   * The token to send along; undefined when there is no user or the store has no users enabled.
+   * The token to send; undefined without a user, or if the store has authentication disabled.
    * @param patience bounds the wait for the login of another call
    */
   token(send: Send, patience: Patience): Promise<string | undefined> {
@@ -65,23 +65,23 @@ export class Authenticator {
     this.#fetched = undefined;
   }
 
-  /** The same unless `used` was replaced already: many calls that it failed share one login. */
+  /** Forgets the token only if it is still `used`, so that the calls it failed share one login. */
   forgetIf(used: string | undefined): void {
     if (this.#fetched !== undefined && this.#fetched.token === used) this.forget();
   }
 
   /**
-   * Whether a new token may help: it expired, or users were changed or enabled since. Only such a change
-   * can overtake a new one, too.
-   * @param renewals the tokens that were fetched anew for this request before
+   * Whether a new token may help: the old one expired, or users were changed or enabled since. A
+   * token that was just renewed can only be invalidated by such a change.
+   * @param renewals how many new tokens were already fetched for this request
    */
   isStale(error: ClientError, renewals: number): boolean {
     if (this.#auth !== undefined && "token" in this.#auth) return false;
-    // A user by certificate has no token; his request, too, may be overtaken, and is just sent again.
+    // A certificate user has no token, but can also race with a change; the request is resent.
     if (renewals > 0 || this.#auth === undefined) {
       return renewals < limits.tokenRenewalsMax && error.message.endsWith(OUTDATED);
     }
-    // A watch is told in the form of Go's errors, with the code before the text.
+    // A watch gets the error in Go's format, with the code before the text.
     return STALE.some((text) => error.message.endsWith(text));
   }
 
@@ -89,7 +89,7 @@ export class Authenticator {
     try {
       return (await send(AUTHENTICATE, { name, password })).token;
     } catch (error) {
-      // A store without users takes any; clientv3 goes on without a token as well.
+      // Authentication is disabled, so continue without a token, as clientv3 does.
       const text = error instanceof Error ? error.message : "";
       if (text.includes("etcdserver: authentication is not enabled")) return undefined;
       throw error;
@@ -97,7 +97,7 @@ export class Authenticator {
   }
 }
 
-/** The call that fetched the token was given up; others that waited for the token fetch another. */
+/** Whether the login's own caller aborted or timed out. Other waiters then log in again. */
 function endedByCaller(error: unknown): boolean {
   const { code } = asClientError(error);
   return code === "CANCELLED" || code === "DEADLINE_EXCEEDED";

@@ -27,7 +27,7 @@ export interface DeleteChange extends AnyChange {
 /** What happened to one key. */
 export type Change = PutChange | DeleteChange;
 
-/** The changes that events tell of. */
+/** Converts watch events to changes. */
 export function changesOf(events: readonly WatchEvent[]): Change[] {
   return events.map(({ type, kv, prevKv }) => {
     const { key, value, modRevision, createRevision, lease } = kv!;

@@ -7,8 +7,8 @@ import { isDialing, isShutDown, whileDialing } from "./dialing.js";
 import { limits } from "./limits.js";
 
 /**
- * The channel for an attempt. Of several endpoints it is one that has connected or refused, so that a
- * call does not wait for one that is silent. Nothing is sent meanwhile.
+ * Picks the channel for an attempt. With several endpoints, it picks one that has connected or
+ * refused, so that the call does not wait for a silent one. Nothing is sent meanwhile.
  * @throws ClientError
  */
 export async function chooseChannel(
@@ -19,7 +19,7 @@ export async function chooseChannel(
   const hasChoice = connections.hasChoice(call.endpoint);
   const { deadlineMs = Number.POSITIVE_INFINITY } = call;
   for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
-    // After so long any connection that stands is better than one that may come.
+    // After the dial timeout, prefer any established connection to a pending one.
     const isPatient = waitedMs < limits.dialTimeoutMs;
     const channel = connections.pick(call.endpoint, isPatient ? use : "call", call.isBusy);
     if (!hasChoice || !isDialing(channel)) return channel;
@@ -29,7 +29,7 @@ export async function chooseChannel(
     if (!isDialing(channel)) return channel;
     connections.wasSlow(channel);
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    // grpc-js ends the call then, in its own words.
+    // grpc-js then fails the call with its own deadline error.
     if (clock.nowMs() >= deadlineMs) return channel;
     if (call.deadlineMs === undefined && waitedMs >= limits.connectTimeoutMs) throw silentError();
   }

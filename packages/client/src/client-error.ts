@@ -49,30 +49,30 @@ export class ClientError extends Error {
   }
 }
 
-/** Texts of grpc-js for a call that failed before it was on any connection, or was turned away unread. */
+/** grpc-js's messages for a call that never reached a connection, or was refused unread. */
 const UNSENT =
   /^(No connection established|Name resolution failed|Channel has been shut down|Stream refused by server|Write error: .* NGHTTP2_REFUSED_STREAM$)/;
 
-/** What grpc-js makes of ENHANCE_YOUR_CALM, which answers pings below --grpc-keepalive-min-time. */
+/** grpc-js's message for ENHANCE_YOUR_CALM, the reply to pings below --grpc-keepalive-min-time. */
 export const TOO_MANY_PINGS = "Bandwidth exhausted or memory limit exceeded";
 
-/** What grpc-js makes of codes of HTTP/2 that say nothing against another try, and what they mean. */
+/** Maps grpc-js's messages for retryable HTTP/2 errors to what they mean. */
 const BROKEN: ReadonlyMap<string, string> = new Map([
   [
     `RESOURCE_EXHAUSTED ${TOO_MANY_PINGS}`,
     "the server has closed the connection, perhaps for too many pings",
   ],
-  // CANCEL, as from HAProxy when its server is gone. The client's own has another text.
+  // RST_STREAM CANCEL, as from HAProxy when its server is gone. A local cancel has another text.
   ["CANCELLED Call cancelled", "the server, or a proxy before it, has reset the call"],
 ]);
 
-/** grpc-js knows only ECONNRESET and ETIMEDOUT for a broken connection, not a route that is gone. */
+/** grpc-js treats only ECONNRESET and ETIMEDOUT as a broken connection, not a lost route. */
 const SOCKET_FAILED = /^INTERNAL .* triggered by internal client error: ((?:read|write) E[A-Z]+)$/;
 
-/** Node's message of a failed handshake: OpenSSL's, with addresses, source lines and a line break. */
+/** OpenSSL's message for a failed handshake, with addresses, source lines and a line break. */
 const OPENSSL = /[0-9A-F]+:error:[0-9A-F]+:SSL routines:[^:]*:([^:]*):[^\n]*\n?/g;
 
-/** The same failure as a ClientError. */
+/** Converts any failure to a ClientError. */
 export function asClientError(cause: unknown): ClientError {
   if (cause instanceof ClientError) return cause;
   if (!isServiceError(cause)) {
@@ -80,7 +80,7 @@ export function asClientError(cause: unknown): ClientError {
       cause,
     });
   }
-  // The channel was replaced. Callers look for a closed client themselves.
+  // The channel was replaced. Callers check for a closed client themselves.
   if (cause.details === "Channel closed before call started") return silentError(cause);
   const text = `${codeName(cause.code)} ${cause.details}`;
   const broken = BROKEN.get(text) ?? SOCKET_FAILED.exec(text)?.[1];
@@ -94,7 +94,7 @@ export function asClientError(cause: unknown): ClientError {
   return new ClientError(codeName(cause.code), message, { cause, grpcCode: cause.code, isUnsent });
 }
 
-/** What a deadline that passed says in etcd's clients. */
+/** The message that etcd's clients give for a missed deadline. */
 const DEADLINE_TEXT = "context deadline exceeded";
 
 export function deadlineError(cause: unknown): ClientError {

@@ -59,8 +59,8 @@ export interface ClientOptions {
   /** -1 (the default) means no limit. */
   readonly receiveBytesMax?: number;
   /**
-   * Is told of problems that fail no call: a watch or keepalive stream that stays down, and
-   * certificates that need attention. Default: the latter become process warnings.
+   * Receives problems that fail no call: a watch or keepalive stream that stays down, and
+   * certificates that need attention. By default, certificate problems become process warnings.
    */
   readonly onWarning?: (text: string) => void;
   readonly clock?: Clock;
@@ -80,7 +80,7 @@ export const CLIENT_KINDS: OptionKinds<ClientOptions> = {
   clock: "other",
 };
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
   /** Milliseconds until the call fails with "DEADLINE_EXCEEDED", retries included. */
   readonly timeoutMs?: number | undefined;

@@ -24,8 +24,8 @@ import { WatchHubs } from "./watch-hubs.js";
 import type { Watcher } from "./watcher.js";
 
 /**
- * A client of a Kvorum or etcd cluster, over the v3 API. Requests go to the endpoints in turn. A
- * request whose endpoint is unavailable is retried at the next one if it is a read, or if it
+ * A client of a Kvorum or etcd cluster, over the v3 API. Requests go to the endpoints round-robin.
+ * A request whose endpoint is unavailable is retried at the next one if it is a read, or if it
  * certainly had no effect.
  *
  * Values are Buffers, ids bigints and revisions numbers. The client connects on the first request;
@@ -99,7 +99,7 @@ export class Client {
     return this.#transport.authenticate(options);
   }
 
-  /** Ends watches, keepalives and connections; requests under way fail. */
+  /** Ends watches, keepalives and connections; requests in flight fail. */
   close(): void {
     this.#hub.close();
     this.lease.close();

@@ -46,7 +46,7 @@ export class Cluster {
     peerUrls: readonly string[],
     options: { readonly isLearner?: boolean } & CallOptions = {},
   ): Promise<MemberAddResponse> {
-    // kvorumctl's word for it. Ignored, it would add a voter, which may cost the cluster its quorum.
+    // `learner` is kvorumctl's flag. Ignoring it would add a voter, which may cost the quorum.
     if (Object(options).learner && options.isLearner === undefined) {
       throw new ClientError("OPTIONS", "memberAdd has no option learner: write isLearner");
     }
@@ -65,7 +65,7 @@ export class Cluster {
     peerUrls: readonly string[],
     options: CallOptions = {},
   ): Promise<MemberUpdateResponse> {
-    // A server of etcd does not check them.
+    // An etcd server does not validate them.
     const bad = peerUrls.length === 0 ? "" : peerUrls.find((url) => !isPeerUrl(url));
     if (bad !== undefined) {
       const text = `${JSON.stringify(bad)} is no peer URL: write it as http://HOST:PORT, without a path`;

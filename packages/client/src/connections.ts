@@ -17,39 +17,40 @@ import { probe } from "./probe.js";
 
 const { IDLE, READY } = connectivityState;
 
-/** A call has one answer, and may have a deadline for it. */
+/** A "call" has one response and may have a deadline; a "stream" has many responses. */
 export type Use = "call" | "stream";
 
 interface Connection {
   readonly endpoint: Endpoint;
   channel: GrpcClient | undefined;
-  /** Made once: with a system's bundle of authorities that takes a tenth of a second or more. */
+  /** Cached: building them from the system's CA bundle takes 100 ms or more. */
   credentials?: ChannelCredentials;
   /** The ping interval of its next channel. */
   keepaliveMs: number;
-  /** It has once been slow to connect, so nobody waits for its next connection either. */
+  /** It was once slow to connect, so calls don't wait for its next connection either. */
   wasSlow: boolean;
-  /** Since it left a request unanswered; undefined once it has answered again. */
+  /** Set when it leaves a request unanswered; cleared when it answers again. */
   silence: { pauseMs: number; untilMs: number; hasAnsweredProbe?: boolean } | undefined;
   /** The latest probe, kept because closing the channel does not cancel it. */
   probe?: { cancel(): void };
-  /** Runs from when it was wanted without a connection until it has answered. */
+  /** Runs from the first use without a connection until the endpoint answers. */
   dialTimer: Timer | undefined;
   /** How long a dial may take. Doubled at each replacement: grpc-js leaves the silent socket open. */
   dialMs: number;
 }
 
 /**
- * One lazily opened gRPC channel an endpoint, handed out in turn. A member that is frozen or cut off
- * refuses nothing, it is only silent. As long as there are others, an endpoint is left out while it is
- * slow to connect, and after it has left a request unanswered: then single calls try it, with pauses,
- * each after a `probe` has been answered.
+ * One lazily opened gRPC channel per endpoint, picked round-robin.
+ *
+ * A frozen or partitioned member does not refuse; it is only silent. While there are other
+ * endpoints, one is skipped if it is slow to connect or has left a request unanswered. Single calls
+ * then retry it with backoff, each after a successful `probe`.
  */
 export class Connections {
   readonly #options: ClientOptions;
   readonly #clock: Clock;
   readonly #connections: Connection[];
-  /** For whom each channel was opened, and how; replaced ones, too. */
+  /** The connection and ping interval of each channel, including replaced channels. */
   readonly #opened = new WeakMap<GrpcClient, { connection: Connection; keepaliveMs: number }>();
   #next = 0;
   #isClosed = false;
@@ -88,31 +89,32 @@ export class Connections {
   }
 
   /**
-   * The channel of `endpoint`, or of the next endpoint in turn.
-   * @param use a stream is no try of a silent endpoint, since it has no deadline to end that
+   * The channel of `endpoint`, or of the next endpoint in round-robin order.
+   * @param use a stream never tests a silent endpoint, since it has no deadline to end the test
    * @param isBusy says which channels have the request already; they are the last choice
    * @throws ClientError
    */
   pick(endpoint: string | undefined, use: Use = "call", isBusy?: Call["isBusy"]): GrpcClient {
     if (this.#isClosed) throw closedError();
-    const connection = endpoint === undefined ? this.#inTurn(use, isBusy) : this.#named(endpoint);
+    const connection =
+      endpoint === undefined ? this.#pickRoundRobin(use, isBusy) : this.#named(endpoint);
     if (connection.channel === undefined) this.#renew(connection);
     this.#boundDial(connection);
     return connection.channel!;
   }
 
-  /** The next turn is that of the endpoint behind this channel's. */
+  /** Continues the round-robin at the endpoint after this channel's. */
   goOnBehind(channel: GrpcClient): void {
     const at = this.#connections.indexOf(this.#opened.get(channel)!.connection);
     this.#next = (at + 1) % this.#connections.length;
   }
 
-  /** Its endpoint has not connected in time. */
+  /** Records that the channel's endpoint did not connect in time. */
   wasSlow(channel: GrpcClient): void {
     for (const one of this.#connections) if (one.channel === channel) one.wasSlow = true;
   }
 
-  /** Its endpoint has not answered in time. */
+  /** Records that the channel's endpoint did not answer in time. */
   wasSilent(channel: GrpcClient): void {
     const connection = this.#connections.find((one) => one.channel === channel);
     if (connection === undefined) return;
@@ -127,7 +129,9 @@ export class Connections {
     clearDialTimer(connection);
   }
 
-  /** Its server wants fewer pings. grpc-js halves their rate, but only for as long as a channel lasts. */
+  /**
+   * Doubles the ping interval. grpc-js does so too, but forgets it when the channel is replaced.
+   */
   hasPingedTooOften(channel: GrpcClient): void {
     const { connection, keepaliveMs } = this.#opened.get(channel)!;
     if (this.#isClosed || connection.keepaliveMs > keepaliveMs) return;
@@ -135,7 +139,7 @@ export class Connections {
     if (mayMove(connection.endpoint)) this.#renew(connection);
   }
 
-  /** An endpoint is unavailable, so those that were only silent may be the better ones. */
+  /** Called when an endpoint is unavailable: the silent ones may now be the better choice. */
   forgetSilences(): void {
     for (const one of this.#connections) one.silence = undefined;
   }
@@ -150,14 +154,15 @@ export class Connections {
   }
 
   /**
-   * Replaces a channel that does not connect. grpc-js waits for ever for one that was accepted and stays
-   * silent, as by a proxy without a server, and shares it with all channels of the process.
+   * Replaces a channel that does not connect in time. grpc-js waits forever on a connection that is
+   * accepted but stays silent, as at a proxy without a server. It also shares that connection with
+   * all channels of the process.
    */
   #boundDial(connection: Connection): void {
     const isReady = stateOf(connection.channel!) === READY;
     if (isReady) connection.dialMs = limits.connectTimeoutMs;
     if (isReady || connection.dialTimer !== undefined) return;
-    // Unlike `after` it keeps no process alive.
+    // Unlike `after`, `every` does not keep the process alive.
     connection.dialTimer = this.#clock.every(connection.dialMs, () => {
       clearDialTimer(connection);
       const state = stateOf(connection.channel!);
@@ -182,8 +187,9 @@ export class Connections {
   }
 
   /**
-   * grpc-js goes on dialing the addresses that it has once looked up, although they may be silent by
-   * now, or belong to another cluster. Only a new channel looks the name up before it dials.
+   * Replaces the channel after a lost connection, so that DNS is resolved again. grpc-js keeps
+   * dialing the addresses that it first resolved, which may now be silent or belong to another
+   * cluster.
    */
   #followName(connection: Connection, channel: GrpcClient): void {
     const isCurrent = () => !this.#isClosed && connection.channel === channel;
@@ -192,7 +198,7 @@ export class Connections {
       timer?.clear();
       timer = undefined;
       if (!isCurrent() || stateOf(channel) === READY) return;
-      // No call shall wait for the lookup while another endpoint serves.
+      // No call should wait for the lookup while another endpoint works.
       connection.wasSlow = true;
       // A dial shared with other channels would not report an earlier failure.
       this.#renew(connection, { isApart: true });
@@ -203,8 +209,11 @@ export class Connections {
     });
   }
 
-  /** With only bad choices a stream waits for a new connection, and a call takes one that stands. */
-  #inTurn(use: Use, isBusy: Call["isBusy"]): Connection {
+  /**
+   * Picks round-robin. If no endpoint is healthy, a stream waits for a new connection, and a call
+   * takes an established one.
+   */
+  #pickRoundRobin(use: Use, isBusy: Call["isBusy"]): Connection {
     const isCall = use === "call";
     const isSlow = (one: Connection): boolean => {
       if (!one.wasSlow || !isDialing(one.channel!)) return false;

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 
 /**
- * Has the stream's `cancel` take effect in the next turn. Cancelled in the turn in which it was made,
- * grpc-js 1.14 sends it all the same and never ends it, which keeps the process alive.
+ * Defers the stream's `cancel` to the next event-loop turn. If a stream is cancelled in the turn
+ * that created it, grpc-js 1.14 still sends it and never ends it, which keeps the process alive.
  * Source: ResolvingCall.getConfig.
  */
 export function deferCancel(stream: { cancel(): void }): void {

@@ -4,10 +4,10 @@ import { limits } from "./limits.js";
 import { isTurnedAway } from "./retries.js";
 
 /**
- * Makes a call of a lock or an election again while a member turns it away as one too many, or has
- * dropped it. Whoever waits for a lock expects to wait, and would lose the place in the queue.
- * @param call ends the tries by its own signal
- * @throws what `call` throws; such a refusal after `limits.overloadWaitMsMax`
+ * Retries a lock or election call while the member rejects it as overloaded or drops the proposal.
+ * A lock's caller expects to wait, and a failure would cost its position in the queue.
+ * @param call ends the retries through its own signal
+ * @throws what `call` throws; an overload error only after `limits.overloadWaitMsMax`
  */
 export async function despiteOverload<Result>(call: () => Promise<Result>): Promise<Result> {
   const endMs = nodeClock.nowMs() + limits.overloadWaitMsMax;
@@ -16,9 +16,9 @@ export async function despiteOverload<Result>(call: () => Promise<Result>): Prom
       return await call();
     } catch (error) {
       const failure = asClientError(error);
-      // Without a leader the transport has tried again already.
-      const passes = isTurnedAway(failure) && failure.refusal !== "noLeader";
-      if (!passes || nodeClock.nowMs() >= endMs) throw error;
+      // The transport has already retried "no leader".
+      const isTransient = isTurnedAway(failure) && failure.refusal !== "noLeader";
+      if (!isTransient || nodeClock.nowMs() >= endMs) throw error;
       await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
     }
   }

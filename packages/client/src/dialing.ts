@@ -15,7 +15,7 @@ export function isShutDown(channel: GrpcClient): boolean {
   return stateOf(channel) === SHUTDOWN;
 }
 
-/** Whether a call on the channel would wait for a connection, which this begins to make. */
+/** Whether a call on the channel would wait for a connection. Starts connecting if it is idle. */
 export function isDialing(channel: GrpcClient): boolean {
   if (isShutDown(channel)) return false;
   const state = channel.getChannel().getConnectivityState(true);
@@ -23,11 +23,11 @@ export function isDialing(channel: GrpcClient): boolean {
 }
 
 /**
- * Resolves when the connection stands or was refused, or else after `waitMs`. grpc-js
- * itself would wait as long as the system does, and for a frozen process for ever.
+ * Resolves when the connection is established or refused, or after `waitMs`. grpc-js alone would
+ * wait for the system's timeout, and forever for a frozen process.
  */
 export async function whileDialing(channel: GrpcClient, waitMs: number): Promise<void> {
-  // grpc-js goes by this clock, whichever the client has.
+  // grpc-js uses the real clock, whichever clock the client has.
   const untilMs = nodeClock.wallMs() + waitMs;
   const inner = channel.getChannel();
   for (let isLate = false; !isLate && isDialing(channel); ) {
@@ -39,8 +39,8 @@ export async function whileDialing(channel: GrpcClient, waitMs: number): Promise
 }
 
 /**
- * Tells each time that the channel's connection has ended or its addresses have all failed, before any
- * call can make it dial again. It keeps no process alive.
+ * Calls `onLoss` whenever the channel's connection ends or all its addresses fail, before any call
+ * can make it dial again. Does not keep the process alive.
  */
 export function watchLosses(channel: GrpcClient, onLoss: (kind: "ended" | "failed") => void): void {
   if (isShutDown(channel)) return;
@@ -48,7 +48,7 @@ export function watchLosses(channel: GrpcClient, onLoss: (kind: "ended" | "faile
   channel.getChannel().watchConnectivityState(before, Number.POSITIVE_INFINITY, () => {
     const state = stateOf(channel);
     watchLosses(channel, onLoss);
-    // A channel also falls back to IDLE while a slow lookup is under way.
+    // A channel also falls back to IDLE while a slow lookup is in flight.
     if (before === READY && state === IDLE) onLoss("ended");
     else if (state === TRANSIENT_FAILURE) onLoss("failed");
   });

@@ -71,13 +71,13 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Proclamation, void, undefined> {
     const { signal } = options;
-    // A wrong endpoint fails at once; later reads wait, as the watches between them do.
+    // The first read fails at once on a wrong endpoint; later reads wait, as the watches do.
     for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
       try {
         yield* this.#observeOne(read);
       } catch (error) {
         if (signal?.aborted) return;
-        // What was not seen is no longer there to be watched, so it is read anew.
+        // After a compaction the missed events are gone, so read the queue again.
         if (!isCompacted(error)) throw asClientError(error);
       }
     }
@@ -118,7 +118,7 @@ export class Election {
  */
 export class Leadership {
   readonly key: Buffer;
-  /** The revision the key was made in. It grows from leader to leader. */
+  /** The revision that created the key. It grows from leader to leader. */
   readonly createRevision: number;
   readonly #client: RecipeClient;
   readonly #session: Session;
@@ -144,7 +144,7 @@ export class Leadership {
     return this.#session.isAlive;
   }
 
-  /** As Lock.lost. */
+  /** See `Lock.lost`. */
   get lost(): AbortSignal {
     return this.#session.lost;
   }

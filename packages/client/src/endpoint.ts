@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { basename } from "node:path";
 
-/** An endpoint as etcd writes it, taken apart. */
+/** A parsed endpoint, in etcd's syntax. */
 export interface Endpoint {
   /** As given: the name under which `Client` knows it. */
   readonly text: string;
@@ -9,7 +9,7 @@ export interface Endpoint {
   readonly target: string;
   /** "require" for https and unixs, "never" for http, else whether TLS is configured. */
   readonly tls: "require" | "never" | "if-configured";
-  /** Of a unix socket: the name that its certificate must carry. */
+  /** For a unix socket: the name that its certificate must carry. */
   readonly serverName: string | undefined;
 }
 
@@ -34,13 +34,13 @@ export function parseEndpoint(text: string): Endpoint {
   return { text, target: withHost(text), tls: "if-configured", serverName: undefined };
 }
 
-/** Whether its host is a name that may stand for other addresses later. */
+/** Whether its host is a DNS name, which may later resolve to other addresses. */
 export function mayMove({ target }: Endpoint): boolean {
   const host = target.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
   return !target.startsWith("unix:") && isIP(host) === 0 && host !== "localhost";
 }
 
-/** For Go ":2379" is a port of this machine. */
+/** In Go, ":2379" means a port on this machine. */
 function withHost(address: string): string {
   return /^:\d+$/.test(address) ? `localhost${address}` : address;
 }

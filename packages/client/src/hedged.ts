@@ -10,7 +10,7 @@ import { isTurnedAway, mayRetry } from "./retries.js";
 
 const IS_HEDGED = Symbol("is hedged");
 
-/** The same options, for a short request that does no harm twice: it is sent as `hedged` says. */
+/** Marks the options of a short, idempotent request, so that it is sent through `hedged`. */
 export function withHedging(options: CallOptions): CallOptions {
   return Object.assign({ [IS_HEDGED]: true }, options);
 }
@@ -20,11 +20,11 @@ export function isHedged(options: CallOptions): boolean {
 }
 
 /**
- * Sends a request, and every `limits.hedgeMs` without an answer to an endpoint that does not have it
- * yet. It is for requests that much else waits for, such as a login, and that a frozen member must
- * not keep. Earlier attempts go on until there is an answer, since the cluster may only be slow.
- * @throws what `attempt` throws; that an endpoint is unavailable or busy only if no other attempt is
- *   open, or the time for retries is up
+ * Sends a request, and repeats it at a further endpoint every `limits.hedgeMs` until one answers.
+ * This is for requests that others wait for, such as a login, which a frozen member must not block.
+ * Earlier attempts stay in flight, since the cluster may only be slow.
+ * @throws what `attempt` throws. An unavailable or busy endpoint fails the call only if no other
+ * attempt is in flight, or the retry time is up.
  */
 export function hedged<Response>(
   call: Call,

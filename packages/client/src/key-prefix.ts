@@ -11,8 +11,8 @@ interface KeyRange {
 type Pair = mvccpb.KeyValue | undefined;
 
 /**
- * The keys below a prefix as a space of their own: the prefix is put before the keys of requests and
- * taken off those of responses. The counterpart of clientv3's package namespace.
+ * A key namespace: adds the prefix to the keys of requests and strips it from those of responses.
+ * The counterpart of clientv3's package namespace.
  */
 export class KeyPrefix {
   readonly #prefix: Uint8Array;
@@ -21,7 +21,7 @@ export class KeyPrefix {
     this.#prefix = lastingCopy(toBytes(prefix));
   }
 
-  /** The space below a further prefix. */
+  /** A nested namespace. */
   below(prefix: Bytes): KeyPrefix {
     return new KeyPrefix(Buffer.concat([this.#prefix, toBytes(prefix)]));
   }

@@ -19,9 +19,9 @@ interface Place {
 }
 
 /**
- * The keys of those who want a lock, or to lead: `name/` and the lease's id in hexadecimal. They
- * stand in a queue, in the order of their create revisions, and the first of them has it. The rules
- * are those of etcd's package concurrency, so that all clients may stand in one queue.
+ * The queue of a lock or an election. Each waiter has a key: `name/` plus its lease id in hex. Keys
+ * are ordered by create revision, and the first holds the lock or leads. The rules are those of
+ * etcd's package concurrency, so that all clients can share one queue.
  */
 export class KeyQueue {
   /** What all keys of the queue begin with. */
@@ -35,7 +35,7 @@ export class KeyQueue {
     this.prefix = lastingCopy(toBytes(name), Buffer.from("/"));
   }
 
-  /** The key of who holds this lease. */
+  /** The key of the waiter that holds this lease. */
   keyOf(lease: bigint): Buffer {
     return lastingCopy(this.prefix, Buffer.from(lease.toString(16)));
   }
@@ -52,7 +52,8 @@ export class KeyQueue {
   }
 
   /**
-   * Makes sure that a key has outlasted its wait: its lease may have ended, or somebody has deleted it.
+   * Checks that the key still exists after the wait: its lease may have expired, or somebody may
+   * have deleted it.
    * @throws ClientError "UNKNOWN" with "mutex: session is expired" if not
    */
   async requireKey(
@@ -67,10 +68,10 @@ export class KeyQueue {
     throw new ClientError("UNKNOWN", apiErrorText("sessionExpired"));
   }
 
-  /** Resolves when the key was deleted, or when that can be learnt by reading anew only. */
-  async #waitForDeletion(place: Place, startRevision: number, signal: AbortSignal): Promise<void> {
-    const watcher = this.#client.watch(place.key, { startRevision, without: ["put"] });
-    const checks = this.#checkMeanwhile(place, signal, () => watcher.cancel());
+  /** Resolves when the key is deleted, or when only a new read can tell whether it was. */
+  async #waitForDeletion(waiter: Place, startRevision: number, signal: AbortSignal): Promise<void> {
+    const watcher = this.#client.watch(waiter.key, { startRevision, without: ["put"] });
+    const checks = this.#checkMeanwhile(waiter, signal, () => watcher.cancel());
     try {
       for await (const { events } of abortable(watcher, signal)) {
         if (events.some(({ type }) => type === DELETE)) return;
@@ -83,9 +84,10 @@ export class KeyQueue {
   }
 
   /**
-   * A member that hears its leader but gets no entries keeps a watch open without events. The waiter
-   * would hold up all behind it, since its lease is renewed elsewhere.
-   * @param onDoubt the key is gone, or could not be read: reading the queue anew tells which
+   * Polls the watched key. A member that gets heartbeats but no entries keeps a watch open without
+   * events. The waiter would then block everyone behind it, since its lease is renewed elsewhere.
+   * @param onDoubt called if the key is gone or could not be read; reading the queue again tells
+   * which
    */
   #checkMeanwhile({ key, createRevision }: Place, signal: AbortSignal, onDoubt: () => void): Timer {
     let isReading = false;
@@ -100,7 +102,7 @@ export class KeyQueue {
   }
 }
 
-/** Options to read the first of a queue, who has what the queue is for. */
+/** Options to read the head of a queue: the lock's holder, or the leader. */
 export const FIRST = { prefix: true, limit: 1, sortBy: "create", order: "ascend" } as const;
 const LAST = { ...FIRST, order: "descend" } as const satisfies GetOptions;
 
@@ -123,7 +125,7 @@ export async function* abortable<Item>(
   if (signal?.aborted) throw canceledError(signal.reason);
 }
 
-/** Whether a watch could not go on because its history is no longer there. */
+/** Whether a watch failed because its history was compacted. */
 export function isCompacted(error: unknown): boolean {
   return error instanceof ClientError && error.compactRevision !== undefined;
 }

@@ -93,8 +93,8 @@ export class Kv {
     options: PutOptions & CallOptions = {},
   ): Promise<PutResponse> {
     const request = putRequest(key, value, options);
-    const placed = { ...request, key: this.#keys.key(request.key) };
-    const response = received(await this.#transport.unary(PUT, placed, "write", options));
+    const prefixed = { ...request, key: this.#keys.key(request.key) };
+    const response = received(await this.#transport.unary(PUT, prefixed, "write", options));
     this.#keys.strip([response.prevKv]);
     return response;
   }

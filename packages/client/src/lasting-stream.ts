@@ -10,20 +10,20 @@ import type { Transport } from "./transport.js";
 export interface LastingStreamUser<Response> {
   /** The longest wait before the next stream. */
   readonly reopenWaitMsMax: number;
-  /** A stream is open and nothing was said on it yet: everything wanted must be asked for again. */
+  /** A new stream is open: the user must send all its requests again. */
   opened(): void;
   received(response: Response): void;
   /**
-   * The stream is gone. `isFinal` tells that another one would fail for the same reason. It is
-   * opened again after a wait unless the user says with `false` that nothing is wanted of it.
+   * The stream broke. `isFinal` means that a new one would fail for the same reason. Return true to
+   * reopen it after a wait, or false if it is no longer needed.
    */
   broken(error: ClientError, isFinal: boolean): boolean;
 }
 
 /**
- * A bidirectional stream that is opened again at the next endpoint when it breaks, after a wait that
- * doubles with each failure in a row. It is open only while somebody wants it, so that an idle
- * client does not keep its process alive.
+ * A long-lived bidirectional stream. When it breaks, it reopens at the next endpoint with
+ * exponential backoff. It is open only while in use, so that an idle client does not keep its
+ * process alive.
  */
 export class LastingStream<Request, Response> {
   readonly #transport: Transport;
@@ -31,7 +31,7 @@ export class LastingStream<Request, Response> {
   readonly #user: LastingStreamUser<Response>;
   readonly #outage: OutageReport;
   #stream: ClientDuplexStream<Request, Response> | undefined;
-  /** The one that broke last; the next goes to another endpoint. */
+  /** The stream that broke last; the next one goes to another endpoint. */
   #failed: object | undefined;
   #isOpening = false;
   #reopenTimer: Timer | undefined;
@@ -54,8 +54,8 @@ export class LastingStream<Request, Response> {
 
   /** Opens the stream unless it is open, being opened, or waiting to be opened again. */
   async open(): Promise<void> {
-    const isUnderWay = this.isOpen || this.#isOpening || this.#reopenTimer !== undefined;
-    if (isUnderWay || this.#transport.isClosed) return;
+    const isStarted = this.isOpen || this.#isOpening || this.#reopenTimer !== undefined;
+    if (isStarted || this.#transport.isClosed) return;
     this.#isOpening = true;
     try {
       this.#adopt(await this.#transport.bidiStream(this.#method, {}, this.#failed));
@@ -66,12 +66,12 @@ export class LastingStream<Request, Response> {
     }
   }
 
-  /** Nothing is sent on a stream that is not open: `opened` is the time to ask again. */
+  /** Drops the request if the stream is not open; resend it in `opened`. */
   write(request: Request): void {
     this.#stream?.write(request);
   }
 
-  /** Gives a stream up that answers nothing, for one at another endpoint, if there is any. */
+  /** Replaces a silent stream with one at another endpoint, if there is another. */
   leaveSilent(): void {
     if (this.#stream === undefined || !this.#transport.hasSeveralEndpoints) return;
     this.#transport.wasSilent(this.#stream);
@@ -90,7 +90,7 @@ export class LastingStream<Request, Response> {
     this.#reopenTimer = undefined;
     const stream = this.#stream;
     this.#stream = undefined;
-    // Its outcome is known; a late event must not be an unhandled one.
+    // A late error event must not go unhandled.
     stream?.on("error", () => undefined);
     stream?.cancel();
   }
@@ -117,14 +117,14 @@ export class LastingStream<Request, Response> {
   #broken(error: ClientError): void {
     this.#failed = this.#stream ?? this.#failed;
     this.#drop();
-    const isPassing =
+    const isTransient =
       error.code === "UNAVAILABLE" ||
       error.code === "INTERNAL" ||
-      // Of the login: a stream has no deadline.
+      // This comes from the login, since a stream has no deadline.
       error.code === "DEADLINE_EXCEEDED" ||
       isTurnedAway(error) ||
       this.#transport.isForAnother(error);
-    const isFinal = !isPassing && !this.#transport.forgetTokenOf(error);
+    const isFinal = !isTransient && !this.#transport.forgetTokenOf(error);
     if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) {
       this.#outage.end();
       return;

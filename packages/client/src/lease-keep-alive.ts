@@ -12,7 +12,7 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
   /** Resolves when renewing ends: to the error, or to undefined after expiry, revoke or `stop`. */
   readonly ended: Promise<ClientError | undefined>;
   readonly #keeper: LeaseKeeper;
-  /** The newest renewal that was not read; older ones say nothing that it does not. */
+  /** The newest unread renewal, which supersedes older ones. */
   #latest: LeaseKeepAliveResponse | undefined;
   #end: { readonly error: ClientError | undefined } | undefined;
   #wake: (() => void) | undefined;

@@ -12,10 +12,10 @@ const { LeaseDefinition } = etcdserverpb;
 const KEEP_ALIVE = method(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive);
 
 /**
- * Errors that end other streams for good, and leave a lease alive: a leader of etcd whose disk stalls
- * says "not a primary lessor" as UNKNOWN. clientv3 goes on after every error.
+ * Errors that are final for other streams, but are retried for leases. An etcd leader whose disk
+ * stalls reports "not a primary lessor" as UNKNOWN. clientv3 retries after every error.
  */
-const MAY_PASS: ReadonlySet<ClientError["code"]> = new Set([
+const TRANSIENT_CODES: ReadonlySet<ClientError["code"]> = new Set([
   "UNKNOWN",
   "CANCELLED",
   "RESOURCE_EXHAUSTED",
@@ -29,7 +29,7 @@ export interface KeepListener {
 /** A lease that is being kept alive. */
 interface Kept {
   readonly id: bigint;
-  /** All who want that, each with how many renewals from before it came are still unanswered. */
+  /** Each listener, with the number of unanswered renewals that were sent before it joined. */
   readonly listeners: Map<KeepListener, number>;
   timer: Timer | undefined;
   /** When the lease is gone unless it is renewed, on the monotonic clock. */
@@ -37,14 +37,14 @@ interface Kept {
   /** How long a renewal may stay unanswered before another endpoint is asked. */
   patienceMs: number;
   wasAnswered: boolean;
-  /** While nobody knows what the lease has left: when to stop trying. */
+  /** When to stop trying, as long as the lease's remaining time is unknown. */
   readonly dialDeadlineMs: number;
 }
 
 /**
- * Renews leases over one stream: each at once, and then whenever a third of its TTL has gone by. A
- * stream that breaks, or that says nothing for another third, is opened again at the next endpoint for
- * as long as the leases may still live.
+ * Renews leases over one stream: each at once, then every third of its TTL. If the stream breaks or
+ * is silent for another third, it reopens at the next endpoint, for as long as the leases may still
+ * be alive.
  */
 export class LeaseKeeper {
   readonly #transport: Transport;
@@ -53,11 +53,13 @@ export class LeaseKeeper {
     etcdserverpb.LeaseKeepAliveRequest,
     etcdserverpb.LeaseKeepAliveResponse
   >;
-  /** The leases whose renewals this stream has yet to answer, which it does in their order. */
+  /** The leases with a renewal in flight on this stream, in the order of the answers. */
   readonly #asked = new Fifo<bigint>();
-  /** How often each of them stands there. */
+  /** How often each lease occurs in `#asked`. */
   readonly #openCounts = new Map<bigint, number>();
-  /** One of them may not be renewed by this user. They are asked for one at a time, to see which. */
+  /**
+   * The user lacks permission for one of these leases. They are renewed singly to find out which.
+   */
   readonly #suspects = new Set<bigint>();
   /** When the last answer came, or the stream was opened. */
   #signMs = 0;
@@ -73,10 +75,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * Keeps `id` alive until `release`, or until the last of those releases it who want it kept.
-   * `onEnd` is called once: with undefined when the server says that the lease is gone, else with
-   * the error that ended it.
-   * @param leftMs what the lease has now; else that is known with the first answer
+   * Keeps `id` alive until its last listener calls `release`. `onEnd` is called once: with
+   * undefined if the server says that the lease is gone, otherwise with the error.
+   * @param leftMs the lease's remaining time; if absent, the first answer tells
    */
   keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
     const fault = this.#transport.isClosed ? closedError() : whyUnsendable(KEEP_ALIVE, { ID: id });
@@ -136,9 +137,10 @@ export class LeaseKeeper {
   }
 
   /**
-   * Who is not answered in time has lost the lease, even if the connection seems to stand.
+   * Starts the timer for an answer. Without one in time the lease counts as lost, even if the
+   * connection seems healthy.
    * @param sinceMs from when the stream's silence counts
-   * @returns false when that time is over
+   * @returns false if the lease has already expired
    */
   #awaitAnswer(kept: Kept, sinceMs = this.#transport.clock.nowMs()): boolean {
     const { clock } = this.#transport;
@@ -152,7 +154,8 @@ export class LeaseKeeper {
     kept.timer = clock.after(Math.min(leftMs, waitMs), () => {
       // Every endpoint may be slower than the first guess.
       if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
-      // A stream that answers for other leases is only slow, and the next one would get them all again.
+      // A stream that answers for other leases is only slow; a new one would have to resend them
+      // all.
       if (this.#signMs > sinceMs) this.#awaitAnswer(kept, this.#signMs);
       else if (this.#awaitAnswer(kept)) this.#stream.leaveSilent();
     });
@@ -172,13 +175,13 @@ export class LeaseKeeper {
     if (kept === undefined) return;
     const concerned = countAnswer(kept);
     if (response.TTL <= 0) {
-      // For those who came after this renewal, the id may have been granted again.
+      // Later listeners stay, since the id may have been granted again after this renewal.
       for (const listener of concerned) this.release(kept.id, listener);
       for (const listener of concerned) listener.onEnd(undefined);
       return;
     }
     const ttlMs = response.TTL * 1_000;
-    // From the answer, as in clientv3: etcd's grpc-proxy holds it until its own next renewal.
+    // Counted from the answer, as in clientv3: etcd's grpc-proxy delays it until its next renewal.
     kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
     kept.wasAnswered = true;
     kept.timer?.clear();
@@ -189,10 +192,10 @@ export class LeaseKeeper {
 
   /** Leases that may still live are kept on the next stream. */
   #broken(error: ClientError, isFinal: boolean): boolean {
-    // One lease that the user may not renew ends the stream, and grpc-js drops the answers before it.
+    // One forbidden lease ends the whole stream, and grpc-js drops the answers before it.
     const asked = new Set(this.#asked.takeAll());
     const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
-    const isRefused = isFinal && !MAY_PASS.has(error.code);
+    const isRefused = isFinal && !TRANSIENT_CODES.has(error.code);
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
       const isLate = kept.expiresMs === Number.POSITIVE_INFINITY && now >= kept.dialDeadlineMs;
@@ -219,7 +222,7 @@ export class LeaseKeeper {
   }
 }
 
-/** @returns the listeners that were there when the renewal that is now answered was sent */
+/** @returns the listeners that had joined before the answered renewal was sent */
 function countAnswer({ listeners }: Kept): KeepListener[] {
   const concerned: KeepListener[] = [];
   for (const [listener, earlier] of listeners) {

@@ -44,7 +44,7 @@ export class Lease {
   ): Promise<LeaseGrantResponse> {
     checkOptions("grant", options, { id: "other", ...CALL_KINDS });
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
-    // A spare lease whose id nobody knows has no keys, and runs out.
+    // Safe to retry without an id: a duplicate lease has no keys and just expires.
     const safety = request.ID === 0n ? "read" : "write";
     return received(await this.#transport.unary(GRANT, request, safety, options));
   }
@@ -112,7 +112,7 @@ export class Lease {
   }
 }
 
-/** Answers are matched by their bigint, so an id in another form would never get one. */
+/** Answers are matched by bigint, so an id of another type would never get one. */
 function renewedId(id: bigint): bigint {
   if (typeof id === "bigint") return id;
   if (/^-?\d+$/.test(String(id))) return BigInt(String(id));
@@ -120,7 +120,7 @@ function renewedId(id: bigint): bigint {
   return id;
 }
 
-/** What is said of a lease that has expired or was revoked. */
+/** The error for a lease that has expired or was revoked. */
 export function leaseNotFound(): ClientError {
   return new ClientError("NOT_FOUND", "etcdserver: requested lease not found", { grpcCode: 5 });
 }

@@ -1,8 +1,8 @@
 import { warnOfMisuse } from "@kvorum/base/node";
 
 /**
- * The listeners of each signal, behind one of Node's. A signal may bound any number of calls, and Node
- * walks its list for each that is added, and warns of a leak at the eleventh.
+ * Each signal's listeners, which share one Node listener. Any number of calls may use one signal,
+ * but Node walks its list on every add, and warns of a leak at the eleventh listener.
  */
 const listenersOf = new WeakMap<AbortSignal, Listeners>();
 
@@ -11,7 +11,7 @@ interface Listeners {
   readonly tell: () => void;
 }
 
-/** Has `listener` called when the signal is aborted; see `stopListening`. */
+/** Calls `listener` when the signal is aborted; see `stopListening`. */
 export function listenForAbort(signal: AbortSignal | undefined, listener: () => void): void {
   if (!signal) return;
   if (typeof signal.addEventListener !== "function") {
@@ -31,7 +31,7 @@ export function listenForAbort(signal: AbortSignal | undefined, listener: () => 
   listeners.all.add(listener);
 }
 
-/** When a call is over. With the last one nothing stays of them in the signal. */
+/** Removes a listener. Removing the last one also detaches from the signal. */
 export function stopListening(signal: AbortSignal | undefined, listener: () => void): void {
   const listeners = signal ? listenersOf.get(signal) : undefined;
   if (!listeners?.all.delete(listener) || listeners.all.size > 0) return;

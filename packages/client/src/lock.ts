@@ -14,7 +14,7 @@ import { type Comparison, compare, op } from "./txn.js";
  */
 export class Lock {
   readonly key: Buffer;
-  /** The revision the key was made in. It grows from holder to holder. */
+  /** The revision that created the key. It grows from holder to holder. */
   readonly createRevision: number;
   /** The header of the response with which the lock was acquired. */
   readonly header: ResponseHeader;
@@ -94,7 +94,7 @@ export async function tryLock(
   const queue = new KeyQueue(client, name);
   return Session.use(client, options, async (session, signal) => {
     const key = queue.keyOf(session.lease);
-    // Of every key in a range that must be 0; so it holds for an empty queue only.
+    // Every key in the range must have create revision 0, which holds only for an empty queue.
     const isFree = compare.createRevision(queue.prefix, "=", 0, { prefix: true });
     const success = [putIn(session, key)];
     const { header, succeeded } = await despiteOverload(() =>

@@ -35,7 +35,7 @@ const DOWNGRADE_ACTIONS = {
   cancel: DowngradeAction.CANCEL,
 } as const;
 
-/** One piece of a snapshot. */
+/** One chunk of a snapshot. */
 export type SnapshotChunk = Received<Omit<etcdserverpb.SnapshotResponse, "header">>;
 
 /**
@@ -74,7 +74,7 @@ export class Maintenance {
     return disarmed;
   }
 
-  /** Gives unused space of the member at `options.endpoint` back to the file system. */
+  /** Returns the unused space of the member at `options.endpoint` to the file system. */
   async defragment(options: EndpointCallOptions = {}): Promise<DefragmentResponse> {
     checkOptions("defragment", options, ENDPOINT_CALL_KINDS);
     return received(await this.#transport.unary(DEFRAGMENT, {}, "write", options));

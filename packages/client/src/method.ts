@@ -29,7 +29,7 @@ export function method<Request, Response>(
   };
 }
 
-/** Asked before a request goes onto a stream that others share: grpc-js would end the stream. */
+/** Checks that a request can be encoded. On a shared stream, grpc-js would end the whole stream. */
 export function whyUnsendable<Request, Response>(
   { serialize }: Method<Request, Response>,
   request: Request,

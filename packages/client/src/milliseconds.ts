@@ -2,7 +2,8 @@ import { warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
 
 /**
- * A time-out as a number. From an environment variable it comes as a text, which `+` would append.
+ * Converts a timeout to a number. From an environment variable it is a string, which `+` would
+ * concatenate.
  * @throws ClientError "OPTIONS"
  */
 export function milliseconds(given: number | undefined): number | undefined {
@@ -13,7 +14,7 @@ export function milliseconds(given: number | undefined): number | undefined {
   return ms;
 }
 
-/** The same where a call works without its time-out: what is no number only gets a warning. */
+/** The same for an optional timeout: a value that is not a number only causes a warning. */
 export function millisecondsOrNone(option: string, given: number | undefined): number | undefined {
   if (!Number.isNaN(Number(given ?? 0))) return milliseconds(given);
   warnOfMisuse(`${option}: ${given} is ignored: give milliseconds`);

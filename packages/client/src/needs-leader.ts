@@ -3,8 +3,8 @@ import type { etcdserverpb } from "@kvorum/api";
 const OF_ONE_MEMBER = /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$/;
 
 /**
- * Whether a member without a leader is to refuse a request at once, so that the next endpoint gets it.
- * False for what a member answers by itself, by which a cluster without a quorum is saved.
+ * Whether a member without a leader should refuse the request at once, so that it fails over. False
+ * for requests that a member answers alone, which are needed to rescue a cluster without a quorum.
  */
 export function needsLeader(path: string, request: unknown): boolean {
   switch (path) {

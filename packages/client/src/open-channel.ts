@@ -7,9 +7,9 @@ import { limits } from "./limits.js";
 
 export interface ChannelSettings {
   readonly credentials: ChannelCredentials;
-  /** Between two pings. */
+  /** The ping interval. */
   readonly keepaliveMs: number;
-  /** It shares no connection, and no attempt at one, with other channels of the process. */
+  /** Whether it avoids sharing connections and dials with other channels of the process. */
   readonly isApart: boolean;
 }
 
@@ -22,7 +22,7 @@ export function openChannel(
   const serverName = options.tls?.serverName ?? endpoint.serverName;
   return new GrpcClient(endpoint.target, credentials, {
     "grpc.keepalive_time_ms": keepaliveMs,
-    // grpc-js bounds the time above by itself, but not this one.
+    // grpc-js caps the interval above by itself, but not this timeout.
     "grpc.keepalive_timeout_ms": Math.min(
       options.keepaliveTimeoutMs ?? limits.keepaliveTimeoutMs,
       TIMER_MS_MAX,
@@ -35,7 +35,8 @@ export function openChannel(
     "grpc.initial_reconnect_backoff_ms": limits.reopenWaitMs,
     "grpc.max_reconnect_backoff_ms": limits.redialWaitMsMax,
     "grpc.use_local_subchannel_pool": isApart ? 1 : 0,
-    // The client fails over by itself; a proxy of the environment is not for a store's port.
+    // The client does its own failover, and the environment's HTTP proxy is not meant for the
+    // store.
     "grpc.enable_http_proxy": 0,
     "grpc.service_config_disable_resolution": 1,
     ...(serverName === undefined || endpoint.tls === "never"
@@ -45,8 +46,9 @@ export function openChannel(
 }
 
 /**
- * grpc-js resolves an IP address in the turn after a channel's first call, whatever the client's
- * clock. A channel that was closed in between comes back to life, and dials for ever.
+ * Closes a channel, one turn later unless it is connected. grpc-js resolves an IP address in the
+ * turn after a channel's first call, whatever the client's clock. A channel that was closed in
+ * between revives and dials forever.
  */
 export function closeChannel(channel: GrpcClient): void {
   if (stateOf(channel) === connectivityState.READY) channel.close();

@@ -107,9 +107,9 @@ const ZERO = Buffer.from([0]);
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Text as UTF-8; bytes as they are, not copied.
- * @throws ClientError for anything else, since `[]` would pass for the empty key; and for a text
- *   that has no UTF-8: replaced, two keys could become one
+ * Encodes text as UTF-8; returns bytes as they are, without a copy.
+ * @throws ClientError for any other type, since `[]` would pass for the empty key. Also for text
+ * with a lone surrogate, since replacing it could merge two keys.
  */
 export function toBytes(value: Bytes): Uint8Array {
   if (ArrayBuffer.isView(value)) return value;
@@ -128,7 +128,7 @@ const HALF_PAIR =
   "a key or value holds half of a surrogate pair, as a text has that was cut within a character: " +
   "cut between characters, or give the bytes";
 
-/** `[key, rangeEnd)` as the wire has it; an empty end means the one key. */
+/** `[key, rangeEnd)` in wire format; an empty end means a single key. */
 export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
   const start = toBytes(key);
   const isOpen = range.fromKey === true || range.prefix === true;
@@ -138,7 +138,7 @@ export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeE
 }
 
 /**
- * The same for a call that must not reach further than it was told.
+ * Like `keyRange`, for calls that must not reach beyond an explicit `rangeEnd`.
  * @throws ClientError "OPTIONS" if `prefix` or `fromKey` reaches beyond `rangeEnd`
  */
 export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyRange) {

@@ -2,7 +2,9 @@ import type { Timer } from "@kvorum/base";
 import { limits } from "./limits.js";
 import type { Transport } from "./transport.js";
 
-/** Warns of a stream that stays down. It is retried for ever, so no call fails to show it. */
+/**
+ * Warns about a stream that stays down. It is retried forever, so no failing call would show it.
+ */
 export class OutageReport {
   readonly #path: string;
   readonly #transport: Pick<Transport, "clock" | "onWarning">;

@@ -8,7 +8,7 @@ const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Asks for a sign of life, so that no call of the user has to wait at a frozen member to get one.
+ * Checks that a member is alive, so that no user call has to find out by waiting at a frozen one.
  * @param onAlive also called for a refusal: a proxy may not know the method
  */
 export function probe(channel: GrpcClient, onAlive: () => void): { cancel(): void } {

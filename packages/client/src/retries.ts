@@ -1,11 +1,11 @@
-// When a request that has failed is sent again.
+// The retry policy for failed requests.
 import { status } from "@grpc/grpc-js";
 import { type ClientError, deadlineError } from "./client-error.js";
 
 /**
- * Whether a request may be sent again after it failed. A "read" may whenever its server was
- * unavailable. A "write" may only when it surely never left this process, or was refused by a learner
- * or for want of a leader.
+ * Whether a failed request may be retried. A "read" is retried whenever its server was unavailable.
+ * A "write" is retried only if it was certainly never sent, or was refused by a learner or for lack
+ * of a leader.
  */
 export type Safety = "read" | "write";
 
@@ -14,7 +14,7 @@ export function mayRetry(error: ClientError, safety: Safety): boolean {
   return error.isUnsent || safety === "read" || error.refusal === "noLeader";
 }
 
-/** Whether a member has refused for a reason that passes by itself, and has surely done nothing. */
+/** Whether a member refused for a transient reason, and certainly did nothing. */
 export function isTurnedAway({ refusal }: ClientError): boolean {
   return refusal === "noLeader" || refusal === "tooManyRequests" || refusal === "proposalDropped";
 }
@@ -33,7 +33,7 @@ export function hasTimedOut(code: status, signal: AbortSignal | undefined): bool
   return isBySignal || code === status.DEADLINE_EXCEEDED;
 }
 
-/** A deadline that passed while an attempt waited for a connection: the last refusal says why. */
+/** If the deadline passed during retries, gives the last refusal as the error's cause. */
 export function whyLate(error: ClientError, refusal: ClientError | undefined): ClientError {
   const isLate = error.code === "DEADLINE_EXCEEDED" && refusal !== undefined;
   return isLate ? deadlineError(refusal) : error;

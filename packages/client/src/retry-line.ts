@@ -4,14 +4,14 @@ import { limits } from "./limits.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 
 /**
- * Bounds how many calls of a client are sent again per second. While the cluster has no leader each
- * waiting call is refused at once, and a few hundred that poll keep the event loop busy. Calls beyond
- * the bound wait in line. Those with the most time left pass first, since they can wait for an answer
- * and so find out for all that the cluster is back.
+ * Throttles a client's retries. Without a leader every call is refused at once, and a few hundred
+ * polling calls would saturate the event loop. Calls above the rate wait in a queue. Those with the
+ * most time left go first: they can wait for an answer, and so detect for all that the cluster is
+ * back.
  */
 export class RetryLine {
   readonly #clock: Clock;
-  /** For each call: what lets it go on and removes it, and the end of its time. */
+  /** Maps each waiting call's wake-up function, which also dequeues it, to its deadline. */
   readonly #waiting = new Map<() => void, number>();
   /** When the next call may pass. */
   #nextMs = Number.NEGATIVE_INFINITY;
@@ -25,7 +25,7 @@ export class RetryLine {
   /** Resolves when it is the call's turn, at `untilMs`, or when `signal` fires. */
   async pass(untilMs: number, signal: AbortSignal | undefined): Promise<void> {
     const leftMs = untilMs - this.#clock.nowMs();
-    if (leftMs <= 0 || signal?.aborted || (this.#waiting.size === 0 && this.#takeTurn())) return;
+    if (leftMs <= 0 || signal?.aborted || (this.#waiting.size === 0 && this.#takeToken())) return;
     await new Promise<void>((resolve) => {
       const goOn = (): void => {
         timer.clear();
@@ -41,12 +41,12 @@ export class RetryLine {
     });
   }
 
-  /** All go on: the cluster answers again, or the client is closed. */
+  /** Releases all waiting calls: the cluster answers again, or the client is closed. */
   open(): void {
     for (const goOn of this.#waiting.keys()) goOn();
   }
 
-  #takeTurn(): boolean {
+  #takeToken(): boolean {
     const nowMs = this.#clock.nowMs();
     if (this.#nextMs > nowMs) return false;
     const { retryGapMs, retriesAtOnceMax } = limits;
@@ -55,7 +55,7 @@ export class RetryLine {
   }
 
   #passSome(): void {
-    while (this.#waiting.size > 0 && this.#takeTurn()) {
+    while (this.#waiting.size > 0 && this.#takeToken()) {
       let next: (() => void) | undefined;
       let latestMs = Number.NEGATIVE_INFINITY;
       this.#waiting.forEach((untilMs, goOn) => {

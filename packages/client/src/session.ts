@@ -29,10 +29,7 @@ export interface RecipeClient {
   watch(key: Bytes, options?: WatchOptions): Watcher;
 }
 
-/**
- * A lease of its own that is kept alive, with whatever hangs on it. The counterpart of
- * concurrency.Session.
- */
+/** A lease that is kept alive for one lock or candidate. The counterpart of concurrency.Session. */
 export class Session {
   readonly lease: bigint;
   /** Aborted, with a ClientError as the reason, when the lease is lost; not by `end`. */
@@ -58,9 +55,9 @@ export class Session {
   }
 
   /**
-   * Opens a session and does with it what `use` does. If that fails the session is ended first, so
-   * that its keys are gone.
-   * @param use is given a signal that ends its waits, by the loss of the lease or the caller
+   * Opens a session and runs `use` with it. If `use` fails, the session is ended first, which
+   * deletes its keys.
+   * @param use gets a signal that fires when the lease is lost or the caller aborts
    */
   static async use<Result>(
     client: RecipeClient,
@@ -72,7 +69,7 @@ export class Session {
     const ttl = ttlSeconds ?? limits.sessionTtlSeconds;
     const granted = await despiteOverload(() => client.lease.grant(ttl, { signal: given }));
     const session = new Session(client, granted);
-    // AbortSignal.any would leave a trace of every session in a signal that lives long.
+    // AbortSignal.any would leak a reference per session into a long-lived signal.
     const waits = new AbortController();
     const signals = given ? [given, session.lost] : [session.lost];
     const endWaits = () => waits.abort(signals.find(({ aborted }) => aborted)?.reason);
@@ -94,16 +91,16 @@ export class Session {
     return !this.#isEnded && !this.lost.aborted;
   }
 
-  /** Ends it, in the background if that takes long. Where that fails, the lease runs out. */
+  /** Ends the session, in the background if that takes long. If it fails, the lease expires. */
   async abandon(): Promise<void> {
     const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
     await unlessGivenUp(this.end(), bounds, nodeClock).catch(() => undefined);
   }
 
   /**
-   * Revokes the lease, and with it deletes its keys; of one that is gone already, nothing is left
-   * to do. Without a leader it keeps trying for the TTL. Should it fail, it may be called again, and
-   * the lease runs out within its TTL.
+   * Revokes the lease, which deletes its keys. Succeeds if the lease is already gone. Without a
+   * leader it retries for up to the TTL. After a failure it may be called again; otherwise the
+   * lease expires within its TTL.
    */
   async end(): Promise<void> {
     this.#isEnded = true;
@@ -124,7 +121,7 @@ export class Session {
           await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
           continue;
         }
-        // Unlike other writes it does no harm twice.
+        // Unlike other writes, a revoke is idempotent.
         if (failure.code !== "UNAVAILABLE" || ++broken >= limits.revokeTriesMax) throw error;
       }
     }

@@ -33,11 +33,11 @@ import { hasTimedOut, isAnswer, mayRetry, type Safety, whyLate } from "./retries
 import { RetryLine } from "./retry-line.js";
 import { unlessGivenUp } from "./unless-given-up.js";
 
-/** Options of a call that is passed on for somebody else. */
+/** Options of a call that is forwarded for another client. */
 export interface RelayedOptions extends EndpointCallOptions {
   /**
-   * Sent instead of the client's own. Without a "token" in it the client's goes along; an empty one
-   * means none.
+   * Replaces the client's own metadata. Without a "token" in it, the client's token is added; an
+   * empty token means none.
    */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
@@ -49,8 +49,8 @@ type CallEnd = Pick<ServiceError, "code" | "details">;
 const ANSWERED: CallEnd = { code: status.OK, details: "" };
 
 /**
- * Sends requests to the endpoints in turn, with deadline, token and failover. Everything above it
- * deals in messages only.
+ * Sends requests to the endpoints round-robin, with deadline, token and failover. The layers above
+ * it deal only in messages.
  */
 export class Transport {
   readonly clock: Clock;
@@ -60,8 +60,8 @@ export class Transport {
   readonly #authenticator: Authenticator;
   readonly #retries: RetryLine;
   readonly #requestTimeoutMs: number | undefined;
-  /** Calls that end when the transport is closed: a closed channel lets them go on. */
-  readonly #underWay = new Set<Cancellable>();
+  /** Calls in flight. `close` cancels them, since closing a channel would let them run on. */
+  readonly #inFlight = new Set<Cancellable>();
   readonly #channelOf = new WeakMap<object, GrpcClient>();
   #isClosed = false;
 
@@ -102,16 +102,16 @@ export class Transport {
     let tokenRenewals = 0;
     let refusal: ClientError | undefined;
     for (let attempt = 1; ; attempt++) {
-      // The login may be tried again, whatever the request is.
-      let atStake: Safety = "read";
+      // The login is always safe to retry, whatever the request is.
+      let retrySafety: Safety = "read";
       try {
         const metadata = await this.#metadata(call);
         token = metadata.get("token")[0]?.toString();
-        atStake = safety;
+        retrySafety = safety;
         if (isHedged(options)) return await this.#hedged(method, request, { metadata, call });
         return await this.#attempt(method, request, { metadata, call });
       } catch (cause) {
-        // What grpc-js says of a call that was cancelled here depends on how far it had come.
+        // grpc-js's error for a cancelled call depends on how far the call had got.
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
         if (this.#isClosed) throw closedError();
         const error = asClientError(cause);
@@ -122,7 +122,7 @@ export class Transport {
           continue;
         }
         const isElsewhere = call.endpoint === undefined && this.isForAnother(error);
-        if (!mayRetry(error, atStake) && !isElsewhere) throw whyLate(error, refusal);
+        if (!mayRetry(error, retrySafety) && !isElsewhere) throw whyLate(error, refusal);
         refusal = error;
         await this.#beforeRetry(call, error, attempt);
       }
@@ -138,8 +138,8 @@ export class Transport {
         return;
       } catch (cause) {
         const error = asClientError(cause);
-        const isPassing = mayRetry(error, "read") || this.isForAnother(error);
-        if (!isPassing) throw error;
+        const isTransient = mayRetry(error, "read") || this.isForAnother(error);
+        if (!isTransient) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -171,9 +171,9 @@ export class Transport {
           tokenRenewals++;
           continue;
         }
-        const isPassing = mayRetry(error, "read") || this.isForAnother(error);
+        const isTransient = mayRetry(error, "read") || this.isForAnother(error);
         const mayWait = this.#hasChoice(call) || (error.isUnsent && call.deadlineMs !== undefined);
-        if (!isPassing || !mayWait) throw error;
+        if (!isTransient || !mayWait) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -192,7 +192,7 @@ export class Transport {
     const channel = await this.#channel(call, "stream");
     if (this.#isClosed) throw closedError();
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
-    // At its only endpoint a call waits for a connection until its deadline, if it has one.
+    // With only one endpoint, a call that has a deadline waits for a connection until then.
     metadata.setOptions({ waitForReady: call.deadlineMs !== undefined && !this.#hasChoice(call) });
     const stream = channel.makeServerStreamRequest(
       method.path,
@@ -206,13 +206,13 @@ export class Transport {
     stream.once("status", (end) => this.#note(channel, end, call));
     // A reader that leaves early destroys the stream, which alone would not end the call.
     stream.once("close", () => stream.on("error", () => undefined).cancel());
-    this.#watchOver(stream, call.signal);
+    this.#trackCall(stream, call.signal);
     return stream;
   }
 
   /**
-   * A stream both ways at the next endpoint. Its errors are ServiceErrors.
-   * @param broken one that it replaces: whatever calls come between, its endpoint is the last choice
+   * Opens a bidirectional stream at the next endpoint. Its errors are ServiceErrors.
+   * @param broken the stream that it replaces, whose endpoint is always the last choice
    * @throws ClientError
    */
   async bidiStream<Request, Response>(
@@ -223,7 +223,7 @@ export class Transport {
     const call = this.#begin(options);
     const metadata = await this.#metadata(call);
     let channel = broken && this.#channelOf.get(broken);
-    // A stream has one attempt, so it passes over those that refuse.
+    // A stream gets only one attempt, so skip endpoints that have refused.
     let left = this.#hasChoice(call) ? this.#connections.count : 1;
     do {
       if (channel !== undefined) this.#connections.goOnBehind(channel);
@@ -249,7 +249,7 @@ export class Transport {
     this.#authenticator.forget();
   }
 
-  /** A stream that was refused for its token: the next one gets a new token. */
+  /** If the error means a stale token, forgets the token and returns true. */
   forgetTokenOf(error: ClientError, renewals = 0): boolean {
     if (!this.#authenticator.isStale(error, renewals)) return false;
     this.#authenticator.forget();
@@ -258,12 +258,12 @@ export class Transport {
 
   close(): void {
     this.#isClosed = true;
-    for (const call of this.#underWay) call.cancel();
+    for (const call of this.#inFlight) call.cancel();
     this.#retries.open();
     this.#connections.close();
   }
 
-  /** @param wantsLeader not asked for a call that is passed on, which brings its own metadata */
+  /** @param wantsLeader not used for a forwarded call, which brings its own metadata */
   #begin(options: RelayedOptions, wantsLeader = () => true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
@@ -288,7 +288,7 @@ export class Transport {
     }
     if (call.metadata.token !== undefined) return metadata;
     const token = await this.#authenticator.token(
-      // With the call's demand for a leader: a member that is cut off refuses at once.
+      // The login inherits the call's demand for a leader, so a partitioned member refuses at once.
       (method, request) => this.#hedged(method, request, { metadata, call }),
       (promise) => unlessGivenUp(promise, call, this.clock),
     );
@@ -317,7 +317,7 @@ export class Transport {
     const channel = await this.#channel(call, "call");
     call.channel = channel;
     if (this.#isClosed) throw closedError();
-    // The caller may have given up while a token, a connection or another attempt was waited for.
+    // The caller may have aborted during the wait for a token, a connection or another attempt.
     if (call.signal?.aborted) throw canceledError(call.signal.reason);
     return await new Promise((resolve, reject) => {
       const emitter = channel.makeUnaryRequest(
@@ -333,11 +333,11 @@ export class Transport {
           else resolve(response!);
         },
       );
-      this.#watchOver(emitter, call.signal);
+      this.#trackCall(emitter, call.signal);
     });
   }
 
-  /** What the end of a call says about its endpoint, and about the cluster. */
+  /** Updates the endpoint's health and the retry throttle from a call's final status. */
   #note(channel: GrpcClient, { code, details }: CallEnd, call?: Call): void {
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
     if (isTelling && isAnswer(code)) this.#retries.open();
@@ -348,24 +348,24 @@ export class Transport {
   }
 
   /** Ends a call when the transport is closed or `signal` fires, unless it has ended before. */
-  #watchOver(call: Cancellable, signal: AbortSignal | undefined): void {
+  #trackCall(call: Cancellable, signal: AbortSignal | undefined): void {
     const cancel = () => call.cancel();
-    this.#underWay.add(call);
+    this.#inFlight.add(call);
     listenForAbort(signal, cancel);
     call.once("status", () => {
-      this.#underWay.delete(call);
+      this.#inFlight.delete(call);
       stopListening(signal, cancel);
     });
   }
 
-  /** Waits a little once every endpoint has failed. @throws ClientError when time or tries are up */
+  /** Backs off once every endpoint has failed. @throws ClientError when time or tries are up */
   async #beforeRetry(call: Call, error: ClientError, attempt: number): Promise<void> {
     const isCounted = !error.isUnsent && call.deadlineMs !== Number.POSITIVE_INFINITY;
     if (isCounted && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
     const { count } = this.#connections;
     const rounds = call.endpoint === undefined ? attempt / count : attempt;
-    // Each endpoint has its try, however long another has taken.
+    // Every endpoint gets one attempt, however long the others took.
     if (call.deadlineMs === undefined && now >= call.dialDeadlineMs && rounds >= 1) throw error;
     if (!Number.isInteger(rounds)) return;
     const untilMs = call.deadlineMs ?? call.dialDeadlineMs;

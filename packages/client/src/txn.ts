@@ -71,7 +71,7 @@ export type Answers<Ops extends readonly Op[]> = {
   -readonly [At in keyof Ops]: AnswerOf<Ops[At]>;
 };
 
-/** What came of a transaction. */
+/** The result of a transaction. */
 export type TxnResult<Success extends readonly Op[], Failure extends readonly Op[]> = TxnResponse &
   (
     | { readonly succeeded: true; readonly results: Answers<Success> }
@@ -120,7 +120,7 @@ export const compare = {
   },
 } as const;
 
-/** @throws ClientError "INVALID_ARGUMENT" if its conditions or all its requests would be lost */
+/** @throws ClientError "INVALID_ARGUMENT" if conditions or requests are under the wrong name */
 export function txnRequest(txn: Txn) {
   const { compare = [], success = [], failure = [] } = txn;
   if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
@@ -129,7 +129,7 @@ export function txnRequest(txn: Txn) {
   return { compare: [...compare], success: [...success], failure: [...failure] };
 }
 
-/** @param mark the field by which a condition or a request is known */
+/** @param mark the field that identifies a condition or a request */
 function refuseMisplaced(txn: Txn, mark: "targetUnion" | "request"): void {
   for (const [name, value] of Object.entries(txn)) {
     if (name in TXN_KINDS || [value].flat()[0]?.[mark] === undefined) continue;
@@ -139,7 +139,7 @@ function refuseMisplaced(txn: Txn, mark: "targetUnion" | "request"): void {
   }
 }
 
-/** Whether the transaction changes nothing whichever way it goes, and so may be sent twice. */
+/** Whether both branches only read, so that the transaction is safe to retry. */
 export function isReadOnly({ success = [], failure = [] }: Txn): boolean {
   return [...success, ...failure].every(
     ({ request }) =>
@@ -166,11 +166,11 @@ function comparison(
   return { result: SIGNS[sign], target, targetUnion, ...keyRange(key, range) };
 }
 
-/** Puts the answers to the requests beside the response as it was received. */
+/** Adds `results`, the response to each request, to the received response. */
 export function withResults<Success extends readonly Op[], Failure extends readonly Op[]>(
   response: TxnResponse,
 ): TxnResult<Success, Failure> {
-  // The server answers each request of the list that was done, in order, with its own kind.
+  // The server answers each request of the branch that ran, in order, with the matching type.
   return Object.assign(response, { results: response.responses.map(resultOf) }) as TxnResult<
     Success,
     Failure

@@ -9,7 +9,7 @@ interface Bounds {
 }
 
 /**
- * Waits for something that goes on without the call that waits.
+ * Waits for `promise` until the signal fires or the deadline passes. Its work is not cancelled.
  * @throws ClientError "CANCELLED" | "DEADLINE_EXCEEDED", and what `promise` throws
  */
 export function unlessGivenUp<Value>(

@@ -12,17 +12,18 @@ import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
 const { WatchDefinition } = etcdserverpb;
 const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);
 
-/** Is told how the server has answered each watcher's request. */
+/** Receives the server's answer to each watcher's create request. */
 export interface HubOwner {
   created(watcher: Watcher): void;
-  /** The watcher is the owner's now, to be failed or given to another hub. */
+  /** The owner takes the watcher over, to fail it or move it to another hub. */
   refused(hub: WatchHub, watcher: Watcher, reason: ClientError): void;
-  /** Of all hubs. */
+  /** Requests progress on all hubs. */
   requestProgress(): void;
 }
 
 /**
- * Watchers of a client over one stream, as clientv3 has it. A watcher is in one of four states:
+ * Multiplexes a client's watchers over one stream, as clientv3 does. A watcher is in one of four
+ * states:
  *
  *   pending --created--> live --canceled--> ended
  *      ^                  |  \
@@ -30,29 +31,31 @@ export interface HubOwner {
  *      +------------------+     \
  *      +---- all was read ---- behind
  *
- * A broken stream is opened again at the next endpoint, and every watcher that was on it asks again
- * from the revision after the last it has seen. A watcher that reads too slowly is taken off and
- * comes back the same way, so that it neither fills the memory nor holds up the others.
+ * A broken stream is opened again at the next endpoint, and every watcher that was on it resumes
+ * after the last revision that it saw. A watcher that reads too slowly is taken off and comes back
+ * the same way, so that it neither fills the memory nor holds up the others.
  *
- * Servers answer creates in order, under the ids that were asked for, so many may be under way. etcd's
- * grpc-proxy does neither: at the first such answer all watchers begin again, one after the other.
+ * Servers answer creates in order, under the ids that were asked for, so many may be in flight.
+ * etcd's grpc-proxy does neither: at the first such answer all watchers restart, one at a time.
  */
 export class WatchHub implements WatcherHost {
   readonly #transport: Transport;
   readonly #owner: HubOwner;
   readonly #stream: LastingStream<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;
   #nextId = FIRST_ID;
-  /** How the server answers creates. In doubt it has refused one of several, and shown no id. */
+  /**
+   * How the server answers creates. "in doubt": it refused one of several without naming its id.
+   */
   #answers: "unknown" | "as asked" | "in doubt" | "as it likes" = "unknown";
   /** Creates that were sent and not answered, in the order of the answers. */
   readonly #pending = new Fifo<{ id: bigint; watcher: Watcher }>();
   readonly #live = new Map<bigint, Watcher>();
-  /** The id that each was last live with. */
+  /** The id under which each watcher was last live. */
   readonly #ids = new WeakMap<Watcher, bigint>();
   readonly #behind = new Set<Watcher>();
   /** Waiting for a stream, or for their turn on it. */
   readonly #idle = new Set<Watcher>();
-  /** Events of responses that came in pieces. */
+  /** The events so far of each fragmented response. */
   readonly #fragments = new Map<bigint, WatchResponse>();
 
   constructor(transport: Transport, owner: HubOwner) {
@@ -95,7 +98,7 @@ export class WatchHub implements WatcherHost {
   remove(watcher: Watcher): void {
     this.#idle.delete(watcher);
     this.#behind.delete(watcher);
-    // A pending one is taken off when its answer comes, because only then its id is known for good.
+    // A pending watcher is cancelled when its answer arrives, since only then is its id certain.
     this.#takeOff(watcher);
     this.#endIfUnused();
   }
@@ -121,7 +124,7 @@ export class WatchHub implements WatcherHost {
     }
     const id = this.#nextId++;
     this.#pending.push({ id, watcher });
-    // Without progress the watcher of a quiet key would come back at a revision long compacted.
+    // Without progress notifications, a quiet key's watcher would resume at a compacted revision.
     const value = { ...watcher.request, watchId: id, progressNotify: true };
     this.#stream.write({ requestUnion: { $case: "createRequest", value } });
   }
@@ -191,7 +194,10 @@ export class WatchHub implements WatcherHost {
     return this.#isOneByOne && this.#pending.length > 0;
   }
 
-  /** For an answer without the id of the first pending create. A refusal never has one. */
+  /**
+   * Whether an answer that lacks the first pending id may be for another create. Refusals have no
+   * id.
+   */
   #mayBeForAnother({ canceled }: WatchResponse): boolean {
     if (this.#isOneByOne) return false;
     return !canceled || (this.#answers === "unknown" && this.#pending.length > 1);
@@ -201,7 +207,7 @@ export class WatchHub implements WatcherHost {
     this.#owner.created(watcher);
     this.#live.set(response.watchId, watcher);
     this.#ids.set(watcher, response.watchId);
-    // "From now on" has to mean the same now after a reconnection.
+    // Pin "from now on" to a revision, so that a reconnection misses nothing.
     if (watcher.request.startRevision === 0) {
       watcher.request.startRevision = response.header.revision + 1;
     }
@@ -211,14 +217,14 @@ export class WatchHub implements WatcherHost {
   #canceled(response: WatchResponse): void {
     const watcher = this.#live.get(response.watchId);
     if (watcher === undefined) return;
-    // A server keeps a watch that has met a compaction, and sends nobody on the stream his progress,
-    // until it is cancelled by its client, too.
+    // The server keeps a compacted watch until the client cancels it. Until then, no watcher on the
+    // stream gets progress notifications.
     this.#cancelAt(response.watchId);
     watcher.fail(reasonOf(response));
     this.#endIfUnused();
   }
 
-  /** The response with the events of its earlier pieces; undefined before the last piece. */
+  /** Reassembles a fragmented response; undefined until the last fragment. */
   #whole(response: WatchResponse): WatchResponse | undefined {
     const earlier = this.#fragments.get(response.watchId);
     if (earlier !== undefined) {
@@ -235,7 +241,7 @@ export class WatchHub implements WatcherHost {
   #deliver(id: bigint, watcher: Watcher, response: WatchResponse): void {
     const { request } = watcher;
     const last = response.events.at(-1)?.kv?.modRevision;
-    // An event may move it back: etcd 3.4 tells of progress while watchers are still behind.
+    // An event may move the revision back: etcd 3.4 reports progress while watchers are behind.
     if (last !== undefined) request.startRevision = last + 1;
     else request.startRevision = Math.max(request.startRevision, response.header.revision + 1);
     const isAsked = request.progressNotify || response.watchId === PROGRESS_TO_ALL;
@@ -272,7 +278,7 @@ export class WatchHub implements WatcherHost {
   }
 }
 
-/** Far from the ids of a server that counts by itself, so that none of these is taken for one of ours. */
+/** Far above the ids that a server assigns itself, so that none is mistaken for ours. */
 const FIRST_ID = 1_000_001n;
 
 /** The watch id of a progress notification that was asked for. */

@@ -4,15 +4,15 @@ import { type HubOwner, WatchHub } from "./watch-hub.js";
 import type { Watcher, WatcherOptions } from "./watcher.js";
 
 /**
- * All watchers of a client. They share one stream, and that keeps the token with which it began. Once
- * the token has ended, new watchers get a new stream. The others stay on the old one: asking again, one
- * of a quiet key could find its revision compacted.
+ * All watchers of a client. They share one stream, which keeps the token that it was opened with.
+ * When that token expires, new watchers get a new stream. Existing ones stay on the old stream: on
+ * resuming, a quiet key's watcher could find its revision compacted.
  */
 export class WatchHubs implements HubOwner {
   readonly #transport: Transport;
   #newest: WatchHub;
   #older: WatchHub[] = [];
-  /** How many tokens were fetched for each since it was last created. */
+  /** How many tokens were fetched for each watcher since it was last created. */
   readonly #renewals = new WeakMap<Watcher, number>();
 
   constructor(transport: Transport) {

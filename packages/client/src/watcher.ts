@@ -12,14 +12,14 @@ import type { KeyValue, WatchResponse } from "./responses.js";
 export interface WatcherHost {
   /** The consumer wants no more. */
   remove(watcher: Watcher): void;
-  /** All that had piled up has been read, so the watcher may go on where it was taken off. */
+  /** The backlog has been read, so the watcher may resume where it was taken off the stream. */
   drained(watcher: Watcher): void;
   requestProgress(): void;
 }
 
 export interface WatcherOptions {
   readonly request: etcdserverpb.WatchCreateRequest;
-  /** Where its keys stand. */
+  /** The namespace of its keys. */
   readonly keys: KeyPrefix;
   readonly signal: AbortSignal | undefined;
 }
@@ -102,7 +102,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
   }
 
-  /** For the hub: so much waits to be read that no more should come. */
+  /** For the hub: the queue of unread responses is full, so stop the stream for this watcher. */
   get isFull(): boolean {
     const { watchQueueMax, watchQueueBytesMax } = limits;
     return this.#queue.length >= watchQueueMax || this.#queuedBytes >= watchQueueBytesMax;
@@ -115,7 +115,7 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     if (this.#waiting === undefined) {
       const bytes = bytesOf(response);
       const isBackedUp = this.#queue.length >= limits.watchQueueUncopiedMax;
-      if (isBackedUp && bytes < limits.watchCopiedBytesMax) makeLasting(response);
+      if (isBackedUp && bytes < limits.watchCopiedBytesMax) copyOutOfBuffer(response);
       this.#queue.push(response);
       this.#queuedBytes += bytes;
       return;
@@ -146,7 +146,8 @@ export class Watcher implements AsyncIterable<WatchResponse> {
     }
     if (this.#end?.error !== undefined) return Promise.reject(this.#end.error);
     if (this.#end !== undefined) return Promise.resolve(undefined);
-    // No error: a program that races each read against a time-out has given up the earlier one.
+    // Only a warning: a program that races each read against a timeout has abandoned the earlier
+    // one.
     if (this.#waiting !== undefined) warnOfMisuse(SECOND_READER);
     this.#replaced = this.#waiting ?? this.#replaced;
     return new Promise((resolve, reject) => {
@@ -174,8 +175,8 @@ function pairBytes(pair: KeyValue | undefined): number {
   return pair === undefined ? 0 : pair.key.length + pair.value.length;
 }
 
-/** Keys and values are parts of all that was received with them. */
-function makeLasting({ events }: WatchResponse): void {
+/** Copies keys and values, which would otherwise pin their whole receive buffer. */
+function copyOutOfBuffer({ events }: WatchResponse): void {
   for (const pair of events.flatMap(({ kv, prevKv }) => [kv, prevKv])) {
     if (pair === undefined) continue;
     pair.key = lastingCopy(pair.key);

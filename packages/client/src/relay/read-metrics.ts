@@ -9,8 +9,8 @@ import type { TlsOptions } from "../client-options.js";
 import { parseEndpoint } from "../endpoint.js";
 import { prepareTls, reloadTls } from "../prepare-tls.js";
 
-/** A page of metrics has a tenth of this. */
-const PAGE_BYTES_MAX = 8 * 1024 ** 2;
+/** Ten times the size of a typical /metrics response. */
+const RESPONSE_BYTES_MAX = 8 * 1024 ** 2;
 
 interface ReadOptions {
   readonly tls: TlsOptions | undefined;
@@ -40,7 +40,7 @@ export async function readMetrics(endpoint: string, options: ReadOptions): Promi
       response.on("data", (chunk: Buffer) => {
         bytes += chunk.length;
         chunks.push(chunk);
-        if (bytes > PAGE_BYTES_MAX) request.destroy(new Error("the page is too long"));
+        if (bytes > RESPONSE_BYTES_MAX) request.destroy(new Error("the page is too long"));
       });
       response.once("error", (error) => fail(error.message, error));
       response.once("end", () => {
@@ -59,7 +59,7 @@ function open(text: string, { tls, onWarning = warnOfMisuse }: ReadOptions, sign
   const common = {
     path: "/metrics",
     signal,
-    // One for each page: a kept connection would have to be closed by somebody.
+    // One connection per request: a pooled one would have to be closed later.
     agent: false,
     ...(isSocket ? { socketPath: endpoint.target.slice("unix:".length) } : {}),
   };

@@ -7,21 +7,23 @@ import type { Safety } from "../retries.js";
 import { Transport } from "../transport.js";
 import { readMetrics } from "./read-metrics.js";
 
-/** A call of somebody else's that is passed on. */
+/** A call that is forwarded for another client. */
 export interface RelayedCall {
   /** "/package.Service/Method" */
   readonly path: string;
-  /** Without a "token" in it the relay's own user asks; an empty one means nobody. */
+  /** Without a "token", the call runs as the relay's user; an empty token means no user. */
   readonly metadata: Readonly<Record<string, string>>;
   /** Absent: until the connection breaks. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Messages both ways, encoded. Its errors are gRPC's; `errorOf` makes them ClientErrors. */
+/**
+ * A bidirectional stream of encoded messages. `errorOf` converts its gRPC errors to ClientErrors.
+ */
 export type RelayedStream = ClientDuplexStream<Uint8Array, Buffer>;
 
-/** Passes calls on to a cluster as the bytes that they are, with a client's failover and user. */
+/** Forwards calls to a cluster as raw bytes, with a client's failover and authentication. */
 export class Relay {
   readonly #options: ClientOptions;
   readonly #transport: Transport;
@@ -39,19 +41,19 @@ export class Relay {
 
   /** A call of any kind that gives or takes more than one message. @throws ClientError */
   stream(call: RelayedCall): Promise<RelayedStream> {
-    // A watch says of an old token in a message of its own, which is passed on like any other.
+    // A watch reports a stale token in a message, which is forwarded unread; so get a new token.
     if (call.metadata.token === undefined) this.#transport.forgetToken();
     return this.#transport.bidiStream(methodAt(call.path), call);
   }
 
-  /** What ended a stream. The relay's user gets a new token if it was for the old one. */
+  /** Converts a stream's error. If the token was stale, the relay's user gets a new one. */
   errorOf(cause: unknown): ClientError {
     const error = asClientError(cause);
     this.#transport.forgetTokenOf(error);
     return error;
   }
 
-  /** The page /metrics of the first endpoint that has one. @throws ClientError */
+  /** Reads /metrics from the first endpoint that serves it. @throws ClientError */
   async metrics(timeoutMs: number): Promise<string> {
     const { endpoints, tls, onWarning } = this.#options;
     let failure: unknown;
