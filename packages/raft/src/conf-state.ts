@@ -1,7 +1,7 @@
 import type { MemberId } from "@kvorum/base";
 import type { ConfState } from "./types.js";
 
-/** The configuration of a member that knows of none: it waits for a leader to tell it. */
+/** The empty configuration, of a member that waits for a leader to send it one. */
 export const noConfState: ConfState = {
   voters: [],
   learners: [],

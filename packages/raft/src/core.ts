@@ -39,7 +39,7 @@ export interface Core {
 
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** Drawn anew with each reset: two members seldom campaign at once. */
+  /** Randomized at each reset, so that two members seldom campaign at once. */
   electionTimeoutTicks: number;
 
   /** Leader: 0n when no transfer runs. */
@@ -59,11 +59,11 @@ export interface Core {
   messages: Message[];
   messagesAfterSync: Message[];
   readStates: ReadState[];
-  /** Candidate: the term of an own vote that no Ready has carried to disk yet; 0 is none. */
+  /** Candidate: the term of its own vote, until a Ready carries that vote to disk; 0 is none. */
   ownVoteTerm: Term;
 }
 
-/** A message of this member in its present term, not sent yet. */
+/** Creates a message from this member in its current term, without sending it. */
 export function draft(core: Core, type: MessageType, to: MemberId): Mutable<Message> {
   return createMessage(type, { from: core.id, to, term: core.term });
 }

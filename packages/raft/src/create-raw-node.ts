@@ -236,7 +236,7 @@ function createCore(options: RawNodeOptions): Core {
   });
   return {
     id: options.id,
-    // The log forgets entries in time, and nobody else may hold them.
+    // The log drops old entries over time, so nothing else may keep a reference to them.
     options: { ...options, entries: noEntries },
     trace: options.log,
     log,

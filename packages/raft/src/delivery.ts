@@ -21,7 +21,7 @@ export class Delivery {
   readonly #batchBytesMax: number;
   readonly #entryOverheadBytes: number;
   readonly #backlog: Backlog | undefined;
-  /** Batches that the application has, oldest first. */
+  /** Batches that are delivered but not yet applied, oldest first. */
   readonly #applying = new Fifo<{ readonly last: LogIndex; readonly bytes: number }>();
   #applyingBytes = 0;
   /** Read back and not yet delivered. */
@@ -64,7 +64,10 @@ export class Delivery {
     return entries;
   }
 
-  /** The last entry that may leave the memory. Unapplied ones go only while the application lags. */
+  /**
+   * The last entry that may be unloaded. Unapplied ones are unloaded only while the application
+   * lags.
+   */
   lastToUnload(): LogIndex {
     const log = this.#log;
     const isBehind =

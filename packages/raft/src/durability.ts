@@ -53,7 +53,7 @@ export class Durability {
     }
   }
 
-  /** A snapshot up to `index` takes the place of the log; nothing of it is on disk yet. */
+  /** A snapshot up to `index` replaces the log; none of it is on disk yet. */
   restore(index: LogIndex): void {
     this.truncate(0);
     this.#handed = index;

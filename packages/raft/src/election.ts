@@ -77,7 +77,7 @@ export function rejectVote(core: Core, request: Message): void {
   sendAfterSync(core, response);
 }
 
-/** Notes in the trace why a request for a vote stays without an answer: a leader is heard. */
+/** Logs that a vote request is ignored because the leader's lease has not expired. */
 export function ignoreVote(core: Core, request: Message): void {
   const remaining = core.options.electionTicks - core.electionElapsed;
   traceVote(
@@ -94,7 +94,7 @@ export function handleVoteResponse(core: Core, response: Message): void {
   countVote(core, response.from, response.type, !response.reject);
 }
 
-/** The own vote is on disk and counts now, if the candidacy still stands. */
+/** Counts this member's own vote once it is on disk, if it is still a candidate in that term. */
 export function countOwnVote(core: Core, term: number): void {
   if (core.role !== "candidate" || core.term !== term) return;
   countVote(core, core.id, MessageType.VoteResp, true);

@@ -1,8 +1,8 @@
 import { assert, type LogIndex } from "@kvorum/base";
 
 /**
- * The MsgApps sent to one follower and not acknowledged: a ring of (last index, bytes), which grows
- * up to the bound as it is needed.
+ * The MsgApps in flight to one follower: a ring of (last index, bytes) that grows on demand, up to
+ * the limit.
  */
 export class Inflights {
   readonly #messagesMax: number;

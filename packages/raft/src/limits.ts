@@ -2,7 +2,7 @@
 export const raftLimits = {
   /** Read requests waiting for a quorum; further ones are refused. Source: own choice. */
   pendingReadsMax: 65_536,
-  /** Slots of compacted entries the log keeps before it moves the rest. Source: measured, 8 KiB. */
+  /** Dead slots that the log keeps before it shrinks its array. Source: measured, 8 KiB. */
   deadSlotsMin: 1_024,
   /**
    * A probe with more bytes of entries is repeated without them. Source: own choice; ten copies a

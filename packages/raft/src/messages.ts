@@ -11,7 +11,7 @@ export const campaignTransferContext = Uint8Array.from("CampaignTransfer", (lett
   letter.charCodeAt(0),
 );
 
-/** A message with every field present: one hidden class for all, so that the engine stays fast. */
+/** Creates a message with every field present, so that V8 uses one hidden class for all. */
 export function createMessage(
   type: MessageType,
   route: { readonly from: MemberId; readonly to: MemberId; readonly term: Term },

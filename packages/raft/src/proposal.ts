@@ -60,7 +60,9 @@ export function leaveJointWhenDue(core: Core): void {
   else core.trace?.("debug", `${self} not initiating ${what}: ${result.reason}`);
 }
 
-/** A conf change that can't be carried out now becomes an empty entry; nobody is told. */
+/**
+ * Appends a conf change. If it can't be carried out now, silently appends an empty entry instead.
+ */
 function appendConfChange(core: Core, entry: Entry): void {
   const change = decodeConfChange(entry.type, entry.data);
   const problem = change === undefined ? "unreadable" : findProblem(core, change);
@@ -99,7 +101,7 @@ function refuseAtLeader(core: Core, bytes: number): ProposalResult | undefined {
     core.trace?.("debug", `${hexId(core.id)} [term ${core.term}] ${target}; dropping proposal`);
     return { ok: false, reason: "transferring" };
   }
-  // The first proposal is taken whatever its size, and an empty one always.
+  // Always accept an empty proposal, and the first uncommitted one whatever its size.
   const bound = core.options.uncommittedBytesMax;
   if (bound > 0 && bytes > 0 && core.uncommittedBytes > 0) {
     if (core.uncommittedBytes + bytes > bound) {

@@ -28,17 +28,17 @@ export class RaftLog {
   /** At least the compacted index. */
   #unloadedIndex: LogIndex;
   readonly #unloadedPart = new UnloadedPart();
-  /** Of the data of the entries in memory. */
+  /** Payload bytes of the entries in memory. */
   #bytes: number;
   #lastIndex: LogIndex;
   #committed: LogIndex;
   #delivered: LogIndex;
   #applied: LogIndex;
   readonly #durability: Durability;
-  /** A snapshot that took the place of the log and is not installed yet. */
+  /** A snapshot that replaced the log and is not installed yet. */
   #pendingSnapshot: Snapshot | undefined;
   #snapshotHanded = false;
-  /** The last slice cut, shared by all messages and the Ready that want the same one. */
+  /** The last slice, cached for all messages and the Ready that need the same one. */
   #cut: readonly Entry[] = noEntries;
 
   constructor(disk: {
@@ -159,8 +159,8 @@ export class RaftLog {
   }
 
   /**
-   * Takes over what a leader sent after position (previousIndex, previousTerm), cutting away own
-   * entries that differ (Raft paper, figure 2, AppendEntries 2 to 4).
+   * Merges the entries that a leader sent after (previousIndex, previousTerm), and truncates local
+   * entries that conflict (Raft paper, figure 2, AppendEntries 2 to 4).
    * @returns the last index that surely equals the leader's log, or undefined if the position
    *   isn't in this log.
    */
@@ -271,7 +271,7 @@ export class RaftLog {
     return this.#cutTo(low, high);
   }
 
-  /** As `deliver`, when the next entries stood on the disk alone. */
+  /** Like `deliver`, for entries that were read back from disk. */
   deliverReadBack(entries: readonly Entry[]): readonly Entry[] {
     assert(entries[0]!.index === this.#delivered + 1, "entries are delivered without gap");
     this.#delivered += entries.length;

@@ -50,17 +50,17 @@ export interface RawNodeOptions {
   readonly heartbeatTicks: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
-  /** Upper bound of one MsgApp's entries, in bytes of encoded entries; at least one goes. */
+  /** Limit on the encoded bytes of one MsgApp's entries; at least one entry is sent. */
   readonly messageBytesMax: number;
   /** Unacknowledged MsgApps to one follower. */
   readonly inflightMessagesMax: number;
   /** The same in bytes; 0 is no bound. */
   readonly inflightBytesMax: number;
-  /** What an entry counts beside its data, there and in `Backlog.applyingBytesMax`. Default: 0. */
+  /** Bytes added per entry for `inflightBytesMax` and `Backlog.applyingBytesMax`. Default: 0. */
   readonly entryOverheadBytes?: number;
   /** Bytes of uncommitted entry data above which a leader drops proposals; 0 is no bound. */
   readonly uncommittedBytesMax: number;
-  /** Bytes of committed entries handed out in one Ready; at least one entry goes. */
+  /** Limit on the bytes of committed entries in one Ready; at least one entry is delivered. */
   readonly committedBytesMax: number;
   /** A follower's proposals and reads are dropped rather than forwarded to the leader. */
   readonly disableForwarding: boolean;
@@ -81,8 +81,8 @@ export interface RawNodeOptions {
   /** Entries up to here are applied and not delivered again; at least compacted.index. */
   readonly applied: LogIndex;
   /**
-   * A snapshot at or above the compacted index, for a follower that fell behind. Undefined: not
-   * yet; asked for again after that follower's next answer.
+   * Returns a snapshot at or above the compacted index, for a follower that fell behind. Returns
+   * undefined if none is ready; the core asks again after that follower's next answer.
    */
   readonly snapshot: () => Snapshot | undefined;
   /**
@@ -99,7 +99,7 @@ export interface RawNodeOptions {
 
 /** How committed entries wait for an application that is slower than the log. */
 export interface Backlog {
-  /** Data of entries that are delivered and not applied, above which no more are delivered. */
+  /** Delivery pauses while more than this many bytes are delivered but not applied. */
   readonly applyingBytesMax: number;
   /**
    * Returns one or more unloaded entries, starting at `low`. Returns undefined if they are not read
@@ -242,13 +242,13 @@ export interface RawNode {
   readonly term: Term;
   readonly leader: MemberId;
   readonly isLeader: boolean;
-  /** This leader hands over, and takes no proposal. */
+  /** This leader is transferring leadership and refuses proposals. */
   readonly isTransferring: boolean;
   readonly committedIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly isLearner: boolean;
-  /** This member leads, and does not know that the other's log reaches the start of its own. */
+  /** Whether this member leads, and `id` is not known to have reached the start of this log. */
   mayNeedSnapshot(id: MemberId): boolean;
   /** Allocates: for status pages, not for the hot path. */
   status(): RaftStatus;

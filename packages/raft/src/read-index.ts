@@ -91,7 +91,7 @@ export function handleReadResponse(core: Core, response: Message): void {
   core.readStates.push({ index: response.index, context: entry.data });
 }
 
-/** This member and the one that asks may be a quorum already; otherwise the others are asked. */
+/** Answers at once if this member and the requester are a quorum; otherwise asks the others. */
 function register(core: Core, request: Message): void {
   const { log, reads, tracker } = core;
   if (tracker.isQuorumWith(request.from)) {

@@ -12,7 +12,7 @@ interface Flight {
   readonly ownVoteTerm: Term;
 }
 
-/** Cuts what is new into Readys and takes the acknowledgement of each, in order. */
+/** Batches new work into Readys, and takes the acknowledgement of each in order. */
 export class ReadyQueue {
   readonly #core: Core;
   readonly #inFlight: Flight[] = [];

@@ -9,9 +9,9 @@ import { sendTimeoutNow } from "./transfer.js";
 import { type Entry, type Message, MessageType } from "./types.js";
 
 /**
- * The leader's side of replication. Events only note that something is due; `flush` builds the
- * messages when the host asks for a Ready, so that the entries, commit index and read confirmation
- * of one round of the host travel together.
+ * The leader's side of replication. Events only set flags; `flush` builds the messages when the
+ * host asks for a Ready. So one round's entries, commit index and read confirmation travel
+ * together.
  */
 export function flush(core: Core): void {
   if (core.heartbeatWanted) {
@@ -54,7 +54,7 @@ export function acknowledgeOwn(core: Core): void {
   if (core.role === "leader" && own?.acknowledge(core.log.durable)) maybeCommit(core);
 }
 
-/** Only an entry of the own term commits by counting (Raft paper, 5.4.2). */
+/** Only an entry of the current term commits by counting replicas (Raft paper, 5.4.2). */
 export function maybeCommit(core: Core): void {
   const { log } = core;
   const index = core.tracker.committed();
@@ -149,7 +149,7 @@ function handleAcknowledgement(core: Core, progress: FollowerProgress, index: Lo
   }
 }
 
-/** Sends until the member is up to date or may not be sent more. */
+/** Sends until the member is up to date or flow control pauses it. */
 function replicateTo(core: Core, progress: FollowerProgress): void {
   const { log } = core;
   let isForced = progress.sendWanted;
@@ -225,7 +225,7 @@ function sendHeartbeat(core: Core, progress: FollowerProgress, context: Uint8Arr
   send(core, message);
 }
 
-/** Entries of earlier terms were never counted, so they aren't taken off either. */
+/** Entries of earlier terms were never counted, so they are not subtracted either. */
 function reduceUncommitted(core: Core, committed: LogIndex): void {
   const { log } = core;
   const first = Math.max(log.committed + 1, core.termStartIndex);

@@ -45,9 +45,9 @@ export function startTransfer(core: Core, target: MemberId): boolean {
 }
 
 /**
- * Once a heartbeat. A target refuses to campaign until it has applied the membership changes in its
- * log, and then has forgotten the request; etcd asks only once, and lets the transfer time out. A
- * target that campaigns has a higher term, so it ignores the repeats.
+ * Repeats MsgTimeoutNow at each heartbeat. A target drops the request while it has unapplied
+ * membership changes; etcd asks only once, and lets the transfer time out. A target that campaigns
+ * has a higher term, so it ignores the repeats.
  */
 export function repeatTimeoutNow(core: Core): void {
   if (core.leadTransferee === 0n) return;

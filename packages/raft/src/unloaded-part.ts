@@ -2,7 +2,7 @@ import type { LogIndex, Term } from "@kvorum/base";
 import { TermRuns } from "./term-runs.js";
 import { type Entry, EntryType } from "./types.js";
 
-/** What the log still knows of entries that it has left to the disk: terms and conf changes. */
+/** What the log keeps in memory about unloaded entries: their terms and conf changes. */
 export class UnloadedPart {
   readonly #terms = new TermRuns();
   readonly #confChanges = new Map<LogIndex, Entry>();
