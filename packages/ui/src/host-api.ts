@@ -1,5 +1,5 @@
 /**
- * What the page asks of its host beside etcd's API in JSON. A host is a member, or `kvorumctl ui`.
+ * The web console's endpoints beyond etcd's JSON API. A host is a member, or `kvorumctl ui`.
  *
  * ```
  * GET  /ui/api/host                                      -> HostAnswer
@@ -130,7 +130,7 @@ export interface Durations {
   readonly p99Ms: number;
 }
 
-/** As the API in JSON refuses: `code` is gRPC's. */
+/** An error in the JSON API's format; `code` is the gRPC status. */
 export interface RefusalAnswer {
   readonly code: number;
   readonly message?: string;

@@ -5,7 +5,7 @@ import { bytesOfKeyText, keyText } from "./api/key-text.js";
 export const PAGES = ["keys", "live", "cluster", "users"] as const;
 export type PageName = (typeof PAGES)[number];
 
-/** What the page shows. It stands in the address's fragment, which no request carries. */
+/** The web console's route. It is kept in the URL's fragment, which no request carries. */
 export interface Place {
   readonly page: PageName;
   /** The key that is chosen, or the prefix that is watched. */
@@ -23,7 +23,7 @@ export function fragmentOfPlace({ page, key }: Place): string {
   return `#/${page}${key === undefined ? "" : `/${encodeURIComponent(keyText(key))}`}`;
 }
 
-/** Follows the address, so that the browser's buttons work. */
+/** Tracks the URL, so that the browser's back and forward buttons work. */
 export function followPlace(window: Window): Signal<Place> {
   const place = signal(placeOfFragment(window.location.hash));
   window.addEventListener("hashchange", () => {

@@ -14,7 +14,7 @@ import { KeysState } from "./keys/keys-state.js";
 import { LiveState } from "./live/live-state.js";
 import { fragmentOfPlace, type Place } from "./place.js";
 
-/** Everything that lives as long as the page does; put together once, by `main.tsx`. */
+/** The state that lives as long as the web console. `main.tsx` builds it once. */
 export class Shell {
   readonly clock: Clock;
   readonly place: Signal<Place>;

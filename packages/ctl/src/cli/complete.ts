@@ -6,7 +6,7 @@ interface Tool<Context> {
   readonly globals: Flags;
 }
 
-/** What a shell may offer for the word at its cursor. */
+/** The completions that a shell may offer for the word at its cursor. */
 export interface Completion {
   /** Each candidate is followed by a tab and its description, if it has one. */
   readonly candidates: readonly string[];

@@ -16,7 +16,7 @@ export const ExitCode = {
 
 export type CtlErrorCode = keyof typeof ExitCode;
 
-/** Ends a command: `message` goes to standard error behind "Error: ", `code` to the shell. */
+/** Ends a command: prints "Error: " and `message` to standard error, and exits with `code`. */
 export class CtlError extends Error {
   override readonly name = "CtlError";
   readonly code: CtlErrorCode;
@@ -41,7 +41,7 @@ export class CtlError extends Error {
   }
 }
 
-/** A failure as etcd's Go client words it: a text that is not etcd's own gets gRPC's frame. */
+/** Formats a failure as etcd's Go client does: errors other than etcd's own get gRPC's prefix. */
 export function errorText(error: unknown): string {
   if (!(error instanceof ClientError)) return messageOf(error);
   const { code, message } = error;

@@ -16,9 +16,9 @@ function environmentName(prefix: string, flag: string): string {
 }
 
 /**
- * Values for flags that stand in the environment and not on the command line; an empty one counts
- * as absent.
- * @throws CtlError when a flag stands in both, even empty, as etcd's tools refuse it
+ * Reads flag values from the environment, for flags that are not on the command line. An empty
+ * variable counts as unset.
+ * @throws CtlError if a flag is set in both places, even if empty, as etcd's tools do
  */
 export function readEnvironment(
   env: Readonly<Record<string, string | undefined>>,

@@ -9,7 +9,7 @@ import { CtlError } from "./ctl-error.js";
 
 type FlagType = "bool" | "string" | "int" | "uint" | "duration" | "strings";
 
-/** One flag of a command: its type tells how its text is read. */
+/** One flag of a command. Its type decides how its text is parsed. */
 export interface Flag<T> {
   readonly type: FlagType;
   readonly initial: T;
@@ -28,7 +28,7 @@ export type FlagValues<F extends Flags> = {
 
 type Extras = Pick<Flag<FlagValue>, "shorthand" | "isHidden" | "choices">;
 
-/** Makers of flags; durations are milliseconds. */
+/** Flag constructors; durations are in milliseconds. */
 export const flag = {
   bool: (usage: string, initial = false, extras: Extras = {}): Flag<boolean> => {
     return { type: "bool", initial, usage, ...extras };
@@ -103,13 +103,13 @@ function readInteger(text: string, what: "ParseInt" | "ParseUint"): number | Fau
   return { fault: `strconv.${what}: parsing ${goQuote(text)}: ${value}` };
 }
 
-/** Revisions and limits as numbers; whatever is larger means "no bound" all the same. */
+/** Converts a revision or limit to a number, clamped: anything larger means "no limit" anyway. */
 export function saturated(value: bigint): number {
   const bound = BigInt(Number.MAX_SAFE_INTEGER);
   return Number(value > bound ? bound : value < -bound ? -bound : value);
 }
 
-/** Go's strconv.ParseInt and ParseUint; a text instead of a value is the reason of the failure. */
+/** Go's strconv.ParseInt and ParseUint. Returns the reason as a string on failure. */
 export function parseInteger(
   text: string,
   form: { readonly base: 0 | 10 | 16; readonly isSigned: boolean; readonly bits: 64 },

@@ -1,6 +1,6 @@
 /**
- * Words of an input line as etcdctl splits them: "double quotes" with Go's escapes, 'single quotes'
- * without. The line holds one character a byte, and so do the words.
+ * Splits an input line into words as etcdctl does: "double quotes" with Go's escapes, 'single
+ * quotes' without. The line and the words hold one character per byte.
  * @returns undefined when a quoted word can't be read
  */
 export function splitWords(line: string): string[] | undefined {

@@ -6,8 +6,8 @@ import { badArguments } from "./ctl-error.js";
 const MARK_BYTES_MAX = 3;
 
 /**
- * The bytes of `input` without a byte order mark; UTF-16 that has one becomes UTF-8. They come as
- * soon as they are there, as somebody may be typing.
+ * Yields `input` without a byte order mark, and converts UTF-16 that has one to UTF-8. Bytes are
+ * yielded as they arrive, since somebody may be typing.
  * @throws CtlError "badArguments" for UTF-16 that has no mark
  */
 export async function* inUtf8(

@@ -11,7 +11,7 @@ export interface Sink {
   lend?(): Promise<number>;
 }
 
-/** All that a command sees of the process, so that tests can run it inside their own. */
+/** A command's whole view of the process, so that tests can run it in-process. */
 export interface Io {
   readonly stdout: Sink;
   readonly stderr: Sink;

@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { Io } from "./io.js";
 
-/** One line of JSON on standard error, as etcd's tools log; silent where a person reads along. */
+/** Logs one line of JSON to standard error, as etcd's tools do; silent on a terminal. */
 export function logLine(
   io: Io,
   level: "info" | "warn",

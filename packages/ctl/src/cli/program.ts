@@ -11,7 +11,7 @@ import { type Scanned, scanArguments } from "./scan-arguments.js";
 import { type Entry, isGroup, type Verb } from "./verb.js";
 import { warn, warnOfSurplus } from "./warn.js";
 
-/** A command-line tool: its words, and how a verb gets what it works with. */
+/** A command-line tool: its commands, and how their context is built. */
 export interface Tool<Context> {
   readonly name: string;
   readonly summary: string;

@@ -1,7 +1,7 @@
 import { CtlError } from "./ctl-error.js";
 import { type Flags, type FlagValue, type FlagValues, parseFlag } from "./flags.js";
 
-/** The values that scanned `--name=value` words give to `flags`. @throws CtlError "error" */
+/** Parses scanned `--name=value` words into the values of `flags`. @throws CtlError "error" */
 export function readFlags<F extends Flags>(flags: F, words: readonly string[]): FlagValues<F> {
   const values: Record<string, FlagValue> = {};
   for (const [name, flag] of Object.entries(flags)) values[name] = flag.initial;

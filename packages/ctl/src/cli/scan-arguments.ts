@@ -5,7 +5,7 @@ import { readable } from "./input-line.js";
 import { suggestions } from "./suggestions.js";
 import { type Entry, type Group, isGroup, type Verb } from "./verb.js";
 
-/** A command line taken apart. */
+/** A parsed command line. */
 export interface Scanned<Context> {
   /** Names from the tool's own down to the verb's, in full. */
   readonly path: readonly string[];

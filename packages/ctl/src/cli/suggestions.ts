@@ -1,7 +1,7 @@
 /** Edits between a mistyped name and the one that was meant; cobra's SuggestionsMinimumDistance. */
 const EDITS_MAX = 2;
 
-/** The names that `word` may have been meant as: few edits away, or beginning with it. */
+/** Suggests names for a mistyped `word`: those within a few edits, or that begin with it. */
 export function suggestions(word: string, names: readonly string[]): string[] {
   const typed = word.toLowerCase();
   const near = names.filter((name) => {

@@ -8,8 +8,8 @@ const NEWLINE = 0x0a;
 const RETRY_MS = 10;
 
 /**
- * Takes a line from standard input, with its end, and not a byte more: the rest may be for the
- * script's next command. Empty at the end of the input. A text in UTF-16 is taken whole.
+ * Reads exactly one line from standard input, including its end: the rest may be for the script's
+ * next command. Returns an empty buffer at the end of the input. UTF-16 input is read whole.
  * @throws CtlError when it can't be read
  */
 export async function takeLine(): Promise<Buffer> {

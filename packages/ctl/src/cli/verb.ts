@@ -26,7 +26,7 @@ export interface Verb<Context> {
   run(context: Context, invocation: Invocation<Flags>): Promise<void>;
 }
 
-/** Verbs behind a common word. */
+/** A group of verbs under one command, such as "snapshot". */
 export interface Group<Context> {
   readonly name: string;
   readonly summary: string;

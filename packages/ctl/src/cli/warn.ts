@@ -2,7 +2,7 @@ import { goQuote } from "@kvorum/base";
 import type { Io } from "./io.js";
 import type { Verb } from "./verb.js";
 
-/** For input that etcd's tools accept, too, but that is unlikely to do what its writer meant. */
+/** Warns about input that etcd's tools also accept, but that is probably a mistake. */
 export function warn(io: Io, text: string): void {
   io.stderr.write(`Warning: ${text}\n`);
 }

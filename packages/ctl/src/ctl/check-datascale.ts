@@ -57,7 +57,7 @@ export interface DatascaleOptions extends Tidying {
   readonly prefix: string;
 }
 
-/** Tells how much memory the first endpoint takes for so many pairs, and deletes them again. */
+/** Measures the first endpoint's memory for a number of pairs, then deletes them. */
 export async function measureMemory(context: CtlContext, options: DatascaleOptions): Promise<void> {
   const { io } = context;
   const { pairs, prefix } = options;

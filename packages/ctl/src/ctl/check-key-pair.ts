@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { decodePem } from "@kvorum/base";
 import { badArguments } from "../cli/ctl-error.js";
 
-/** A file of PEM that a flag names. */
+/** A PEM file that a flag names. */
 export interface PemFile {
   readonly path: string;
   readonly bytes: Buffer;

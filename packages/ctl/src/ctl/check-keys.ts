@@ -5,7 +5,7 @@ import { CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { CtlContext } from "./context.js";
 
-/** What a check does with its keys when it has ended. */
+/** How a check cleans up its keys when it ends. */
 export interface Tidying {
   readonly "auto-compact": boolean;
   readonly "auto-defrag": boolean;
@@ -38,14 +38,14 @@ export async function requireNoKeys({ kv }: Client, prefix: string): Promise<voi
   throw new CtlError("invalidInput", `prefix ${goQuote(prefix)} has keys. ${how}`);
 }
 
-/** Makes keys of `length` bytes behind the prefix, each another one. */
+/** Returns a generator of random keys: the prefix, then `length` bytes. */
 export function randomKeys(prefix: string, length: number): () => Uint8Array {
   const begin = Buffer.from(prefix);
   const zeros = Buffer.alloc(length - 8);
   return () => Buffer.concat([begin, randomBytes(8), zeros]);
 }
 
-/** Deletes the keys below `prefix`, and gives back their space if asked to. */
+/** Deletes the keys below `prefix`, and reclaims their space if asked to. */
 export async function tidyUp(
   { io }: CtlContext,
   { kv, maintenance, endpoints }: Client,

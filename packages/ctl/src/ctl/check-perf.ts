@@ -79,7 +79,7 @@ export const checkPerf = ctlVerb({
   },
 });
 
-/** What the figures mean for a cluster that should take `perSecond` puts, in etcdctl's words. */
+/** Judges the results against a target of `perSecond` puts, in etcdctl's words. */
 export function verdict(
   { perSecond, slowest, deviation, errors }: LoadFigures,
   expected: number,

@@ -1,6 +1,6 @@
 import type { GetResponse } from "@kvorum/client";
 
-/** The pieces of a streamed read as one response, as `get` without --stream would give it. */
+/** Merges the chunks of a streamed read into the response that `get` gives without --stream. */
 export async function collectStream(pieces: AsyncIterable<GetResponse>): Promise<GetResponse> {
   let whole: GetResponse | undefined;
   for await (const piece of pieces) {

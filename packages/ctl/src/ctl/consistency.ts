@@ -1,6 +1,6 @@
 import { CtlError } from "../cli/ctl-error.js";
 
-/** What --consistency says. @throws CtlError "badFeature" */
+/** Parses --consistency. @throws CtlError "badFeature" */
 export function isSerializable(text: string): boolean {
   if (text === "s") return true;
   if (text === "l") return false;

@@ -16,13 +16,15 @@ export function ctlVerb<F extends Flags>(spec: VerbSpec<CtlContext, F>): CtlVerb
   return verb(spec);
 }
 
-/** How a client proves who it is, and checks who answers. */
+/** A client's TLS and authentication settings. */
 export interface Security {
   readonly tls: TlsOptions | undefined;
   readonly auth: AuthOptions | undefined;
 }
 
-/** What a verb of kvorumctl works with: the global flags, and clients and display made from them. */
+/**
+ * The context of a kvorumctl verb: the global flags, and the clients and display built from them.
+ */
 export class CtlContext {
   readonly io: Io;
   readonly flags: FlagValues<typeof globals>;

@@ -37,7 +37,7 @@ export interface Delete {
   readonly options: DeleteOptions;
 }
 
-/** What a line "del …" asks for. @throws CtlError "badArguments" */
+/** Parses a "del …" command. @throws CtlError "badArguments" */
 export async function readDelete(
   args: readonly Bytes[],
   flags: FlagValues<typeof deleteFlags>,

@@ -63,7 +63,7 @@ export interface Get {
   readonly options: GetOptions;
 }
 
-/** What a line "get …" asks for. @throws CtlError "badArguments" | "badFeature" */
+/** Parses a "get …" command. @throws CtlError "badArguments" | "badFeature" */
 export function readGet(args: readonly Bytes[], flags: GetFlags): Get {
   const [key, rangeEnd] = args;
   if (key === undefined) {

@@ -2,12 +2,12 @@ import type { Clock } from "@kvorum/base";
 import type { Client } from "@kvorum/client";
 import { errorText } from "../cli/ctl-error.js";
 
-/** Gives out turns to put; false when there are no more. */
+/** Hands out one permit per put; false when there are no more. */
 export interface Turns {
   take(): Promise<boolean>;
 }
 
-/** A fixed number of turns, as fast as they are taken. */
+/** A fixed number of permits, without a rate limit. */
 export class CountedTurns implements Turns {
   #left: number;
 
@@ -20,7 +20,7 @@ export class CountedTurns implements Turns {
   }
 }
 
-/** A steady rate of turns for a while. One that nobody takes in time is not made up for. */
+/** Permits at a steady rate for a fixed time. A permit that nobody takes in time is lost. */
 export class PacedTurns implements Turns {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
@@ -64,7 +64,7 @@ export interface Load {
   readonly onDone?: () => void;
 }
 
-/** What a load came to; times in seconds. */
+/** The results of a load; times are in seconds. */
 export interface LoadFigures {
   readonly perSecond: number;
   readonly slowest: number;
@@ -74,7 +74,7 @@ export interface LoadFigures {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** Puts with all clients at once, one request at a time each, until there are no more turns. */
+/** Runs puts on all clients, each with one request in flight, until the permits run out. */
 export async function runLoad({ clients, turns, clock, ...put }: Load): Promise<LoadFigures> {
   const latencies: number[] = [];
   const errors = new Map<string, number>();

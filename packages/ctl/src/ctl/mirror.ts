@@ -45,9 +45,9 @@ interface Change {
 }
 
 /**
- * Copies keys and their values, without leases, from one cluster to another, and goes on with every
- * change. The changes of one revision go into one transaction, or into several when they are too
- * many or too large for one.
+ * Copies keys and values, without leases, from one cluster to another, then follows every change.
+ * The changes of one revision go into one transaction, or into several if they are too many or too
+ * large.
  */
 export class Mirror {
   readonly #options: MirrorOptions;

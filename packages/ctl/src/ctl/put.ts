@@ -47,7 +47,7 @@ export interface Put {
   readonly options: PutOptions;
 }
 
-/** What a line "put …" asks for. @throws CtlError "badArguments" */
+/** Parses a "put …" command. @throws CtlError "badArguments" */
 export async function readPut(
   args: readonly Bytes[],
   flags: FlagValues<typeof putFlags>,

@@ -8,8 +8,8 @@ const RELEASE_MS_MAX = 2_000;
 const FIRST_TRY_MS = 1_000;
 
 /**
- * Reads the key of a lock or a leader, to show it. It waits for the cluster as long as the key is held.
- * @throws ClientError, after the key was given back, so that it does not keep the next one waiting
+ * Reads the key of a lock or a leader, for display. Waits for the cluster while the key is held.
+ * @throws ClientError, after releasing the key so that it does not block the next waiter
  */
 export async function readHeld(
   client: Client,

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { goQuote } from "@kvorum/base";
 import type { CtlContext } from "./context.js";
 
-/** How a command failed: for people, and its exit status; -1 when a signal ended it. */
+/** How a command failed: a message, and its exit status (-1 if a signal ended it). */
 export interface CommandFault {
   readonly text: string;
   readonly exitCode: number;

@@ -5,7 +5,7 @@ import type { Io } from "../cli/io.js";
 import { systemText } from "../output/system-text.js";
 import { checkKeyPair, type PemFile, pemOf } from "./check-key-pair.js";
 
-/** What flags say of TLS; an empty path means that none was given. */
+/** The TLS flags; an empty path means that none was given. */
 export interface TlsFlags {
   readonly cert: string;
   readonly key: string;
@@ -55,7 +55,7 @@ function certificatesOf(
   };
 }
 
-/** `user` is `name[:password]`; a password that stands nowhere is asked for. */
+/** `user` is `name[:password]`. Prompts for the password if none is given. */
 export async function readAuth(
   io: Io,
   given: { readonly user: string; readonly password: string; readonly prompt: string },

@@ -18,7 +18,10 @@ export interface SplitWatch {
   readonly command: readonly string[];
 }
 
-/** Keys before "--", a command behind it. @throws CtlError "badArguments" with etcdctl's texts */
+/**
+ * Splits the arguments at "--" into keys and a command.
+ * @throws CtlError "badArguments" with etcdctl's texts
+ */
 export function splitWatch(
   given: { readonly args: readonly string[]; readonly separator: number | undefined },
   fromEnvironment: readonly string[],

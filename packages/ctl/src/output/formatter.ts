@@ -1,7 +1,7 @@
 import type { Sink } from "../cli/io.js";
 import type { ResultKind, Results } from "./results.js";
 
-/** One output format: what it lacks is "not supported as output format". */
+/** One output format. A result that it has no method for is "not supported as output format". */
 export type Formatter = {
   readonly [Kind in ResultKind]?: (result: Results[Kind], printer: Printer) => void;
 };

@@ -21,7 +21,7 @@ export function goJson(value: GoJson): string {
   return pieces.join("");
 }
 
-/** The same in pieces, for what may be longer than the 512 MB of a string. */
+/** The same in chunks, for output that may exceed a string's limit of 512 MB. */
 export function writeGoJson(value: GoJson, write: (piece: string) => void): void {
   if (value === null || typeof value !== "object" || value instanceof Uint8Array) {
     write(goJson(value));

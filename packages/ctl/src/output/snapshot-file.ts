@@ -1,4 +1,4 @@
-// A snapshot's way into a file, with the errors of etcdctl.
+// Writes a snapshot to a file, with etcdctl's error messages.
 import { type File, syncPath, writeGathered } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { CtlError } from "../cli/ctl-error.js";
@@ -40,7 +40,7 @@ export async function writeSnapshotFile(
   await syncPath(nodeFileSystem, path);
 }
 
-/** The snapshot would take the place of such a file. @throws CtlError "interrupted" */
+/** Refuses a special file, which the snapshot would replace. @throws CtlError "interrupted" */
 export async function refuseSpecialFile(path: string): Promise<void> {
   if ((await nodeFileSystem.stat(path))?.isSpecial !== true) return;
   const text = `${path} is no file but a device, a pipe or a socket; name a file to create`;

@@ -5,11 +5,11 @@ const FOLDER_BYTES = 8;
 const COOKIE = "kvorum-ui";
 
 /**
- * Decides who may use the page. The key in an address can be exchanged once for a session, which is
- * kept only in the browser's cookie.
+ * Decides who may use the web console. The key in an address can be exchanged once for a session,
+ * which is kept only in the browser's cookie.
  *
  * Browsers send a cookie to every port of a host, including servers run by the machine's other
- * users. So the page is served under an unguessable folder, and the cookie is limited to that
+ * users. So the console is served under an unguessable folder, and the cookie is limited to that
  * folder.
  */
 export class PageKeys {

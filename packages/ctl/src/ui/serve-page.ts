@@ -25,7 +25,7 @@ export interface ServePageOptions {
   readonly opensBrowser: boolean;
 }
 
-/** Serves the page until the command is interrupted. @throws CtlError */
+/** Serves the web console until the command is interrupted. @throws CtlError */
 export async function servePage({ io, client, ...options }: ServePageOptions): Promise<void> {
   const { interrupted } = io;
   const cluster = accessTo(client);

@@ -21,7 +21,7 @@ export interface Directory {
   readonly roles: readonly Role[];
 }
 
-/** Users, roles and what they may, as far as the user who asks may know. */
+/** Users, roles and permissions, as far as the current user may see them. */
 export class Access {
   readonly #gateway: Gateway;
 

@@ -1,6 +1,6 @@
 import type { Directory } from "./access.js";
 
-/** Does a change of users or roles and shows the outcome. @returns whether it was done */
+/** Changes users or roles and shows the outcome. @returns whether it succeeded */
 export type Change = (path: string, request: object) => Promise<boolean>;
 
 export interface DirectoryProps {

@@ -10,7 +10,7 @@ export function rangeOfPermission({ key, range_end }: Permission): KeyRange {
   return { start, end: end === "" ? `${start}\0` : end };
 }
 
-/** What all keys of the range begin with, as far as the range says it. */
+/** The common prefix of all keys in the range, as far as its bounds show it. */
 export function prefixOfRange({ start, end }: KeyRange): Bytes {
   if (end === `${start}\0` || end === prefixEnd(start)) return start;
   return "";
@@ -24,7 +24,7 @@ export function rangeText({ start, end }: KeyRange): string {
   return `${keyText(start)} up to ${keyText(end)}`;
 }
 
-/** Ranges in their order, those that overlap or touch as one. */
+/** Sorts ranges, and merges those that overlap or touch. */
 export function mergeRanges(ranges: readonly KeyRange[]): KeyRange[] {
   const sorted = ranges.toSorted((a, b) => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0));
   const merged: KeyRange[] = [];

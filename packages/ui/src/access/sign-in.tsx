@@ -4,7 +4,9 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
 
-/** Asks for a user whenever a call needs one. The call goes on afterwards, with all that was typed. */
+/**
+ * Prompts for a sign-in when a call needs a user. The call then continues, and no input is lost.
+ */
 export function SignIn() {
   const shell = useShell();
   const { session } = shell;

@@ -9,7 +9,7 @@ import type { Change } from "./change.js";
 import { RoleList } from "./role-list.js";
 import { UserList } from "./user-list.js";
 
-/** Who may do what: for root to manage, for everybody else to look at. */
+/** Users and permissions: root can manage them, and others can view them. */
 export function UsersPage() {
   const shell = useShell();
   const { access } = shell;

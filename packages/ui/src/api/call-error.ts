@@ -17,7 +17,7 @@ export const Code = {
   unreachable: -1,
 } as const;
 
-/** Why a call gave nothing. The one error of this package that is shown to people. */
+/** Why a call failed. The only error of this package that is shown to users. */
 export class CallError extends Error {
   /** One of `Code`, or another of gRPC's. */
   readonly code: number;

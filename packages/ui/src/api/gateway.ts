@@ -10,9 +10,9 @@ export interface CallOptions {
 }
 
 /**
- * Etcd's API in JSON, and what the page's host adds to it, at the address that the page came from.
- * A call that needs a user waits for somebody to sign in and is then made again, so that whoever
- * made it notices nothing. Each refusal is a `CallError`.
+ * Calls etcd's JSON API and the host's own endpoints, at the web console's origin. A call that
+ * needs a user waits for a sign-in and is then retried transparently. Every failure is a
+ * `CallError`.
  */
 export class Gateway {
   readonly #session: Session;

@@ -5,8 +5,8 @@ import { type Bytes, bytesOfText, textOf } from "./bytes.js";
 const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 
 /**
- * A key for people, one line: UTF-8 as it is, every other byte and every character that does not
- * show as `\xNN`; `bytesOfKeyText` reads it back.
+ * Formats a key as one line: UTF-8 as it is, other bytes and invisible characters as `\xNN`.
+ * `bytesOfKeyText` is the inverse.
  */
 export function keyText(key: Bytes): string {
   const text = textOf(key);

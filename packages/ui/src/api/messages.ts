@@ -1,6 +1,6 @@
 /**
- * The messages of etcd's API in JSON that the page uses, with the names that they have on the wire:
- * bytes are base64, 64-bit integers are digits, and a field with its zero value is left out.
+ * The messages of etcd's JSON API that the web console uses, with their wire names. Bytes are
+ * base64, 64-bit integers are decimal strings, and fields with zero values are omitted.
  */
 export interface Header {
   readonly cluster_id?: string;

@@ -1,7 +1,7 @@
 import { type Signal, signal } from "@preact/signals";
 import { CallError, Code } from "./call-error.js";
 
-/** What the tab may keep: gone with it, and never a password. */
+/** Storage that lasts as long as the tab. It never holds a password. */
 export interface TabStorage {
   getItem(name: string): string | null;
   setItem(name: string, value: string): void;

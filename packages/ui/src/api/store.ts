@@ -40,7 +40,7 @@ export interface KeysAnswer {
   readonly hasMore: boolean;
 }
 
-/** Reads of keys, in the page's own terms. A revision of 0 is the newest. */
+/** Reads keys and returns them in the web console's own types. Revision 0 is the newest. */
 export class Store {
   readonly #gateway: Gateway;
 

@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 
-/** The browser's time. A delay beyond 24 days, which nothing here needs, would end at once. */
+/** The browser's clock. A delay above 24 days would fire at once; nothing here needs one. */
 export const browserClock: Clock = {
   wallMs: () => Date.now(),
   nowMs: () => performance.now(),

@@ -6,7 +6,7 @@ import { Compaction } from "./compaction.js";
 import { MemberCard } from "./member-card.js";
 import { Plots } from "./plots.js";
 
-/** The members side by side: how they are, what can be done to them, and what they did lately. */
+/** The members side by side: their status, maintenance actions and recent metrics. */
 export function ClusterPage() {
   const { cluster } = useShell();
   useEffect(() => {

@@ -7,7 +7,7 @@ import { type MemberCurve, mergeSamples } from "./member-curves.js";
 
 const MEMBERS_EVERY_MS = 2_000;
 
-/** What the page Cluster knows of the members; it asks as long as the page is open. */
+/** The members' state for the Cluster page. It polls while that page is open. */
 export class ClusterState {
   readonly answer = signal<MembersAnswer | undefined>(undefined);
   readonly error = signal<CallError | undefined>(undefined);

@@ -11,7 +11,7 @@ import { useShell } from "../shell.js";
 /** Nothing, or digits, also in groups of three as the page shows them. */
 const REVISION = /^\d*$|^\d{1,3}([,.'\s]\d{3})+$/;
 
-/** Makes the cluster forget old versions, so that defragmenting gives their room back. */
+/** Compacts old revisions, so that defragmentation can reclaim their space. */
 export function Compaction() {
   const { gateway } = useShell();
   const revision = useSignal("");

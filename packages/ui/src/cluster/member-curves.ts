@@ -28,8 +28,8 @@ export function mergeSamples(
 export type PlotRows = readonly [number[], ...(number | null)[][]];
 
 /**
- * The members' samples on common times: each is taken when its member answered, so those of one
- * interval belong together.
+ * Aligns the members' samples on common times. Each is stamped when its member answered, so the
+ * samples of one interval are grouped.
  */
 export function plotRows(
   curves: readonly MemberCurve[],

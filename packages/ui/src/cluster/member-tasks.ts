@@ -7,14 +7,14 @@ import type { AlarmAnswer } from "../host-api.js";
 import { bytesText, secondsText } from "../parts/figures.js";
 import { readSnapshot, type SnapshotChunk } from "./read-snapshot.js";
 
-/** Something that was asked of a member: under way, done, or refused. */
+/** A maintenance task on a member: running, done or refused. */
 export interface MemberTask {
   readonly state: "running" | "done" | "failed";
   readonly text: string;
   readonly error?: CallError;
 }
 
-/** What the page does to members. It goes on, and its outcome stays, while another page is open. */
+/** Runs maintenance tasks on members. Tasks and their outcomes survive a change of page. */
 export class MemberTasks {
   readonly byMember = signal<ReadonlyMap<string, MemberTask>>(new Map());
   readonly #clock: Clock;

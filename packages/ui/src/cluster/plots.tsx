@@ -31,7 +31,7 @@ const METRICS: readonly Metric[] = [
 
 const COLOURS = ["curve-1", "curve-2", "curve-3", "curve-4", "curve-5"];
 
-/** What the members did in the last minutes, each metric with all members in one plot. */
+/** The last minutes' metrics: one plot per metric, with all members in it. */
 export function Plots(props: {
   readonly curves: readonly MemberCurve[];
   readonly intervalMs: number;

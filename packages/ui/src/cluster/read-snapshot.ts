@@ -7,8 +7,8 @@ export interface SnapshotChunk {
 }
 
 /**
- * The pieces of a snapshot, to be saved as one file.
- * @param onPart how much of it is there, from 0 to 1
+ * Reads a snapshot's chunks, to be saved as one file.
+ * @param onPart receives the progress, from 0 to 1
  */
 export async function readSnapshot(
   chunks: AsyncIterable<SnapshotChunk>,

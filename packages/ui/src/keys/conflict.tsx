@@ -12,7 +12,7 @@ export interface ConflictProps {
   readonly onKeep: () => Promise<void>;
 }
 
-/** Somebody else was quicker: shows both, and lets one choose. */
+/** Shows a write conflict: both values, and a choice between them. */
 export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
   const isNew = draft.seen.value === undefined;
   const what =

@@ -14,7 +14,7 @@ export interface DraftFormProps {
   readonly onDiscard: () => void;
 }
 
-/** Writes a new value, or a new key with one. */
+/** The form for editing a value, or for creating a key. */
 export function DraftForm({ draft, onSaved, onDiscard }: DraftFormProps) {
   const { text, conflict, error, isSaving, isHex } = draft;
   const seen = draft.seen.value;

@@ -4,7 +4,7 @@ import type { GuardedWrites } from "../api/guarded-writes.js";
 import type { KeyValue } from "../api/store.js";
 import { Draft } from "./draft.js";
 
-/** Every change that is being written, by its key, and one new key. */
+/** All unsaved edits, by key, and at most one draft of a new key. */
 export class Drafts {
   readonly #writes: GuardedWrites;
   readonly #byKey = signal<ReadonlyMap<Bytes, Draft>>(new Map());

@@ -1,6 +1,7 @@
 /**
- * A `ref` for a part of the pane that goes away by what is done in it. If the part has the focus
- * then, the pane gets it. Otherwise it would fall to the body, and a screen reader lose its place.
+ * A `ref` for a part of the pane that its own action removes. If that part has the focus, the pane
+ * takes it. Otherwise the focus would fall to the body, and a screen reader would lose its
+ * position.
  */
 export function keepFocusInPane(part: HTMLElement | null): () => void {
   return () => {

@@ -6,7 +6,7 @@ import { bytesText, integerText, secondsText } from "../parts/figures.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 
-/** What the cluster knows of a key beside its value. */
+/** A key's metadata. */
 export function KeyFacts({ kv }: { readonly kv: KeyValue }) {
   return (
     <dl class="facts">

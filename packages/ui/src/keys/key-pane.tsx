@@ -18,7 +18,7 @@ import { DraftForm } from "./draft-form.js";
 import { KeyFacts } from "./key-facts.js";
 import { ReplaceDraft } from "./replace-draft.js";
 
-/** One key: its value, what the cluster knows of it, and its history. */
+/** One key: its value, metadata and history. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
   const { store, keys } = useShell();
   const { drafts } = keys;

@@ -38,8 +38,8 @@ export interface TreeOptions {
 export const PAGE_ENTRIES = 200;
 
 /**
- * The keys of a cluster as folders, each read when it is opened. Nothing here holds more than what
- * was opened, however many keys there are.
+ * A cluster's keys as folders, each loaded when it is opened. Memory holds only what was opened,
+ * however many keys there are.
  */
 export class KeyTree {
   readonly options: TreeOptions;

@@ -19,7 +19,7 @@ export interface KeysStateOptions {
   readonly readable: () => Promise<readonly KeyRange[] | undefined>;
 }
 
-/** What the page Keys shows, kept while another page is open. */
+/** The state of the Keys page, kept while another page is open. */
 export class KeysState {
   readonly search = signal("");
   readonly separator = signal("/");

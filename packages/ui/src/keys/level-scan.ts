@@ -1,7 +1,7 @@
 import { type Bytes, NO_END, prefixEnd } from "../api/bytes.js";
 import type { KeyRange, KeysAnswer, KeysRequest, KeyValue } from "../api/store.js";
 
-/** All keys that go on behind `prefix`, which ends with the separator. */
+/** All keys under `prefix`, which ends with the separator. */
 export interface Folder {
   readonly kind: "folder";
   readonly prefix: Bytes;
@@ -33,7 +33,7 @@ const KEYS_MIN = 16;
 const KEYS_MAX = 512;
 
 /**
- * Finds what stands on one level of the tree without reading what is below it:
+ * Lists one level of the tree without reading the levels below it:
  *
  * ```
  *  /a/1  /a/2  …  /a/900000  /b/1  …        level of "/"

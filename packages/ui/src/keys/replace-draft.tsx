@@ -12,7 +12,7 @@ export interface ReplaceDraftProps {
   readonly onCancel: () => void;
 }
 
-/** Asks before an old version takes the place of a text that is not saved. */
+/** Asks for confirmation before an old version replaces an unsaved edit. */
 export function ReplaceDraft({ draft, old, onReplace, onCancel }: ReplaceDraftProps) {
   const keep = useRef<HTMLButtonElement>(null);
   // The button that led here may be far down in the history.

@@ -4,7 +4,7 @@ import type { KeysState } from "./keys-state.js";
 
 const SEPARATORS = ["/", ".", ":", "-", "_", "|"];
 
-/** What the tree shows: keys that begin with a text, split at a separator, at a revision. */
+/** The tree's controls: key prefix, separator and revision. */
 export function TreeBar(props: {
   readonly keys: KeysState;
   readonly search: RefObject<HTMLInputElement | null>;

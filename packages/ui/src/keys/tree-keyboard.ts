@@ -1,7 +1,7 @@
 import type { Row } from "./key-tree.js";
 
 /**
- * What a key of the keyboard does in the tree, as the ARIA practices have it.
+ * Handles a key press in the tree, following the ARIA practices.
  * @returns the line to go to; "toggle" to open or close the folder; "act" as a click would
  */
 export function rowAfterKey(

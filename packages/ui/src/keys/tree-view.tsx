@@ -14,7 +14,7 @@ export interface TreeViewProps {
   readonly onChoose: (key: Bytes) => void;
 }
 
-/** The tree, to be walked with the arrow keys as any tree of a desktop. */
+/** The key tree, with the usual arrow-key navigation. */
 export function TreeView({ tree, isBusy, chosen, onChoose }: TreeViewProps) {
   const rows = tree.rows.value;
   const list = useRef<HTMLDivElement>(null);

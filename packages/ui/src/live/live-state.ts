@@ -6,7 +6,7 @@ import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import { Rate } from "./rate.js";
 import { type FeedLine, WatchFeed, type WatchFeedOptions } from "./watch-feed.js";
 
-/** A line with a number of its own, which stays while others come and go. */
+/** A line with a stable id. */
 export type NumberedLine = FeedLine & { readonly id: number };
 
 /** Lines that are kept; older ones go. */
@@ -16,7 +16,7 @@ const BYTES_MAX = 128 * 1024 * 1024;
 /** Changes are shown this often at most, however many come. */
 const SHOW_EVERY_MS = 100;
 
-/** The watch of the page Live. It goes on while another page is open. */
+/** The watch of the Live page. It keeps running while another page is open. */
 export class LiveState {
   readonly prefix = signal("");
   readonly fromRevision = signal("");

@@ -3,7 +3,7 @@ import { Rate, SHOWN_SECONDS } from "./rate.js";
 const HEIGHT = 26;
 const WIDTH = 2 * SHOWN_SECONDS;
 
-/** Changes a second as a number, and as a curve of the last minute. */
+/** Changes per second, as a number and as a curve of the last minute. */
 export function RateView({ counts }: { readonly counts: readonly number[] }) {
   const mean = Rate.mean(counts);
   const most = Math.max(1, ...counts);

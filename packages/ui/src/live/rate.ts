@@ -1,4 +1,4 @@
-/** Seconds of which the rate is shown, and over which its number is a mean. */
+/** The seconds over which the rate is shown and averaged. */
 export const SHOWN_SECONDS = 60;
 const MEAN_SECONDS = 10;
 

@@ -14,7 +14,7 @@ export interface ChangeLine {
   readonly before: KeyValue | undefined;
 }
 
-/** What became of the watch itself. */
+/** A line about the state of the watch itself. */
 export interface NoteLine {
   readonly kind: "note" | "gap";
   readonly atMs: number;

@@ -8,7 +8,7 @@ export interface ChoiceProps<T extends string> {
   readonly onChoose: (value: T) => void;
 }
 
-/** One of a few, side by side: radio buttons, so that the arrow keys change it. */
+/** A choice among a few options. It uses radio buttons, so that the arrow keys work. */
 export function Choice<T extends string>({ label, options, chosen, onChoose }: ChoiceProps<T>) {
   const name = useId();
   return (

@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import { adviceFor } from "../api/advice.js";
 import type { CallError } from "../api/call-error.js";
 
-/** A refusal: what happened, what to do, and the cluster's own words for whoever looks them up. */
+/** Shows an error: what happened, what to do, and the cluster's original message for searching. */
 export function Failure(props: {
   readonly error: CallError;
   /** Buttons. */

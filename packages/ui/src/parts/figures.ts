@@ -7,7 +7,7 @@ export function integerText(value: number): string {
 
 const UNITS = ["bytes", "kB", "MB", "GB", "TB"];
 
-/** With three digits that count: "1.23 MB". A kilobyte has 1,000 bytes. */
+/** Three significant digits: "1.23 MB". A kilobyte has 1,000 bytes. */
 export function bytesText(bytes: number): string {
   let value = bytes;
   let unit = 0;
@@ -20,7 +20,7 @@ export function bytesText(bytes: number): string {
   return `${value.toFixed(digits)} ${name}`;
 }
 
-/** The two units that say most: "2 d 3 h", "4 min 12 s", "9 s". */
+/** The two most significant units: "2 d 3 h", "4 min 12 s", "9 s". */
 export function secondsText(seconds: number): string {
   const left = Math.max(0, Math.round(seconds));
   const parts: readonly (readonly [number, string])[] = [

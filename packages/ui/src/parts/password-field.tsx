@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 
-/** For a new password, which the browser may offer to make and keep. */
+/** A field for a new password, which the browser may offer to generate and save. */
 export function PasswordField(props: { readonly label: string; readonly value: Signal<string> }) {
   const { label, value } = props;
   return (

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 
-/** One question that may be asked many times, and the newest answer to it. */
+/** A request that may be repeated, and its newest result. */
 export class Question<T> {
   readonly answer = signal<Answer<T>>({ value: undefined, error: undefined, isLoading: true });
   readonly #call: (signal: AbortSignal) => Promise<T>;

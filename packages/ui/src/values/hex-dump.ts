@@ -2,7 +2,7 @@ import type { Bytes } from "../api/bytes.js";
 
 const LINE_BYTES = 16;
 
-/** Sixteen bytes a line: where it begins, each byte, and what of it can be read. */
+/** A hex dump with sixteen bytes per line: offset, bytes and printable characters. */
 export function hexDump(bytes: Bytes): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += LINE_BYTES) {

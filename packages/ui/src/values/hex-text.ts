@@ -1,7 +1,7 @@
 import type { Bytes } from "../api/bytes.js";
 import { plainTextOf } from "./plain-text.js";
 
-/** "00 ff 41", sixteen bytes a line, to be written in. */
+/** Editable hex, "00 ff 41", with sixteen bytes per line. */
 export function hexOfBytes(bytes: Bytes): string {
   const pairs = [...bytes].map((c) => c.charCodeAt(0).toString(16).padStart(2, "0"));
   return pairs
@@ -19,7 +19,7 @@ export function bytesOfHex(text: string): Bytes | undefined {
     .join("");
 }
 
-/** A value as it is written in an editor: as text, and as digits when it is none. */
+/** A value for the editor: as text, or as hex if it is binary. */
 export function textOfValue(value: Bytes): string {
   return plainTextOf(value) ?? hexOfBytes(value);
 }

@@ -2,7 +2,7 @@ import { type Bytes, textOf } from "../api/bytes.js";
 import { type ProtobufField, protobufFields } from "./protobuf-fields.js";
 import { protobufOutline } from "./protobuf-outline.js";
 
-/** What every object of Kubernetes says of itself. */
+/** The metadata that every Kubernetes object has. */
 export interface KubernetesObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -18,7 +18,7 @@ export interface KubernetesObject {
 const MAGIC = "k8s\0";
 
 /**
- * Reads an object in either form in which Kubernetes stores it.
+ * Reads an object in either format in which Kubernetes stores it.
  *
  * ```
  *  "k8s\0"  Unknown{ 1: TypeMeta{ 1: apiVersion, 2: kind }, 2: object }

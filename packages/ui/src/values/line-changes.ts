@@ -12,7 +12,7 @@ const CONTEXT_LINES = 3;
 /** Beyond this many the comparison would take seconds: all old lines are then followed by all new. */
 const CHANGES_MAX = 4_000;
 
-/** What has to be taken from and added to `before` to make `after`, line by line. */
+/** The line diff from `before` to `after`. */
 export function lineChanges(before: ComparableText, after: ComparableText): ChangedLine[] {
   const [old, now] = [withEnd(before.text), withEnd(after.text)];
   // In JSON a comma that came or went with the next line is no change of this one.

@@ -6,7 +6,7 @@ export interface ProtobufField {
   readonly value: Bytes | bigint;
 }
 
-/** The fields of an encoded message in their order; undefined when the bytes are none. */
+/** The fields of an encoded message, in order; undefined if the bytes are not a message. */
 export function protobufFields(bytes: Bytes): ProtobufField[] | undefined {
   const fields: ProtobufField[] = [];
   let at = 0;

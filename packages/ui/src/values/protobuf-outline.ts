@@ -6,8 +6,8 @@ import { protobufFields } from "./protobuf-fields.js";
 const DEPTH_MAX = 24;
 
 /**
- * A message whose schema is not known, as lines: numbers of fields, texts, and messages in them.
- * What reads as text is taken for text, although it may be a message by chance.
+ * Outlines a message without its schema: field numbers, strings and nested messages. Bytes that
+ * read as text are shown as text, although they could also be a message.
  */
 export function protobufOutline(bytes: Bytes, depth = 0): string | undefined {
   const fields = depth < DEPTH_MAX ? protobufFields(bytes) : undefined;

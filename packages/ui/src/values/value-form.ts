@@ -4,7 +4,7 @@ import { type JsonPiece, jsonPieces } from "./json-pieces.js";
 import { type KubernetesObject, kubernetesObjectOf } from "./kubernetes-object.js";
 import { plainTextOf } from "./plain-text.js";
 
-/** A way to read a value. */
+/** A display format for a value. */
 export type FormName = "object" | "json" | "yaml" | "text" | "hex";
 
 export const FORM_LABELS: Readonly<Record<FormName, string>> = {
@@ -15,7 +15,7 @@ export const FORM_LABELS: Readonly<Record<FormName, string>> = {
   hex: "Hex",
 };
 
-/** What a value can be read as; the first form is the one that says most. */
+/** The formats in which a value can be shown, the most informative first. */
 export interface ValueForms {
   readonly names: readonly FormName[];
   readonly text: string | undefined;

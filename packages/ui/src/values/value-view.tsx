@@ -11,7 +11,7 @@ import { yamlOf } from "./yaml-text.js";
 /** What is drawn at first; a browser takes long for lines without an end. */
 const SHOWN_CHARACTERS_MAX = 200_000;
 
-/** A value in the form that says most, with the others a click away. */
+/** Shows a value in its most informative format, with the others a click away. */
 export function ValueView({ value }: { readonly value: Bytes }) {
   const forms = useMemo(() => formsOf(value), [value]);
   const wanted = useSignal<FormName | undefined>(undefined);
