@@ -138,8 +138,8 @@ export const LMDB_NEW_FILES_BYTES = 128 * 1024;
 export const LMDB_COPY_STEP_BYTES = 256 << 10;
 
 /**
- * A step also copies this multiple of what was committed since the one before. So the copy is complete
- * before the writes have doubled the store.
+ * A step also copies this multiple of what was committed since the one before. So the copy is
+ * complete before the writes have doubled the store.
  */
 export const LMDB_COPY_PER_COMMITTED_BYTE = 2;
 
@@ -156,7 +156,9 @@ export const LMDB_COPY_SYNC_BYTES = 2 << 20;
 /** The sleep after each step, as a multiple of the time that it and its sync, if any, took. */
 export const LMDB_REST_RATIO = 2;
 
-/** Bytes committed between two measurements of a store's files. Source: LevelDB's default file size. */
+/**
+ * Bytes committed between two measurements of a store's files. Source: LevelDB's default file size.
+ */
 export const MEASURE_BYTES = 2 << 20;
 
 /**
@@ -271,7 +273,9 @@ export const THREAD_START_PAUSE_MS_MAX = 2_000;
  */
 export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
 
-/** The largest buffer kept between commits. Source: a full commit of lmdb, and one large request. */
+/**
+ * The largest buffer kept between commits. Source: a full commit of lmdb, and one large request.
+ */
 export const SPARE_MEMORY_BYTES_MAX = 10 << 20;
 /**
  * A shorter commit takes a buffer of this size. V8 counts a buffer that a thread receives as growth
@@ -357,7 +361,9 @@ export const COMPRESSED_VALUE_BYTES = { least: 256, most: 16 << 20 } as const;
 /** A value stays plain unless it shrinks to this fraction. Source: LevelDB's rule for blocks. */
 export const COMPRESSED_SHARE_MAX = 7 / 8;
 
-/** Values of longer keys stay plain, since lmdb joins a long key to its value. A revision has 18. */
+/**
+ * Values of longer keys stay plain, since lmdb joins a long key to its value. A revision has 18.
+ */
 export const COMPRESSED_KEY_BYTES_MAX = 64;
 
 /** Bytes compressed between two yields if the engine has no worker: a few milliseconds. */

@@ -7,7 +7,8 @@ import type { FileWindow } from "./file-window.js";
  * db/blob/blob_log_format.h in RocksDB.
  *
  *     file   = header | record ... | footer
- *     header = magic (4) | version (4) | column family (4) | flags (1) | compression (1) | times (16)
+ *     header = magic (4) | version (4) | column family (4) | flags (1) | compression (1) | times
+ * (16)
  *     record = key length (8) | value length (8) | time (8) | checksum of these (4)
  *              | checksum of the rest (4) | key | value
  *     footer = magic (4) | count of records (8) | times (16) | checksum of these (4)
@@ -68,7 +69,9 @@ export interface BlobRecords {
   readonly sizeBytes: number;
 }
 
-/** The records whose keys are in a piece that begins with a record, unchecked; undefined for none. */
+/**
+ * The records whose keys are in a piece that begins with a record, unchecked; undefined for none.
+ */
 export function recordsIn(piece: Buffer): BlobRecords | undefined {
   const keyAt = (at: number) => {
     const start = at + RECORD_HEADER_BYTES;

@@ -5,7 +5,9 @@ import { HeldFiles } from "./held-files.js";
 
 /** A file is synced when it has grown by this much. */
 export const SYNC_STEP_BYTES = 2 * 1024 * 1024;
-/** Smaller files are freed at once: each one that is held takes one of the process's descriptors. */
+/**
+ * Smaller files are freed at once: each one that is held takes one of the process's descriptors.
+ */
 export const HELD_BYTES_MIN = 32 * 1024 * 1024;
 
 /** Tables and files of large values: they only grow, until RocksDB syncs and closes them. */
@@ -76,7 +78,8 @@ export class DiskPace {
       try {
         await this.#lookAt(name);
       } catch {
-        // RocksDB has removed the file. Any other error is RocksDB's to tell, when it syncs the file.
+        // RocksDB has removed the file. Any other error is RocksDB's to tell, when it syncs the
+        // file.
       }
     }
     this.#looking = undefined;

@@ -4,7 +4,10 @@ import { setTimeout as delay } from "node:timers/promises";
 
 /** Between two looks at which of the files were removed. */
 const LOOK_MS = 1_000;
-/** Freed at once. RocksDB's own `DeleteScheduler` frees in steps, too; the library does not offer it. */
+/**
+ * Freed at once. RocksDB's own `DeleteScheduler` frees in steps, too; the library does not offer
+ * it.
+ */
 export const FREE_STEP_BYTES = 2 * 1024 * 1024;
 /** The sleep after each step, as a multiple of the time that it took. */
 const REST_RATIO = 2;
@@ -63,7 +66,8 @@ export class HeldFiles {
         removed = await this.#findRemoved();
         if (removed.length > 0) await this.#free(removed);
       } catch {
-        // It is being closed, or the system refuses a call. The space is freed all the same, at once.
+        // It is being closed, or the system refuses a call. The space is freed all the same, at
+        // once.
       }
       await this.#letGo(removed.map(({ path }) => path));
     }

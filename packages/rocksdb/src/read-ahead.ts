@@ -96,7 +96,8 @@ class ReadAhead {
       file = openSync(path, "r");
       return this.#memory.subarray(0, readSync(file, this.#memory, 0, count, position));
     } catch {
-      // A compaction has removed the file. Any other error is RocksDB's to tell, if it needs the bytes.
+      // A compaction has removed the file. Any other error is RocksDB's to tell, if it needs the
+      // bytes.
       return Buffer.alloc(0);
     } finally {
       if (file !== undefined) closeSync(file);

@@ -24,11 +24,16 @@ export const BUCKETS_MAX = 4_096;
 /** Problems that a check lists before it stops: the first ones tell the story. */
 export const PROBLEMS_MAX = 1_000;
 
-/** Children of a branch that are asked for together, by their likely length; two groups at a time. */
+/**
+ * Children of a branch that are asked for together, by their likely length; two groups at a time.
+ */
 export const READ_GROUP_BYTES = 2 * 1024 * 1024;
 /** The same in pages. Each scattered page is a read in the thread pool, which delays WAL writes. */
 export const READ_GROUP_PAGES_MAX = 64;
-/** Between two pages that are fetched by one read. Source: a read costs about as much as copying these. */
+/**
+ * Between two pages that are fetched by one read. Source: a read costs about as much as copying
+ * these.
+ */
 export const READ_GAP_BYTES_MAX = 32 * 1024;
 /** A longer page is read when it is its turn, so that memory holds no group of them. */
 export const READ_AHEAD_PAGE_BYTES_MAX = 256 * 1024;

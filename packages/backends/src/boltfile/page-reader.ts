@@ -12,8 +12,8 @@ export interface PageReaderOptions {
 const NEWEST_SHARE = 1 / 16;
 
 /**
- * Reads pages by id. Buffers are never reused, so slices of a page stay valid for as long as somebody
- * holds them.
+ * Reads pages by id. Buffers are never reused, so slices of a page stay valid for as long as
+ * somebody holds them.
  */
 export class PageReader {
   readonly path: string;

@@ -17,7 +17,9 @@ export function toBackendError(error: unknown, file: string): BackendError {
   return describe("IO", innermost, { file, error });
 }
 
-/** As `toBackendError`, for an engine of `defineEngine`, whose own `BackendError` may name no file. */
+/**
+ * As `toBackendError`, for an engine of `defineEngine`, whose own `BackendError` may name no file.
+ */
 export function toEngineError(error: unknown, directory: string): BackendError {
   const found = toBackendError(error, directory);
   // "ENGINE" is about the module or its library, not about a store.

@@ -17,8 +17,8 @@ export type TryLock = (
 const require = createRequire(import.meta.url);
 
 /**
- * From the library fs-native-extensions. Call it where a lock is needed, so that importing the package
- * loads no native code.
+ * From the library fs-native-extensions. Call it where a lock is needed, so that importing the
+ * package loads no native code.
  * @throws BackendError "ENGINE"
  */
 export function loadTryLock(): TryLock {

@@ -17,7 +17,8 @@ export async function loadNative<T>(name: string, load: () => Promise<T>): Promi
 }
 
 /**
- * Explains why a library with a native part can't be loaded: one line with the cause and the remedy.
+ * Explains why a library with a native part can't be loaded: one line with the cause and the
+ * remedy.
  * @param name of the npm package
  * @param cause what loading it threw
  */

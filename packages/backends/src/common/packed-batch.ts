@@ -91,8 +91,8 @@ export class PackedBuilder {
 
   /**
    * Where to put what records are read from: moving a record within one piece of memory costs half
-   * of what copying it between two does. Goes with the batch, so it is to be asked for anew when one
-   * was handed over.
+   * of what copying it between two does. Goes with the batch, so it is to be asked for anew when
+   * one was handed over.
    */
   get window(): Buffer {
     this.#window ??= this.#bytes.subarray(this.#capacity);

@@ -180,7 +180,8 @@ export class ConformanceContext {
   }
 
   #register(name: string, run: () => Promise<void>): void {
-    // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its call.
+    // No named parameter: Jest and Mocha would take it for a `done` callback, and wait for its
+    // call.
     this.#options.test(name, async function (this: RunnerContext | undefined) {
       try {
         await run();

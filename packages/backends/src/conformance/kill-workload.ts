@@ -5,7 +5,10 @@ import { assertRecords, textRecord } from "./assertions.js";
 import { collectNow } from "./context.js";
 import { noise, revisionKey } from "./model.js";
 
-/** The stores of the killed process: one that only takes commits, one that is defragmented all along. */
+/**
+ * The stores of the killed process: one that only takes commits, one that is defragmented all
+ * along.
+ */
 export const KILLED_STORES = ["committed", "defragmented"] as const;
 
 export type KilledStore = (typeof KILLED_STORES)[number];

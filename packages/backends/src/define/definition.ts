@@ -37,8 +37,8 @@ export interface CompactionRequest {
 /**
  * An open store, as an engine's author implements it. Calls never overlap, except that `get` may be
  * called at any time, and a `scan` may be in progress during any call but `close`; `compact` and
- * `isWhole` state their own rules. Anything that a method throws becomes a `BackendError` that names
- * the directory.
+ * `isWhole` state their own rules. Anything that a method throws becomes a `BackendError` that
+ * names the directory.
  */
 export interface Store extends Scannable {
   /** The value as it was written, or nothing if absent. The bytes must not change afterwards. */
@@ -115,8 +115,8 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
   readonly settings?: Settings;
   /**
    * The library's maximum key length, if it is below 32,768 bytes; at least 100. A key that is
-   * longer, or within 32 bytes of it, is stored under its first bytes plus a hash, with the full key
-   * in front of the value. A scan's `end` may be one byte longer than this limit.
+   * longer, or within 32 bytes of it, is stored under its first bytes plus a hash, with the full
+   * key in front of the value. A scan's `end` may be one byte longer than this limit.
    */
   readonly keyBytesMax?: number;
   /**

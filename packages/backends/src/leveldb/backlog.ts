@@ -11,7 +11,9 @@ import type { LiveFiles } from "./version-edit.js";
 
 /** Source: LevelDB's kL0_CompactionTrigger. */
 const LEVEL_0_TABLES = 4;
-/** Each further level may have ten times as much. Source: MaxBytesForLevel in its version_set.cc. */
+/**
+ * Each further level may have ten times as much. Source: MaxBytesForLevel in its version_set.cc.
+ */
 const LEVEL_1_BYTES = 10 << 20;
 /** Level 0 has so many times its tables when commits stop. Source: kL0_StopWritesTrigger. */
 const STOP_SCORE = 3;

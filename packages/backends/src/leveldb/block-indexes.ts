@@ -47,7 +47,9 @@ export class BlockIndexes {
   }
 }
 
-/** Each entry of an index is a restart. Source: index_block_options in LevelDB's table_builder.cc. */
+/**
+ * Each entry of an index is a restart. Source: index_block_options in LevelDB's table_builder.cc.
+ */
 function countOf(index: Buffer): number {
   // Without an entry it has one restart all the same.
   return index.length <= 8 ? 0 : index.readUInt32LE(index.length - 4);

@@ -21,7 +21,8 @@ export const engine = defineEngine({
       return turn;
     };
     try {
-      // LevelDB opens tables when it reads from them, and tells of those that it can't read only then.
+      // LevelDB opens tables when it reads from them, and tells of those that it can't read only
+      // then.
       for await (const _ of store.keys());
     } catch (error) {
       await store.close();

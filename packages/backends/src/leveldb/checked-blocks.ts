@@ -15,8 +15,8 @@ export class CheckedBlocks {
   }
 
   /**
-   * The offsets of the checked blocks in a table; what is added to them counts. Undefined for a table
-   * of which nobody wants to know.
+   * The offsets of the checked blocks in a table; what is added to them counts. Undefined for a
+   * table of which nobody wants to know.
    */
   of(file: string): Set<number> | undefined {
     const number = fileNumber(file);

@@ -206,8 +206,8 @@ function partsOf(bounds: readonly Buffer[]): Part[] {
 
 /**
  * Where the parts begin and end: at first keys of tables, so that each part has about the same
- * bytes. As few as serve, because LevelDB first writes what it has in memory to a table, for each of
- * them, with two syncs.
+ * bytes. As few as serve, because LevelDB first writes what it has in memory to a table, for each
+ * of them, with two syncs.
  */
 export function boundsOfParts(live: LiveFiles, partBytes: number): Buffer[] {
   const tables = [...live.tables.values()];

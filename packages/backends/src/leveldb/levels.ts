@@ -43,8 +43,8 @@ export class Levels {
   }
 
   /**
-   * The tables that can hold keys of a range, in sorted runs, newest first: each table of level 0 by
-   * itself, those of any other level together.
+   * The tables that can hold keys of a range, in sorted runs, newest first: each table of level 0
+   * by itself, those of any other level together.
    */
   runs(range: StoredRange): (readonly LiveTable[])[] {
     const [unsorted = [], ...sorted] = this.#levels;

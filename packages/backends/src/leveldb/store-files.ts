@@ -37,8 +37,8 @@ export class StoreFiles {
   }
 
   /**
-   * The runs that hold the records of a range, newest first: as LevelDB does for a single key, which
-   * ends with the first level that has it.
+   * The runs that hold the records of a range, newest first: as LevelDB does for a single key,
+   * which ends with the first level that has it.
    * @param checked takes down the blocks that are read, all of which are checked then
    */
   runs(range: StoredRange, checked?: CheckedBlocks): RecordCursor[] {

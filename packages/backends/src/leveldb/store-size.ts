@@ -1,7 +1,9 @@
 import { EstimatedSize, filesBytes } from "../common/estimated-size.js";
 import { Manifest } from "./manifest.js";
 
-/** Tables count by the manifest. It and LevelDB's notes grow with each write until the next start. */
+/**
+ * Tables count by the manifest. It and LevelDB's notes grow with each write until the next start.
+ */
 const UNCOUNTED = /\.ldb$|^MANIFEST-|^LOG(\.old)?$/;
 
 /**

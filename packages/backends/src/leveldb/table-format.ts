@@ -161,7 +161,10 @@ export function entryAt(index: Buffer, at: number): StoredEntry {
   return { block, sharedBytes: shared.value, keyStart, keyEnd, next: keyEnd + valueBytes };
 }
 
-/** A search looks at ten of an index's hundreds of keys: a Buffer for each would be most of its time. */
+/**
+ * A search looks at ten of an index's hundreds of keys: a Buffer for each would be most of its
+ * time.
+ */
 class EntryInPlace implements IndexEntry {
   readonly block: Block;
   readonly #index: Buffer;

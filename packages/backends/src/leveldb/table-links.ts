@@ -13,7 +13,9 @@ export interface LinkedTables {
   readonly tables: readonly LiveTable[];
 }
 
-/** How directories of links begin; each has another end, so that no process takes those of another. */
+/**
+ * How directories of links begin; each has another end, so that no process takes those of another.
+ */
 const LINKS = "unverified-";
 /** The prefix of those that hold tables which were live, and so must be verified. */
 const LINKS_TO_CHECK = `${LINKS}live-`;
@@ -63,8 +65,8 @@ export async function removeLinks(links: string): Promise<void> {
 }
 
 /**
- * The directories of links but `own`, such as of processes that ended without closing the store. They
- * may go only when LevelDB has opened it, so that no other process has.
+ * The directories of links but `own`, such as of processes that ended without closing the store.
+ * They may go only when LevelDB has opened it, so that no other process has.
  */
 export async function oldLinks(directory: string, own: string | undefined): Promise<string[]> {
   const names = (await readdir(directory)).filter((name) => name.startsWith(LINKS));

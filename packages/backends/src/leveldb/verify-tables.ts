@@ -50,7 +50,9 @@ function partsOf(table: OpenTable): Readonly<Record<Part, readonly Block[]>> {
   return { small, large };
 }
 
-/** Checks blocks but those in `done`. They lie one after the other, so several are read in one go. */
+/**
+ * Checks blocks but those in `done`. They lie one after the other, so several are read in one go.
+ */
 export function* checkBlocks(
   { file, descriptor }: OpenTable,
   blocks: readonly Block[],

@@ -9,7 +9,9 @@ export interface LiveFiles {
   /** Logs with this number and later ones are replayed, and the one before it. */
   readonly firstLog: number;
   readonly previousLog: number;
-  /** Each change of a key has a number, one above that before it. The tables have none above this. */
+  /**
+   * Each change of a key has a number, one above that before it. The tables have none above this.
+   */
   readonly lastSequence: number;
 }
 

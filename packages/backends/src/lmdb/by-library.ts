@@ -124,8 +124,8 @@ function unsealed({ bucket, key, value }: Op): Op {
 }
 
 /**
- * One by one, because a store that lmdb-js has compacted with `backup` may end the process in a later
- * commit (kriszyp/lmdb-js#198).
+ * One by one, because a store that lmdb-js has compacted with `backup` may end the process in a
+ * later commit (kriszyp/lmdb-js#198).
  */
 async function copyRecords(from: Environment, path: string): Promise<void> {
   await removeData(path);

@@ -41,7 +41,9 @@ export async function currentDataFile(directory: string): Promise<string> {
   return current;
 }
 
-/** Removes all data files but the current one. Call it once that was checked: it may be half a copy. */
+/**
+ * Removes all data files but the current one. Call it once that was checked: it may be half a copy.
+ */
 export async function removeOlderData(directory: string): Promise<void> {
   for (const older of (await dataFiles(directory)).slice(0, -1)) await removeData(older);
 }

@@ -30,7 +30,9 @@ export function headOf(key: Uint8Array): Buffer {
   return asBuffer(key.length > INLINE ? key.subarray(0, INLINE) : key);
 }
 
-/** Where the stored keys begin that can be `key` or above: behind the short key that is its head. */
+/**
+ * Where the stored keys begin that can be `key` or above: behind the short key that is its head.
+ */
 export function firstFrom(key: Uint8Array): Buffer {
   return isLongKey(key) ? Buffer.concat([headOf(key), Buffer.alloc(1)]) : asBuffer(key);
 }

@@ -73,7 +73,9 @@ function refuseOtherVersion(path: string, first: Buffer, second: Buffer): void {
   throw otherFormat(path, "lmdb", `it has version ${version} of LMDB's data format`);
 }
 
-/** The version of the data format in the first page of a file; undefined when it is no meta page. */
+/**
+ * The version of the data format in the first page of a file; undefined when it is no meta page.
+ */
 export function versionOfFile(path: string): number | undefined {
   const descriptor = openSync(path, "r");
   try {

@@ -72,7 +72,9 @@ export class StoreCopy {
     if (this.#isCopied(bucket, key)) this.#changed.add(bucket, key);
   }
 
-  /** To be told the size of each commit: the next step copies more than that, to outrun the writes. */
+  /**
+   * To be told the size of each commit: the next step copies more than that, to outrun the writes.
+   */
   noteCommit(bytes: number): void {
     this.#committedBytes += bytes;
   }

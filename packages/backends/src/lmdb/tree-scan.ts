@@ -43,9 +43,9 @@ export interface RecordVisitor {
  * Going through LMDB costs several times more per record. The caller keeps a transaction open that
  * pins the pages.
  *
- * It checks the pages' headers, the bounds and counts of records, key order, and that keys lie where
- * the branches say. LMDB itself trusts its pages, and reads them through a memory map, which counts
- * towards the memory of the process.
+ * It checks the pages' headers, the bounds and counts of records, key order, and that keys lie
+ * where the branches say. LMDB itself trusts its pages, and reads them through a memory map, which
+ * counts towards the memory of the process.
  */
 export class TreeScan {
   readonly #options: TreeScanOptions;
@@ -74,8 +74,8 @@ export class TreeScan {
   }
 
   /**
-   * Visits all records; yields after each run of leaf pages, 256 KiB at the most, and when the visitor
-   * is full, so that the caller can stop and go on.
+   * Visits all records; yields after each run of leaf pages, 256 KiB at the most, and when the
+   * visitor is full, so that the caller can stop and go on.
    */
   *run(): Generator<void, void> {
     const root = this.#root;
@@ -286,7 +286,9 @@ function viewOf(bytes: Buffer): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Below, at or above 0 as the key at [start, end) is below, equal to or above `key`. By hand, too. */
+/**
+ * Below, at or above 0 as the key at [start, end) is below, equal to or above `key`. By hand, too.
+ */
 function compareKey(bytes: Buffer, start: number, end: number, key: Buffer): number {
   const common = Math.min(end - start, key.length);
   for (let i = 0; i < common; i++) {

@@ -17,8 +17,8 @@ export interface Codec {
   /** The result is the caller's. */
   compress(content: Buffer): Buffer;
   /**
-   * In Node's thread pool. The result is the caller's, who checks its length: some Nodes take a payload
-   * that is cut short for a whole one.
+   * In Node's thread pool. The result is the caller's, who checks its length: some Nodes take a
+   * payload that is cut short for a whole one.
    * @param bytes expected of the content
    * @throws zlib's errors, also when there are far more
    */
@@ -34,7 +34,10 @@ interface ZlibWithZstd {
 
 /** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
 const BROTLI_WINDOW_BITS = 18;
-/** Source: measured on a cluster's objects; as small as Brotli's lowest, and lower ones are no quicker. */
+/**
+ * Source: measured on a cluster's objects; as small as Brotli's lowest, and lower ones are no
+ * quicker.
+ */
 const ZSTD_LEVEL = -3;
 
 /** Brotli is in every Node; at its lowest quality it is as fast as Snappy. */

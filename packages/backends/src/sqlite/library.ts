@@ -28,8 +28,8 @@ const WITH_BINARIES: SqliteLibrary = {
 const NODE_API_OF_BINARIES = 10;
 
 /**
- * better-sqlite3 12 works in Node 20 too, but may need a compiler. So it is no dependency, and has a
- * name of its own to stand beside the other. Both write the same files.
+ * better-sqlite3 12 works in Node 20 too, but may need a compiler. So it is no dependency, and has
+ * a name of its own to stand beside the other. Both write the same files.
  */
 const FOR_ANY_NODE: SqliteLibrary = {
   name: "better-sqlite3-12",

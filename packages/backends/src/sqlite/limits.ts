@@ -27,7 +27,9 @@ export const SQLITE_DELETED_BYTES_MAX = 2 << 20;
 /** Leaves of large values that a scan of SQLite fetches at a time: 5 MB of a cluster's objects. */
 export const SQLITE_VALUE_LEAVES_AHEAD = 512;
 
-/** Overflow pages of one value that are fetched with them. Source: the largest request, of 1.5 MiB. */
+/**
+ * Overflow pages of one value that are fetched with them. Source: the largest request, of 1.5 MiB.
+ */
 export const SQLITE_CHAIN_PAGES_AHEAD = 384;
 
 /**
@@ -48,9 +50,9 @@ export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
 export const SQLITE_JOURNAL_PAGES = 1_000;
 
 /**
- * That number shrinks with each checkpoint that takes `ms` longer than so many `syncs`, and grows back
- * with each other one. After a commit of `heavyCommitBytes` the whole number counts: small checkpoints
- * cost full load a tenth of its rate. Source: tried on a volume of 3,000 IOPS.
+ * That number shrinks with each checkpoint that takes `ms` longer than so many `syncs`, and grows
+ * back with each other one. After a commit of `heavyCommitBytes` the whole number counts: small
+ * checkpoints cost full load a tenth of its rate. Source: tried on a volume of 3,000 IOPS.
  */
 export const SQLITE_SLOW_CHECKPOINT = {
   ms: 15,
@@ -62,8 +64,8 @@ export const SQLITE_SLOW_CHECKPOINT = {
 } as const;
 
 /**
- * Fewer pages are moved once no commit has come for so long. Source: a volume of 3,000 writes a second
- * takes up to a third of a second for 1,000 scattered pages.
+ * Fewer pages are moved once no commit has come for so long. Source: a volume of 3,000 writes a
+ * second takes up to a third of a second for 1,000 scattered pages.
  */
 export const SQLITE_LULL = { ms: 10, pagesMin: 128 } as const;
 

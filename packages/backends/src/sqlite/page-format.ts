@@ -15,8 +15,8 @@ export const BRANCH = 2;
 export const LEAF = 10;
 
 /**
- * A table with a rowid has its records in leaves alone, whose cells have the rowid behind the payload
- * size. A cell of a branch is a child (4) and the last rowid in it.
+ * A table with a rowid has its records in leaves alone, whose cells have the rowid behind the
+ * payload size. A cell of a branch is a child (4) and the last rowid in it.
  */
 export const VALUES_BRANCH = 5;
 export const VALUES_LEAF = 13;
@@ -38,7 +38,9 @@ export const FREE_BLOCK_BYTES_MIN = 4;
 
 /** Where the first page of a file says how many bytes at the end of each page are reserved. */
 export const RESERVED_AT = 20;
-/** In the file's header. With auto_vacuum the roots come before all other pages of trees; else 0. */
+/**
+ * In the file's header. With auto_vacuum the roots come before all other pages of trees; else 0.
+ */
 export const LAST_ROOT_AT = 52;
 
 /** Of a page, without what is reserved. Source: the format. */
@@ -48,8 +50,8 @@ export const USABLE_BYTES_MIN = 480;
 export const BLOB_KIND = 12;
 
 /**
- * The bytes of a positive integer by the kind of its column: kind 9 is the number 1 by itself. An id
- * is never so large that it needs eight bytes.
+ * The bytes of a positive integer by the kind of its column: kind 9 is the number 1 by itself. An
+ * id is never so large that it needs eight bytes.
  */
 export const INTEGER_BYTES: readonly (number | undefined)[] = [
   ...[undefined, 1, 2, 3, 4, 6],

@@ -106,7 +106,9 @@ function firstNotBelow(page: Buffer, isBelow: (cell: number) => boolean): number
   return from;
 }
 
-/** The children at these distances from the one at `at`, as far as there are any; counted from 0. */
+/**
+ * The children at these distances from the one at `at`, as far as there are any; counted from 0.
+ */
 function childrenOf(page: Buffer, at: number, distances: readonly number[]): number[] {
   const count = readUint16(page, CELL_COUNT_AT);
   return distances

@@ -40,9 +40,9 @@ export type StoredCell = KeyPlace & Pick<CellReader, "storedEnd" | "valueId">;
 
 /**
  * Reads one table's records in key order straight from its pages, a whole run of leaves per call.
- * Going through SQLite costs several times more per record. It checks page numbers and kinds, record
- * bounds, key order, and the record on each side of the range. The order check also ends any cycle:
- * a page that is visited again yields no higher key.
+ * Going through SQLite costs several times more per record. It checks page numbers and kinds,
+ * record bounds, key order, and the record on each side of the range. The order check also ends any
+ * cycle: a page that is visited again yields no higher key.
  */
 export class TreeScan {
   readonly #pages: PageFile;
