@@ -31,7 +31,9 @@ export function readLatest(
     into.bytes = latest.bytes;
     into.start = latest.start;
     into.end = latest.end;
-    if (into.end - into.start <= bytesMax) counters.ranges++;
+    if (into.end - into.start > bytesMax) return true;
+    counters.ranges++;
+    counters.cacheHits++;
     return true;
   }
   const keyBytes = bytes.subarray(start, end);

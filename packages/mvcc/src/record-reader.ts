@@ -7,10 +7,19 @@ import type { RecordStore } from "./record-store.js";
 import type { Revision } from "./types.js";
 import { ValueCache } from "./value-cache.js";
 
+/** Where the records that reads asked for came from. */
+export interface CacheCounters {
+  /** Found in the write buffer or a cache. */
+  cacheHits: number;
+  /** Read from the engine. */
+  cacheMisses: number;
+}
+
 export interface RecordReaderOptions {
   /** For both caches together. */
   readonly cacheBytes: number;
   readonly isWatched: () => boolean;
+  readonly counters: CacheCounters;
 }
 
 /**
@@ -23,9 +32,11 @@ export class RecordReader {
   /** Bytes of all records that it has taken from the engine so far; only this class changes it. */
   engineBytes = 0;
   readonly #records: RecordStore;
+  readonly #counters: CacheCounters;
 
-  constructor(records: RecordStore, { cacheBytes, isWatched }: RecordReaderOptions) {
+  constructor(records: RecordStore, { cacheBytes, isWatched, counters }: RecordReaderOptions) {
     this.#records = records;
+    this.#counters = counters;
     const { latestShare, recentShare } = limits;
     const readShare = 1 - latestShare - recentShare;
     this.latest = new LatestRecords(cacheBytes * latestShare);
@@ -44,14 +55,17 @@ export class RecordReader {
    */
   read(main: number, sub: number, isScan = false): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
-    if (held !== undefined) return held;
-    return this.cache.add(main, sub, this.#stored(main, sub), isScan);
+    if (held === undefined) return this.cache.add(main, sub, this.#stored(main, sub), isScan);
+    this.#counters.cacheHits++;
+    return held;
   }
 
   /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
   readOnce(main: number, sub: number): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub);
-    return held ?? this.#stored(main, sub);
+    if (held === undefined) return this.#stored(main, sub);
+    this.#counters.cacheHits++;
+    return held;
   }
 
   /** Whether `read` would find the record without the engine. */
@@ -72,6 +86,7 @@ export class RecordReader {
         throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
       }
       this.engineBytes += stored.length;
+      this.#counters.cacheMisses++;
       return stored;
     } catch (cause) {
       throw failedRead(this.#records, cause);

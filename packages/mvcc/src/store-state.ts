@@ -5,7 +5,7 @@ import type { LeaseAttachments } from "./lease/lease-attachments.js";
 import type { ListedRests } from "./listed-rests.js";
 import type { KeyRange } from "./packed/key-tree.js";
 import type { Pins } from "./pins.js";
-import type { RecordReader } from "./record-reader.js";
+import type { CacheCounters, RecordReader } from "./record-reader.js";
 import type { RecordStore } from "./record-store.js";
 import type { Slab } from "./slab.js";
 import { keyAfter, type TreeIndex } from "./tree-index.js";
@@ -14,7 +14,7 @@ import type { StrayRecord, WatchSink } from "./types.js";
 /**
  * Counts for the metrics since the member started. A store that replaces another continues them.
  */
-export interface StoreCounters {
+export interface StoreCounters extends CacheCounters {
   puts: number;
   /** Bytes of the keys and values put. */
   putBytes: number;
@@ -37,6 +37,8 @@ export function noCounts(): StoreCounters {
     putBytes: 0,
     deletes: 0,
     ranges: 0,
+    cacheHits: 0,
+    cacheMisses: 0,
     txns: 0,
     events: 0,
     compactedRecords: 0,

@@ -40,6 +40,8 @@ export interface StoreStat extends Readonly<StoreCounters> {
   /** Keys that exist at the current revision. */
   readonly keys: number;
   readonly currentRevision: MainRevision;
+  /** The newest revision that the engine has committed; later ones are in the write buffer. */
+  readonly committedRevision: MainRevision;
   readonly compactRevision: MainRevision;
   readonly isCompacting: boolean;
 }
@@ -65,6 +67,7 @@ export class Store implements WatchSource {
     const { backend: records, clock, leases, checkpoints, log, onGap, signal } = options;
     const restored = await restoreStore({ records, leases, checkpoints, log, onGap, signal });
     const { txnListsBytesMax = Number.POSITIVE_INFINITY } = options;
+    const counters = options.counters ?? noCounts();
     const state: StoreState = {
       index: restored.index,
       strays: restored.strays,
@@ -72,6 +75,7 @@ export class Store implements WatchSource {
       reader: new RecordReader(records, {
         cacheBytes: options.valueCacheBytes ?? limits.valueCacheBytes,
         isWatched: () => state.watchSink?.isWatched ?? false,
+        counters,
       }),
       leases,
       watchSink: options.watchSink,
@@ -83,7 +87,7 @@ export class Store implements WatchSource {
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare),
       txnListsBytesMax,
       slab: new Slab(),
-      counters: options.counters ?? noCounts(),
+      counters,
       timings: options.timings,
       currentRevision: restored.currentRevision,
       compactRevision: restored.compactRevision,
@@ -333,11 +337,13 @@ export class Store implements WatchSource {
   }
 
   stat(): StoreStat {
-    const { index, currentRevision, compactRevision, counters } = this.#state;
+    const { index, records, currentRevision, compactRevision, counters } = this.#state;
+    const buffered = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
     return {
       ...counters,
       keys: index.liveKeys,
       currentRevision,
+      committedRevision: (buffered?.firstMain ?? currentRevision + 1) - 1,
       compactRevision,
       isCompacting: this.#compactor.isRunning,
     };
