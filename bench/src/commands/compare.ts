@@ -11,7 +11,7 @@ import {
   CLUSTER_WORKLOADS,
   findWorkloads,
   QUICK_WORKLOADS,
-  WORKLOADS,
+  USUAL_WORKLOADS,
 } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import { loadOptions, type OpenEnded, roundsOf, roundTripOf, targetsOf } from "./flag-values.js";
@@ -81,7 +81,7 @@ export function report(comparison: Comparison, { json, html }: ReportPaths): num
 
 /** Those that the flags name, else those that suit the size. @throws BenchError "USAGE" */
 export function workloadsOf(flags: Flags, members = 1): Workload[] {
-  const all = WORKLOADS.map((workload) => workload.name);
+  const all = USUAL_WORKLOADS.map((workload) => workload.name);
   const usual = flags.quick ? QUICK_WORKLOADS : members === 1 ? all : CLUSTER_WORKLOADS;
   return findWorkloads(flags.workloads?.split(",") ?? usual);
 }

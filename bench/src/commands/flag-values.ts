@@ -8,7 +8,10 @@ import type { TlsOptions } from "../wire/transport.js";
 import type { Flags } from "./flags.js";
 import { warn } from "./warn.js";
 
-/** The servers that the flags name, the reference first. @throws BenchError "USAGE" */
+/**
+ * The servers that the flags name, the reference first: etcd, or else the first engine.
+ * @throws BenchError "USAGE"
+ */
 export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Target[]> {
   const engines = flags["no-kvorum"] ? [] : (flags.engines?.split(",") ?? ENGINE_NAMES);
   const etcds = flags["no-etcd"] ? [] : await findEtcds(flags.etcd);
@@ -16,9 +19,17 @@ export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Tar
   // An engine that was named is measured, whatever it keeps.
   const isWanted = (target: Target): boolean =>
     keeps === undefined || flags.engines !== undefined || target.isPersistent;
-  const targets = [...etcds, ...all.filter(isWanted)];
-  if (targets.length > 0) return targets;
+  const targets = [...etcds, ...numbered(all.filter(isWanted))];
+  if (targets.length > 0) return targets.map((target, i) => ({ ...target, isReference: i === 0 }));
   throw new BenchError("USAGE", "there is no server to measure: --etcd PATH names one");
+}
+
+/** Runs are told apart by the target's name, and an engine may be compared with itself. */
+function numbered(targets: readonly Target[]): Target[] {
+  return targets.map((target, i) => {
+    const earlier = targets.slice(0, i).filter(({ name }) => name === target.name).length;
+    return earlier === 0 ? target : { ...target, name: `${target.name} #${earlier + 1}` };
+  });
 }
 
 async function engineTarget(engine: string): Promise<Target> {

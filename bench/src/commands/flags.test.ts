@@ -2,9 +2,10 @@ import { describe, expect, it } from "vitest";
 import { BenchError } from "../bench-error.js";
 import { parseMembers, settingsOf } from "../compare/settings.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { loadOptions, numbersOf, roundsOf } from "./flag-values.js";
+import { loadOptions, numbersOf, roundsOf, targetsOf } from "./flag-values.js";
 import { parseCommandLine, VERBS } from "./flags.js";
 import { helpText } from "./help.js";
+import { programName } from "./program-name.js";
 
 function faultOf(what: () => unknown): string {
   try {
@@ -18,11 +19,27 @@ function faultOf(what: () => unknown): string {
 
 describe("the command line", () => {
   it("compares unless it is told otherwise, and can be typed again", () => {
-    expect(parseCommandLine([])).toMatchObject({ verb: "compare", text: "npm run bench --" });
+    expect(parseCommandLine([])).toMatchObject({ verb: "compare", text: "kvorum-bench" });
     expect(parseCommandLine(["--guard"]).verb).toBe("guard");
     const line = parseCommandLine(["growth", "--keys", "10,20", "--scratch-dir", "/a b"]);
     expect(line.verb).toBe("growth");
-    expect(line.text).toBe('npm run bench -- growth --keys 10,20 --scratch-dir "/a b"');
+    expect(line.text).toBe('kvorum-bench growth --keys 10,20 --scratch-dir "/a b"');
+  });
+
+  it("is named as it was started", () => {
+    const script = { npm_package_name: "kvorum", npm_lifecycle_event: "bench" };
+    expect(programName(script)).toBe("npm run bench --");
+    expect(programName({ ...script, npm_package_name: "a-users-project" })).toBe("kvorum-bench");
+    expect(helpText(undefined)).not.toContain("npm run");
+  });
+
+  it("takes the first engine as the reference without etcd, and tells twins apart", async () => {
+    const targets = await targetsOf({ "no-etcd": true, engines: "memory,lmdb,memory" });
+    expect(targets.map(({ name, isReference }) => [name, isReference])).toEqual([
+      ["kvorum memory", true],
+      ["kvorum lmdb", false],
+      ["kvorum memory #2", false],
+    ]);
   });
 
   it.each([
@@ -48,7 +65,7 @@ describe("the command line", () => {
 
   it.each(VERBS)("has a help of %s within a terminal's width", (verb) => {
     const lines = helpText(verb).split("\n");
-    expect(lines[0]).toBe(`Usage: npm run bench -- ${verb} [flags]`);
+    expect(lines[0]).toBe(`Usage: kvorum-bench ${verb} [flags]`);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
     // Every flag that a help names is a flag of that command.
     const named = helpText(verb).match(/(?<= {2})--[a-z-]+/g) ?? [];

@@ -1,7 +1,8 @@
 import { parseArgs } from "node:util";
 import { BenchError } from "../bench-error.js";
+import { programName } from "./program-name.js";
 
-/** What `npm run bench -- VERB` can do. */
+/** The bench's commands. */
 export const VERBS = [
   "compare",
   "growth",
@@ -12,6 +13,7 @@ export const VERBS = [
   "guard",
   "page",
   "readme",
+  "advise",
 ] as const;
 export type Verb = (typeof VERBS)[number];
 
@@ -33,20 +35,22 @@ const FLAGS = {
   etcd: { type: "string", multiple: true, verbs: [...STARTING, "guard"] },
   "no-etcd": { type: "boolean", verbs: STARTING },
   "no-kvorum": { type: "boolean", verbs: STARTING },
-  engines: { type: "string", verbs: [...STARTING, "guard", "micro"] },
-  members: { type: "string", verbs: ["compare", "kubernetes"] },
+  engines: { type: "string", verbs: [...STARTING, "guard", "micro", "advise"] },
+  members: { type: "string", verbs: ["compare", "kubernetes", "advise"] },
   "round-trip": { type: "string", verbs: ["compare", "kubernetes"] },
   workloads: { type: "string", verbs: ["compare", "kubernetes", "load", "guard"] },
-  quick: { type: "boolean", verbs: ["compare", "load"] },
-  rounds: { type: "string", verbs: STARTING },
-  seconds: { type: "string", verbs: [...STARTING, "load"] },
-  warmup: { type: "string", verbs: [...COMPARING, "load"] },
-  connections: { type: "string", verbs: [...COMPARING, "load"] },
-  streams: { type: "string", verbs: [...COMPARING, "load"] },
-  rate: { type: "string", verbs: ["compare", "large", "kubernetes", "load"] },
-  keys: { type: "string", verbs: [...COMPARING, "load"] },
-  "key-size": { type: "string", verbs: [...COMPARING, "load"] },
-  "value-size": { type: "string", verbs: [...STARTING, "load"] },
+  quick: { type: "boolean", verbs: ["compare", "load", "advise"] },
+  rounds: { type: "string", verbs: [...STARTING, "advise"] },
+  seconds: { type: "string", verbs: [...STARTING, "load", "advise"] },
+  warmup: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  connections: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  streams: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  rate: { type: "string", verbs: ["compare", "large", "kubernetes", "load", "advise"] },
+  keys: { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  "key-size": { type: "string", verbs: [...COMPARING, "load", "advise"] },
+  "value-size": { type: "string", verbs: [...STARTING, "load", "advise"] },
+  snapshot: { type: "string", verbs: ["advise"] },
+  prefer: { type: "string", verbs: ["advise"] },
   data: { type: "string", verbs: ["large"] },
   size: { type: "string", verbs: ["large"] },
   phases: { type: "string", verbs: ["large"] },
@@ -57,20 +61,20 @@ const FLAGS = {
   pods: { type: "string", verbs: ["kubernetes"] },
   workers: { type: "string", verbs: ["kubernetes"] },
   watchers: { type: "string", verbs: ["kubernetes"] },
-  entropy: { type: "string", verbs: [...COMPARING, "load"] },
+  entropy: { type: "string", verbs: [...COMPARING, "load", "advise"] },
   sequential: { type: "boolean", verbs: ["compare", "load"] },
-  seed: { type: "string", verbs: [...STARTING, "load"] },
+  seed: { type: "string", verbs: [...STARTING, "load", "advise"] },
   processes: { type: "string", verbs: [...COMPARING, "load", "guard"] },
   endpoint: { type: "string", multiple: true, verbs: REACHING },
   "no-fill": { type: "boolean", verbs: ["load"] },
-  tls: { type: "boolean", verbs: [...STARTING, "load"] },
+  tls: { type: "boolean", verbs: [...STARTING, "load", "advise"] },
   cacert: { type: "string", verbs: REACHING },
   cert: { type: "string", verbs: REACHING },
   key: { type: "string", verbs: REACHING },
   "insecure-skip-tls-verify": { type: "boolean", verbs: REACHING },
-  json: { type: "string", verbs: [...STARTING, "load"] },
-  html: { type: "string", verbs: [...STARTING, "page"] },
-  "scratch-dir": { type: "string", verbs: [...STARTING, "guard"] },
+  json: { type: "string", verbs: [...STARTING, "load", "advise"] },
+  html: { type: "string", verbs: [...STARTING, "page", "advise"] },
+  "scratch-dir": { type: "string", verbs: [...STARTING, "guard", "advise"] },
   guard: { type: "boolean", verbs: ["guard", "compare"] },
   update: { type: "boolean", verbs: ["guard"] },
   against: { type: "string", verbs: ["guard"] },
@@ -91,6 +95,11 @@ interface Mode {
 }
 
 const MODES: readonly Mode[] = [
+  {
+    holds: (_, flags) => flags.snapshot !== undefined,
+    ignores: ["keys", "key-size", "value-size", "entropy"],
+    where: "with --snapshot, whose keys and values are used",
+  },
   {
     holds: (verb, flags) => verb === "large" && flags.data !== undefined,
     ignores: ["rounds", "keys", "key-size", "value-size", "entropy", "processes"],
@@ -171,20 +180,23 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   const [named, ...rest] = positionals;
   const verb = VERBS.find((known) => known === (named ?? (flags.guard ? "guard" : "compare")));
   if (verb === undefined) {
-    throw new BenchError("USAGE", `${named} is no command; there are: ${VERBS.join(", ")}\n${SEE}`);
+    throw new BenchError(
+      "USAGE",
+      `${named} is no command; there are: ${VERBS.join(", ")}\n${see()}`,
+    );
   }
   if (rest.length > 0) {
-    throw new BenchError("USAGE", `${rest.join(" ")}: only one command can be given\n${SEE}`);
+    throw new BenchError("USAGE", `${rest.join(" ")}: only one command can be given\n${see()}`);
   }
   for (const name of Object.keys(flags) as (keyof typeof FLAGS)[]) {
     const { verbs }: Flag = FLAGS[name];
     if (verbs.includes(verb)) continue;
     const where = verbs.join(", ");
-    throw new BenchError("USAGE", `--${name} means nothing to ${verb}, only to ${where}\n${SEE}`);
+    throw new BenchError("USAGE", `--${name} means nothing to ${verb}, only to ${where}\n${see()}`);
   }
   const shown = args.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)));
   const warnings = [...overridden(flags, tokens), ...checkModes(verb, flags)];
-  return { verb, flags, text: ["npm run bench --", ...shown].join(" "), warnings };
+  return { verb, flags, text: [programName(), ...shown].join(" "), warnings };
 }
 
 /** Returns a warning for each ignored flag that is tolerated. @throws BenchError "USAGE" */
@@ -195,7 +207,7 @@ function checkModes(verb: Verb, flags: Flags): string[] {
     for (const name of ignores) {
       if (flags[name] === undefined) continue;
       const message = `--${name} means nothing ${where}`;
-      if (!isTolerated) throw new BenchError("USAGE", `${message}\n${SEE}`);
+      if (!isTolerated) throw new BenchError("USAGE", `${message}\n${see()}`);
       warnings.push(message);
     }
   }
@@ -213,7 +225,9 @@ function overridden(flags: Flags, tokens: ReturnType<typeof parse>["tokens"]): s
   });
 }
 
-const SEE = "npm run bench -- --help tells all commands, and COMMAND --help its flags";
+function see(): string {
+  return `${programName()} --help tells all commands, and COMMAND --help its flags`;
+}
 
 function parse(args: readonly string[]) {
   try {
@@ -227,6 +241,9 @@ function parse(args: readonly string[]) {
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     // Node's advice on dashes in positional arguments leads nowhere here.
-    throw new BenchError("USAGE", `${text.replace(/\. To specify a positional.*$/s, "")}\n${SEE}`);
+    throw new BenchError(
+      "USAGE",
+      `${text.replace(/\. To specify a positional.*$/s, "")}\n${see()}`,
+    );
   }
 }

@@ -4,7 +4,6 @@ import { BenchError } from "../bench-error.js";
 import { runComparison } from "../compare/run-comparison.js";
 import type { Comparison } from "../compare/run-record.js";
 import { settingsOf } from "../compare/settings.js";
-import { median } from "../compare/statistics.js";
 import { ofCheckout, type Target } from "../compare/target.js";
 import {
   type GuardRatios,
@@ -16,6 +15,7 @@ import {
 } from "../guard/judge.js";
 import { formatRatio } from "../report/format.js";
 import { renderFaults } from "../report/table.js";
+import { median } from "../statistics/median.js";
 import { findWorkloads } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import { withProgress } from "./compare.js";
@@ -37,7 +37,7 @@ export async function runGuard(line: CommandLine): Promise<number> {
   const { flags } = line;
   if (flags.against !== undefined) return runAgainst(line, flags.against);
   const targets = await targetsOf(flags);
-  if (!targets.some((target) => target.isReference)) {
+  if (targets.every((target) => target.backend !== undefined)) {
     throw new BenchError("USAGE", "the guard needs an etcd to compare with: --etcd PATH");
   }
   const comparison = await measure(line, targets);
@@ -75,9 +75,12 @@ function workloadsOf({ workloads }: Flags): readonly Workload[] {
 }
 
 function measure({ flags, text }: CommandLine, targets: readonly Target[]): Promise<Comparison> {
+  const workloads = workloadsOf(flags);
+  // The checked-in ratios are those of workloads that share a server, which keeps the guard short.
+  const isIsolated = workloads.some((workload) => workload.isUncached);
   return withProgress(runComparison, {
     ...{ kind: "compare", command: text, targets, rounds: ROUNDS, isSecure: false },
-    settings: settingsOf([1], workloadsOf(flags)),
+    settings: settingsOf([1], workloads).map((setting) => ({ ...setting, isIsolated })),
     load: loadOptions({ ...flags, quick: true }, { seconds: SECONDS }),
     scratchDir: flags["scratch-dir"],
   });

@@ -1,20 +1,23 @@
 import { ENGINE_NAMES } from "@kvorum/backends";
+import { PREFERENCES } from "../advise/measures.js";
 import { CLIENT_PHASES } from "../kubernetes/phases.js";
 import { PROFILES } from "../kubernetes/profile.js";
 import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../large/phases.js";
 import { WORKLOADS } from "../workloads/catalogue.js";
 import type { Workload } from "../workloads/workload.js";
 import type { Verb } from "./flags.js";
+import { programName } from "./program-name.js";
 
 /** The text of `--help`, for one command or, without one, for all of them. */
 export function helpText(verb: Verb | undefined): string {
-  if (verb === undefined) return OVERVIEW;
-  return [`Usage: npm run bench -- ${verb} [flags]`, ...SECTIONS[verb]].join("\n\n");
+  if (verb === undefined) return overview(programName());
+  return [`Usage: ${programName()} ${verb} [flags]`, ...SECTIONS[verb]].join("\n\n");
 }
 
-const OVERVIEW = `Usage: npm run bench -- [COMMAND] [flags]
+const overview = (program: string): string => `Usage: ${program} [COMMAND] [flags]
 
 Commands
+  advise    measures the engines, on your own snapshot if you like, and says which to take
   compare   starts Kvorum on every engine, and etcd where there is one, runs workloads
             on them in turn, and reports rates, latencies and costs (the default)
   growth    the same put and range over growing numbers of keys, then of connections
@@ -26,25 +29,26 @@ Commands
   micro     times single stages (engine, WAL, codec, ...) without a server
   guard     a short comparison that fails when a ratio of bench/guard.json was lost
   page      draws the page and the table of a JSON report again
-  readme    writes the tables of docs/bench.md from reports
+  readme    writes the tables of a Markdown page from reports
 
 Start with
-  npm run bench -- --quick              a first look, under two minutes
-  npm run bench -- compare --help       all flags of a command
+  ${program} advise --quick     which engine to take, in under two minutes
+  ${program} --quick            a first comparison with etcd
+  ${program} compare --help     all flags of a command
 
 docs/bench.md tells how it is measured and what the columns mean.`;
 
 const SERVERS = `Servers
   --engines LIST      engines, or paths of modules of engines (ENGINES)
   --etcd PATH         an etcd to compare with (default: the one on PATH); --no-etcd for none;
-                      may be repeated, such as for two versions: the first is the reference
+                      may be repeated. The first etcd is the reference, or else the first engine
   --no-kvorum         etcds alone
   --tls               clients and peers speak TLS, with certificates made for the run
   --scratch-dir DIR   where the servers keep their data (default: the system's)`;
 
 const LOAD = `Load
   --seconds S         measured time of a run (default SECONDS)
-  --warmup S          before it (default 0.5)
+  --warmup S          before it (default 1)
   --connections N     (default 20)
   --streams N         calls at a time on each connection (default 50)
   --keys N            (default KEYS)
@@ -69,9 +73,9 @@ const COMPARE_MEMBERS = `  --members LIST      processes of one cluster: 1, 3 or
                       or restore a server; the default is then put, range, txn, watch, leases`;
 
 const CHOICE = `Choice
-  --workloads LIST    which ones, by the names below (default: all)
+  --workloads LIST    which ones, by the names below; ycsb is A to F (default: all but those)
   --rounds N          interleaved repetitions, of which medians are shown (default 3)
-  --quick             few workloads, short runs, one round: under two minutes`;
+  --quick             few workloads, short runs, one round: about two minutes`;
 
 function servers(engines: string): string {
   return SERVERS.replace("ENGINES", engines);
@@ -100,6 +104,32 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
     `${load("3", "100000")}\n${OPEN_LOOP}`,
     report("bench-report"),
     workloadList(WORKLOADS),
+  ],
+  advise: [
+    "Measures one engine at a time, with and without values=zstd if the data compress, and says which\n" +
+      "to take. docs/choosing-an-engine.md states the rule.",
+    `Choice
+  --snapshot FILE     your own data: a snapshot of etcd or Kvorum, which is only read
+  --prefer WHAT       ${PREFERENCES.join(", ")} (default: a balance of all)
+  --scratch-dir DIR   a directory on the disk that the member will use (default: the system's)
+  --engines LIST      engines, or paths of modules of engines (${PERSISTENT})
+  --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1)
+  --quick             short runs and 3 rounds: indicative, in under two minutes
+  --rounds N          more rounds tell smaller differences from noise (default 7)
+  --tls               clients and peers speak TLS, with certificates made for the run`,
+    `Generated data, without a snapshot
+  --keys N            (default 200000)
+  --key-size BYTES    (default 16)
+  --value-size BYTES  (default 256)
+  --entropy X         share of a value that can't be compressed, 0 to 1 (default 1)`,
+    `Load
+  --seconds S         measured time of a run (default 2)
+  --warmup S          before it (default 0.5)
+  --rate N            puts a second while the p99 is measured (default 1000, less above 10 kB)
+  --connections N     (default 20)
+  --streams N         calls at a time on each connection (default 50)
+  --seed N            of everything random (default 1)`,
+    report("bench-advice"),
   ],
   growth: [
     "Fills every server step by step and measures put, range and resident memory at each; then\n" +
@@ -130,7 +160,7 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
                       One server at a time, 10 connections with 10 streams each; it takes no
                       --rounds, --keys, --key-size, --value-size, --entropy or --processes`,
     servers(PERSISTENT),
-    load("10", "1000000").replace("(default 0.5)", "(default 2)"),
+    load("10", "1000000").replace("before it (default 1)", "before it (default 2)"),
     report("bench-large"),
   ],
   kubernetes: [
@@ -171,7 +201,7 @@ ${ROUND_TRIP}`,
     CHOICE.replace(/.*--rounds.*\n/, ""),
     `${load("3", "100000")}\n${OPEN_LOOP}`,
     "Report\n  --json FILE         the result of the last workload",
-    workloadList(WORKLOADS.filter((workload) => !workload.needsControl)),
+    workloadList(WORKLOADS.filter((workload) => !workload.needsControl && !workload.isUncached)),
   ],
   micro: [
     `  --stages LIST       which ones (default: all); a wrong name lists them
@@ -193,7 +223,7 @@ ${ROUND_TRIP}`,
   ],
   readme: [
     `  --from FILE         a JSON report (default bench-report.json); may be repeated: one member,
-                      three members, large; reports of the same measurement become one table
+                      three members, large, advise; those of one measurement become one table
   --file FILE         what to write into, between its marks (default docs/bench.md)`,
   ],
 };

@@ -6,7 +6,7 @@ import type { LoadResult } from "../load/load-result.js";
 import { formatLatency, formatNumber, formatRate } from "../report/format.js";
 import { fill } from "../workloads/kv-workloads.js";
 import { RpcClient } from "../workloads/rpc-client.js";
-import { runWorkload } from "../workloads/run-workload.js";
+import { runMetered } from "../workloads/run-metered.js";
 import type { Workload } from "../workloads/workload.js";
 import { workloadsOf } from "./compare.js";
 import { loadOptions, tlsOptions } from "./flag-values.js";
@@ -37,7 +37,9 @@ export async function load({ flags }: CommandLine): Promise<number> {
   }
   const results: Record<string, LoadResult> = {};
   for (const workload of workloads) {
-    const result = await runWorkload(workload, { load: options, server: undefined });
+    const context = { load: options, server: undefined };
+    await workload.prepare?.(context);
+    const result = await runMetered(workload, context);
     const { p50Us, p99Us, p999Us, maxUs } = result.latency;
     const figures = Object.entries(result.figures).map(
       ([name, value]) => `, ${name} ${formatNumber(value)}`,
@@ -63,6 +65,7 @@ export async function load({ flags }: CommandLine): Promise<number> {
 /** @param isSpared the store may be somebody's, and the workloads were not named */
 function whyLeftOut(workload: Workload, isSpared: boolean): string | undefined {
   if (workload.needsControl) return "it must stop the server";
+  if (workload.isUncached) return "it must start the server without its cache";
   if (!isSpared || !workload.touchesWholeStore) return undefined;
   return "it acts on the whole store, which held keys before; --workloads runs it all the same";
 }

@@ -99,7 +99,7 @@ it.each([
 it("names the workloads of a comparison that ignore --rate", async () => {
   const { stderr } = await run(`compare ${NO_SERVERS} --rate 9 --members 1,3`);
   const ignoring = [
-    "put-alone, range-alone, range-100k, range-stream, watch-1k, watch-10k, watch-latency",
+    "put-alone, range-alone, list, range-100k, range-stream, watch-1k, watch-10k, watch-latency",
     "watch-slow, lease-keepalive, lock-contention, kubernetes, snapshot-save, snapshot-restore",
     "restart, start",
   ];
@@ -109,7 +109,7 @@ it("names the workloads of a comparison that ignore --rate", async () => {
 it.each([
   [
     "--streams 5",
-    "--streams has no effect on put-alone, range-alone, range-10, range-100k, range-stream, " +
+    "--streams has no effect on put-alone, range-alone, range-10, list, range-100k, range-stream, " +
       "range-keys-only, range-count, watch-1k, watch-10k, watch-latency, lease-keepalive, " +
       "lock-contention, kubernetes, snapshot-save, snapshot-restore, restart, start",
   ],

@@ -1,4 +1,5 @@
 import { runMicro } from "../micro/run-micro.js";
+import { advise } from "./advise.js";
 import { compare } from "./compare.js";
 import { type CommandLine, parseCommandLine, type Verb } from "./flags.js";
 import { growth } from "./growth.js";
@@ -13,7 +14,7 @@ import { readme } from "./readme.js";
 import { warn } from "./warn.js";
 
 const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> = {
-  ...{ compare, growth, large, kubernetes, load, page, readme },
+  ...{ compare, advise, growth, large, kubernetes, load, page, readme },
   micro: ({ flags }) => runMicro({ engines: flags.engines, stages: flags.stages }),
   guard: (line) => runGuard(line),
 };

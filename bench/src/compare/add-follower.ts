@@ -5,7 +5,7 @@ import { ClientConnection } from "../wire/connection.js";
 import { RpcClient } from "../workloads/rpc-client.js";
 import type { Follower } from "../workloads/workload.js";
 import { copyStore } from "./copy-store.js";
-import { freePorts } from "./free-ports.js";
+import { freePorts, whilePortsAreTaken } from "./free-ports.js";
 import type { Host } from "./host.js";
 import { processUsage } from "./process-usage.js";
 import { startServer, urlOf } from "./server-process.js";
@@ -22,19 +22,9 @@ const PROMOTE_EVERY_MS = 20;
  */
 export async function addFollower(host: Host): Promise<Follower> {
   const leader = host.members[0]!;
-  const { identity, memory, moreArgs = [] } = host.options;
   const copyMs = await copyStore(leader.dataDir);
-  const [port, peerPort] = await freePorts(2);
-  const self = { name: "follower", peerPort: peerPort! };
-  const peerUrl = urlOf(self.peerPort, identity);
-  const id = await ask(host, leader.endpoint, (client) => client.addLearner(peerUrl));
   const dataDir = `${leader.dataDir}-follower`;
-  const startMs = nodeClock.nowMs();
-  const server = await startServer(host.target, {
-    ...{ dataDir, identity, memory, port: port!, isLearner: true },
-    place: { ...self, members: [leader.place, self] },
-    moreArgs: [...moreArgs, "--initial-cluster-state", "existing"],
-  });
+  const { id, server, startMs } = await whilePortsAreTaken(() => startLearner(host, dataDir));
   const { endpoint, pid } = server;
   const stop = () => server.stop().finally(() => rm(dataDir, { recursive: true }));
   try {
@@ -47,6 +37,29 @@ export async function addFollower(host: Host): Promise<Follower> {
   }
   const { cpuSeconds = Number.NaN } = processUsage(pid);
   return { readyMs: nodeClock.nowMs() - startMs, cpuMs: cpuSeconds * 1000, copyMs, endpoint, stop };
+}
+
+/** A learner that fails to start is removed again, since a cluster takes only one. */
+async function startLearner(host: Host, dataDir: string) {
+  const leader = host.members[0]!;
+  const { identity, memory, moreArgs = [] } = host.options;
+  const [port, peerPort] = await freePorts(2);
+  const self = { name: "follower", peerPort: peerPort! };
+  const peerUrl = urlOf(self.peerPort, identity);
+  const id = await ask(host, leader.endpoint, (client) => client.addLearner(peerUrl));
+  const startMs = nodeClock.nowMs();
+  try {
+    const server = await startServer(host.target, {
+      ...{ dataDir, identity, memory, port: port!, isLearner: true },
+      place: { ...self, members: [leader.place, self] },
+      moreArgs: [...moreArgs, "--initial-cluster-state", "existing"],
+    });
+    return { id, server, startMs };
+  } catch (error) {
+    await ask(host, leader.endpoint, (client) => client.removeMember(id));
+    await rm(dataDir, { recursive: true, force: true });
+    throw error;
+  }
 }
 
 async function ask<T>(

@@ -1,4 +1,5 @@
 import type { LoadOptions } from "../load/load-options.js";
+import type { Dataset } from "../workloads/dataset.js";
 import type { Identity } from "./identity.js";
 import type { Comparison, FailedRun, ReportKind, RunRecord } from "./run-record.js";
 import type { Setting } from "./settings.js";
@@ -14,6 +15,8 @@ export interface ComparisonOptions {
   readonly rounds: number;
   /** The endpoints are filled in. */
   readonly load: Omit<LoadOptions, "endpoints">;
+  /** The user's keys and values in place of generated ones; made anew for each run. */
+  readonly data?: (() => Dataset) | undefined;
   /** Clients and peers speak TLS, with an authority made for this comparison. */
   readonly isSecure: boolean;
   /** Added between the members of a cluster. */

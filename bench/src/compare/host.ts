@@ -8,8 +8,13 @@ import { RpcClient } from "../workloads/rpc-client.js";
 import { freePorts, whilePortsAreTaken } from "./free-ports.js";
 import type { Identity } from "./identity.js";
 import type { MemoryWatch } from "./memory-watch.js";
-import { type ServerProcess, startServer } from "./server-process.js";
-import type { Target } from "./target.js";
+import {
+  type ServerProcess,
+  type Snapshot,
+  type StartOptions,
+  startServer,
+} from "./server-process.js";
+import { type Target, uncachedArgs } from "./target.js";
 
 /** How every server of a comparison is started. */
 export interface HostOptions {
@@ -20,6 +25,10 @@ export interface HostOptions {
   readonly roundTripMs?: number | undefined;
   readonly identity: Identity | undefined;
   readonly moreArgs?: readonly string[];
+  /** Its members have no cache of records until they are restarted. */
+  readonly isUncached?: boolean | undefined;
+  /** What its members are restored from. Default: they start empty. */
+  readonly snapshot?: Snapshot | undefined;
   /** Sees how much memory its processes take. */
   readonly memory?: MemoryWatch | undefined;
 }
@@ -48,15 +57,19 @@ export function startHost(target: Target, options: HostOptions): Promise<Host> {
   return whilePortsAreTaken(async () => {
     if (options.members > 1) return startCluster(target, options, dataDir);
     rmSync(dataDir, { recursive: true, force: true });
-    const { identity, memory, moreArgs = [] } = options;
-    const only = await startServer(target, { dataDir, identity, memory, moreArgs });
+    const only = await startServer(target, { ...firstStart(target, options), dataDir });
     return { target, options, members: [only] };
   });
 }
 
-/** Starts all members at a time, since none serves before most of them run. */
+function firstStart(target: Target, options: HostOptions): Omit<StartOptions, "dataDir"> {
+  const { identity, memory, snapshot, moreArgs = [], isUncached } = options;
+  const cacheArgs = isUncached ? uncachedArgs(target) : [];
+  return { identity, memory, snapshot, moreArgs: [...moreArgs, ...cacheArgs] };
+}
+
 async function startCluster(target: Target, options: HostOptions, dataDir: string): Promise<Host> {
-  const { identity, memory, moreArgs = [], roundTripMs = 0 } = options;
+  const { roundTripMs = 0 } = options;
   const ports = await freePorts(3 * options.members);
   const members = Array.from({ length: options.members }, (_, i) => ({
     name: `m${i}`,
@@ -67,22 +80,38 @@ async function startCluster(target: Target, options: HostOptions, dataDir: strin
   for (const { name } of members) rmSync(`${dataDir}-${name}`, { recursive: true, force: true });
   const proxies =
     roundTripMs > 0 ? await startProxies({ routes: members, roundTripMs }) : undefined;
-  const started = await Promise.allSettled(
-    members.map(({ name, peerPort, proxyPort, port }) =>
-      startServer(target, {
-        ...{ port, identity, memory, moreArgs, dataDir: `${dataDir}-${name}` },
-        place: { name, peerPort, proxyPort, members },
-      }),
+  const starts = members.map(({ name, peerPort, proxyPort, port }) => ({
+    ...{ ...firstStart(target, options), port, dataDir: `${dataDir}-${name}` },
+    place: { name, peerPort, proxyPort, members },
+  }));
+  try {
+    return { target, options, members: await startMembers(target, starts), proxies };
+  } catch (error) {
+    await proxies?.stop();
+    throw error;
+  }
+}
+
+/**
+ * Starts all members at once, since none serves without a quorum. If one fails, the others are
+ * ended rather than left waiting for it.
+ * @throws BenchError "SERVER" of the first that failed
+ */
+export async function startMembers(
+  target: Target,
+  starts: readonly StartOptions[],
+): Promise<ServerProcess[]> {
+  const failure = new AbortController();
+  const { signal } = failure;
+  const started = await Promise.all(
+    starts.map((start) =>
+      startServer(target, { ...start, signal }).catch((error: unknown) => failure.abort(error)),
     ),
   );
-  const running = started.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-  const failed = started.find((one) => one.status === "rejected");
-  if (failed !== undefined) {
-    for (const member of running) await member.kill();
-    await proxies?.stop();
-    throw failed.reason;
-  }
-  return { target, options, members: running, proxies };
+  const running = started.filter((member) => member !== undefined);
+  if (!signal.aborted) return running;
+  for (const member of running) await member.kill();
+  throw signal.reason;
 }
 
 /** Ends every member. @throws BenchError "SERVER" when one had ended by itself, the last such */

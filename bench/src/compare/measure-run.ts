@@ -1,9 +1,11 @@
 import { BenchError } from "../bench-error.js";
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
-import { runWorkload } from "../workloads/run-workload.js";
+import type { Dataset } from "../workloads/dataset.js";
+import { runMetered } from "../workloads/run-metered.js";
 import type { Workload } from "../workloads/workload.js";
 import { findLeader, type Host, type Leadership } from "./host.js";
+import { watchOtherLoad } from "./machine-load.js";
 import {
   anonymousBytes,
   directoryBytes,
@@ -28,17 +30,23 @@ export interface RunOptions {
   readonly round: number;
   /** The endpoints are filled in. */
   readonly load: Omit<LoadOptions, "endpoints">;
+  /** The user's keys and values, in place of generated ones. */
+  readonly data?: Dataset | undefined;
 }
 
 /** Runs a workload against a host, and says what it cost all members. @throws BenchError */
 export async function measureRun(host: Host, options: RunOptions): Promise<RunRecord> {
-  const { workload, side } = options;
+  const { workload, side, data } = options;
   const isCluster = host.members.length > 1;
   const leadership = isCluster ? await findLeader(host) : undefined;
   const servers = side === "all" ? host.members : [pickServer(host, leadership, side)];
   const tls = host.options.identity?.client;
   const load = { ...options.load, tls, endpoints: servers.map(({ endpoint }) => endpoint) };
-  let before = host.members.map(({ pid }) => processUsage(pid));
+  const server = controlOf(host);
+  await workload.prepare?.({ load, server, data });
+  const otherLoad = watchOtherLoad();
+  const atStart = host.members.map(({ pid }) => processUsage(pid));
+  let before = atStart;
   const onConnected = (): void => {
     before = host.members.map(({ pid }) => processUsage(pid));
   };
@@ -46,10 +54,9 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const ownBefore = process.cpuUsage();
   const { memory } = host.options;
   memory?.takePeak();
-  const control = isCluster ? undefined : controlOf(host);
   const watch = new UsageWatch(() => sumUsage(host.members.map(({ pid }) => processUsage(pid))));
-  const context = { load, server: control, onConnected };
-  const result = await runWorkload(workload, context).finally(() => watch.stop());
+  const context = { load, server, data, onConnected };
+  const result = await runMetered(workload, context).finally(() => watch.stop());
   const own = process.cpuUsage(ownBefore);
   const after = host.members.map(({ pid }) => processUsage(pid));
   const leads = leadership === undefined ? -1 : host.members.indexOf(leadership.leader);
@@ -57,14 +64,20 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   // A restarted server is another process, whose figures begin at zero.
   const isSame = host.members.every(({ pid }, i) => pid === pids[i]);
   const cost = isSame ? usedBetween(sumUsage(before), sumUsage(after)) : undefined;
-  const leader = leads < 0 ? undefined : usedBetween(before[leads]!, after[leads]!);
+  const leader = leads < 0 || !isSame ? undefined : usedBetween(before[leads]!, after[leads]!);
   const total = sumUsage(after);
+  const generatorCpuSeconds = (own.user + own.system) / 1e6 + (result.processesCpuSeconds ?? 0);
+  const { cpuSeconds = Number.NaN } = usedBetween(sumUsage(atStart), total);
+  // The servers that a workload starts would count as other processes.
+  const otherCores =
+    isSame && !workload.needsControl ? otherLoad(cpuSeconds + generatorCpuSeconds) : undefined;
   const anonymous = host.members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
   return {
     ...{ workload: options.name, target: host.target.name, round: options.round },
-    result: leadership === undefined ? result : await withElections(host, leadership, result),
+    result:
+      leadership === undefined || !isSame ? result : await withElections(host, leadership, result),
     cpuSeconds: result.startedCpuSeconds ?? cost?.cpuSeconds,
-    usage: watch.stop(),
+    usage: watch.stop(total),
     rssBytes: total.rssBytes,
     rssPeakBytes: total.rssPeakBytes,
     ...(memory && {
@@ -72,7 +85,7 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       anonymousPeakBytes: memory.takePeak(),
     }),
     ...(leader && { leaderCpuSeconds: leader.cpuSeconds, leaderRssBytes: after[leads]!.rssBytes }),
-    generatorCpuSeconds: (own.user + own.system) / 1e6 + (result.processesCpuSeconds ?? 0),
+    ...{ generatorCpuSeconds, otherCores },
     writeAmplification:
       cost?.writtenBytes === undefined || userBytes === 0
         ? undefined

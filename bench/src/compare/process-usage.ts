@@ -21,7 +21,7 @@ interface RunCost {
 }
 
 /** Linux counts CPU time in these units, whatever the kernel's own tick (proc(5), USER_HZ). */
-const TICKS_PER_SECOND = 100;
+export const TICKS_PER_SECOND = 100;
 
 export function processUsage(pid: number): ProcessUsage {
   const io = readProc(pid, "io");

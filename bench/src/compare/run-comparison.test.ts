@@ -23,8 +23,8 @@ it("measures three members behind TLS, at the leader and at a follower", async (
   const settings = settingsOf([3], findWorkloads(["put", "range"]));
   const comparison = await runComparison(await options({ settings, isSecure: true }));
   expect(comparison.failures).toEqual([]);
-  expect(comparison.runs.map(({ workload }) => workload)).toEqual(
-    comparison.workloads.map(({ name }) => name),
+  expect(comparison.runs.map(({ workload }) => workload).sort()).toEqual(
+    comparison.workloads.map(({ name }) => name).sort(),
   );
   for (const { result } of comparison.runs) {
     // On a machine that is busy enough a cluster elects, which the report must tell.
@@ -78,12 +78,12 @@ it("ends when it is interrupted, and says that it was", async () => {
   let steps = 0;
   const settings = settingsOf([1], findWorkloads(["put", "range"]));
   const interrupted = await options({
-    ...{ settings, isInterrupted: () => steps >= 3, onStep: () => void steps++ },
+    ...{ settings, isInterrupted: () => steps >= 2, onStep: () => void steps++ },
   });
   const comparison = await runComparison(interrupted);
-  expect(comparison.runs.map(({ workload }) => workload)).toEqual(["fill", "put"]);
+  expect(comparison.runs.map(({ workload }) => workload)).toEqual(["put"]);
   expect(comparison.failures.map(({ reason }) => reason)).toEqual([
-    "interrupted after 3 of 4 steps",
+    "interrupted after 2 of 5 steps",
   ]);
 });
 

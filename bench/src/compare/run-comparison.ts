@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { describeLoad, describeMachine, describeTargets } from "./describe.js";
+import { describeCommit, describeLoad, describeMachine, describeTargets } from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
 import { makeIdentity } from "./identity.js";
 import { measureRun } from "./measure-run.js";
@@ -14,18 +14,32 @@ import { fillRow, type Row, type Setting } from "./settings.js";
 import type { Target } from "./target.js";
 
 /**
- * Compares servers on this machine. In each round every target gets a fresh data directory and is
- * filled; then each workload runs on one target after the other (A B C, in the next round B C A),
- * so that whatever else the machine does meets all of them alike.
+ * Compares servers on this machine. In each round every workload runs on one target after the other
+ * (A B C, in the next round B C A), so that whatever else the machine does meets all of them alike.
  */
 export function runComparison(options: ComparisonOptions): Promise<Comparison> {
-  const steps = options.settings.map(({ rows }) => (rows.length + 1) * options.targets.length);
-  const total = steps.reduce((sum, count) => sum + count, 0) * options.rounds;
+  const steps = options.settings.reduce((sum, setting) => sum + stepsOf(setting), 0);
+  const total = steps * options.targets.length * options.rounds;
   return inSession(options, total, async (session) => {
     for (let round = 0; round < options.rounds; round++) {
-      for (const setting of options.settings) await runRound(session, setting, round);
+      for (const setting of options.settings) {
+        await (setting.isIsolated ? runIsolated : runShared)(session, setting, round);
+      }
     }
   });
+}
+
+/** Starts, fills and runs of one target in one round. */
+function stepsOf(setting: Setting): number {
+  if (!setting.isIsolated) return 1 + setting.rows.length;
+  const measured = setting.rows.filter((row) => row !== fillRow(setting));
+  return measured.reduce((sum, { workload }) => sum + (workload.needsFill ? 3 : 2), 0);
+}
+
+/** The targets in the order of a round: each round begins with the next one. */
+export function orderOf<T>(targets: readonly T[], round: number): T[] {
+  const first = round % targets.length;
+  return [...targets.slice(first), ...targets.slice(0, first)];
 }
 
 /** Gives `work` a directory and certificates, and makes the report of what it has measured. */
@@ -35,11 +49,13 @@ export async function inSession(
   work: (session: Session) => Promise<void>,
 ): Promise<Comparison> {
   const directory = mkdtempSync(join(options.scratchDir ?? tmpdir(), "kvorum-bench-"));
-  const remove = (): void => rmSync(directory, { recursive: true, force: true });
+  // A server that was just killed may still create a file.
+  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   // A run that is interrupted leaves nothing behind either; the servers have been ended by then.
   process.once("exit", remove);
   const startedAt = new Date(nodeClock.wallMs()).toISOString();
   const startMs = nodeClock.nowMs();
+  const commit = describeCommit();
   let done = 0;
   try {
     const session: Session = {
@@ -47,7 +63,7 @@ export async function inSession(
       identity: options.isSecure ? await makeIdentity(directory) : undefined,
       step: (what) => options.onStep(what, done++, steps),
       soFar: async () => ({
-        ...{ kind: options.kind, command: options.command, startedAt },
+        ...{ kind: options.kind, command: options.command, commit, startedAt },
         machine: describeMachine(),
         options: {
           ...(options.described ?? describeLoad(options)),
@@ -72,11 +88,40 @@ export async function inSession(
   }
 }
 
-/** Every target of one size, from its start to its end. */
-async function runRound(session: Session, setting: Setting, round: number): Promise<void> {
-  const { targets } = session.options;
-  const first = round % targets.length;
-  const order = [...targets.slice(first), ...targets.slice(0, first)];
+/**
+ * Every run gets new processes and a new store, filled if it needs that, and has the machine to
+ * itself. So it inherits no cache, history, compiled code or background work from another.
+ */
+async function runIsolated(session: Session, setting: Setting, round: number): Promise<void> {
+  const { members, rows } = setting;
+  const directory = join(session.directory, `${round}-${members}`);
+  const filling = fillRow(setting);
+  const broken = new Set<Target>();
+  const filled = new Set<Target>();
+  const fill = async (host: Host): Promise<boolean> => {
+    const isRight = await runRow(session, host, filling!, { round });
+    // The report has one fill a round, unless a later one had errors.
+    if (isRight && filled.has(host.target)) session.runs.pop();
+    filled.add(host.target);
+    return isRight;
+  };
+  for (const row of rows.filter((one) => one !== filling)) {
+    const { needsFill, needsControl, isUncached } = row.workload;
+    for (const target of orderOf(session.options.targets, round)) {
+      if (broken.has(target) || (needsControl && !target.isPersistent)) continue;
+      const start = { targets: [target], directory, members, isUncached };
+      const work = async ([host]: readonly Host[]): Promise<void> => {
+        if (host === undefined) broken.add(target);
+        else await runRow(session, host, row, { round });
+      };
+      await withHosts(session, start, work, needsFill ? fill : undefined);
+    }
+  }
+}
+
+/** For rows that build on one another: every target is started and filled once a round. */
+async function runShared(session: Session, setting: Setting, round: number): Promise<void> {
+  const order = orderOf(session.options.targets, round);
   const directory = join(session.directory, `${round}-${setting.members}`);
   const filling = fillRow(setting);
   await withHosts(
@@ -103,7 +148,8 @@ export async function withHosts(
   work: (hosts: readonly Host[]) => Promise<void>,
   prepare?: (host: Host) => Promise<boolean>,
 ): Promise<void> {
-  const { targets, directory, members, memory } = start;
+  const { targets, ...ofHost } = start;
+  const { directory } = start;
   const { identity, options } = session;
   mkdirSync(directory, { recursive: true });
   const hosts: Host[] = [];
@@ -118,7 +164,7 @@ export async function withHosts(
       await attempt("start", target, async () => {
         const { moreArgs = [], roundTripMs } = options;
         const shared = { identity, moreArgs, roundTripMs };
-        const host = await startHost(target, { directory, members, memory, ...shared });
+        const host = await startHost(target, { ...ofHost, ...shared });
         hosts.push(host);
         noteCommandLine(session, host);
         if (prepare === undefined || (await prepare(host))) ready.push(host);
@@ -144,7 +190,7 @@ export async function runRow(
   const load = { ...session.options.load, ...row.load };
   if (workload.needsControl && !host.target.isPersistent) return true;
   return keepRun(session, { name, target: host.target, round }, () =>
-    measureRun(host, { workload, name, side, round, load }),
+    measureRun(host, { workload, name, side, round, load, data: session.options.data?.() }),
   );
 }
 

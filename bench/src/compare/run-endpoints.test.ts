@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.js";
 import { findWorkloads } from "../workloads/catalogue.js";
-import { findEndpoint } from "./endpoint.js";
+import { endpointUsage, findEndpoint } from "./endpoint.js";
 import { startHost, stopHost } from "./host.js";
 import { runEndpoints } from "./run-endpoints.js";
 import { settingsOf } from "./settings.js";
@@ -38,9 +38,11 @@ it("compares running servers, which tell themselves what they use", async () => 
     ]);
     expect(targets[0]!.version).toMatch(/^3\.\d+\.\d+$/);
     expect(cleaned).toEqual([address, address, address, address]);
+    const total = await endpointUsage(address, undefined);
     for (const { cpuSeconds, rssBytes, result } of runs) {
       expect(result.errors).toEqual({});
-      expect(cpuSeconds).toBeGreaterThanOrEqual(0);
+      expect(cpuSeconds).toBeGreaterThan(0);
+      expect(cpuSeconds).toBeLessThan(total.cpuSeconds!);
       expect(rssBytes).toBeGreaterThan(1e6);
     }
     expect(runs).toHaveLength(2);

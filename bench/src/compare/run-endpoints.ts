@@ -2,7 +2,7 @@ import type { LoadOptions } from "../load/load-options.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import { type Endpoint, endpointUsage } from "./endpoint.js";
 import { sumUsage } from "./process-usage.js";
-import { fail, inSession, keepRun } from "./run-comparison.js";
+import { fail, inSession, keepRun, orderOf } from "./run-comparison.js";
 import type { Comparison, RunRecord } from "./run-record.js";
 import type { Row } from "./settings.js";
 import { UsageWatch } from "./usage-watch.js";
@@ -25,8 +25,7 @@ export function runEndpoints(
   const steps = options.rounds * endpoints.length * rows.length;
   return inSession(options, steps, async (session) => {
     for (let round = 0; round < options.rounds && !options.isInterrupted(); round++) {
-      const first = round % endpoints.length;
-      const order = [...endpoints.slice(first), ...endpoints.slice(0, first)];
+      const order = orderOf(endpoints, round);
       const cleanAll = async (): Promise<void> => {
         for (const endpoint of order) {
           const run = { name: "clean", target: endpoint.target, round };
@@ -72,7 +71,7 @@ async function measure(session: Session, { endpoint, row, round }: Run): Promise
     ...{ workload: row.name, target: target.name, round, result },
     cpuSeconds: Number.isNaN(cpuSeconds) ? undefined : cpuSeconds,
     rssBytes: after.rssBytes,
-    usage: watch.stop(),
+    usage: watch.stop(after),
     generatorCpuSeconds: (user + system) / 1e6 + (result.processesCpuSeconds ?? 0),
     writeAmplification: undefined,
   };

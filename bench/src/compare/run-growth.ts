@@ -86,7 +86,7 @@ async function filter(
 
 function fillFrom(first: number): Workload {
   return {
-    ...{ name: "fill", title: "fill", needsFill: false },
+    ...{ name: "fill", title: "fill", needsFill: false, isWrite: true },
     run: ({ load }) => fill(load, first),
   };
 }

@@ -26,6 +26,8 @@ export interface RunRecord {
   readonly leaderRssBytes?: number | undefined;
   /** What the load generator itself used, so that a reader sees whether it was the limit. */
   readonly generatorCpuSeconds?: number;
+  /** Cores that other processes kept busy meanwhile, on average; undefined where not known. */
+  readonly otherCores?: number | undefined;
   /** Bytes sent to the disk for each byte of keys and values put; undefined where nothing was. */
   readonly writeAmplification: number | undefined;
   /** All of the data directory; undefined of a server that somebody else runs. */
@@ -47,6 +49,8 @@ export interface ReportedTarget {
   /** What the others are held against. */
   readonly isReference: boolean;
   readonly version?: string;
+  /** The value of `--backend`, if it is Kvorum. */
+  readonly backend?: string | undefined;
   /** How it was started, one line for each number of members. */
   readonly commandLines?: readonly string[];
 }
@@ -70,13 +74,21 @@ export interface CurvePosition {
   readonly curve: string;
 }
 
-export type ReportKind = "compare" | "growth" | "large" | "kubernetes" | "kubernetes-load";
+export type ReportKind =
+  | "compare"
+  | "growth"
+  | "large"
+  | "kubernetes"
+  | "kubernetes-load"
+  | "advise";
 
 export interface Comparison {
   /** What was asked for; a comparison unless given. */
   readonly kind?: ReportKind;
   /** The command line that made it. */
   readonly command?: string;
+  /** The commit that was measured; only where the bench runs from a clone. */
+  readonly commit?: string | undefined;
   readonly startedAt: string;
   readonly machine: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string | number>>;

@@ -23,6 +23,8 @@ export interface ServerProcess {
   readonly place: Place;
   /** From the start of the process to its first answer of a linearizable read. */
   readonly readyMs: number;
+  /** What restoring its snapshot took before that; 0 without one. */
+  readonly restoreMs: number;
   /** How it was started, as one line. */
   readonly commandLine: string;
   /** @throws BenchError "SERVER" when it had ended by itself */
@@ -44,6 +46,16 @@ export interface StartOptions {
   readonly isLearner?: boolean;
   /** Sees how much memory it takes, its start included. */
   readonly memory?: MemoryWatch | undefined;
+  /** Restored into `dataDir` first. */
+  readonly snapshot?: Snapshot | undefined;
+  /** Ends a server that is not serving yet. */
+  readonly signal?: AbortSignal;
+}
+
+export interface Snapshot {
+  readonly file: string;
+  /** True for a bare database file, which ends without a snapshot's hash. */
+  readonly isBare?: boolean;
 }
 
 interface Peer {
@@ -64,6 +76,8 @@ export interface Place extends Peer {
 export async function startServer(target: Target, options: StartOptions): Promise<ServerProcess> {
   const port = options.port ?? (await freePorts(1))[0]!;
   const place = options.place ?? (await placeAlone());
+  const { snapshot } = options;
+  const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, place, options);
   const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
   const startMs = nodeClock.nowMs();
   // On a terminal the server gets its own process group, so Ctrl-C reaches only the bench, which
@@ -86,7 +100,10 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const endpoint = `127.0.0.1:${port}`;
   // The kill also ends a connection that the kernel has accepted but the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
-  while (!(await answers(endpoint, options))) {
+  // Another program may have taken the port, and may never answer.
+  const ended = exited.then(() => false);
+  while (!(await Promise.race([answers(endpoint, place, options), ended]))) {
+    if (options.signal?.aborted) child.kill("SIGKILL");
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
@@ -112,6 +129,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
       dataDir: options.dataDir,
       place,
       readyMs,
+      restoreMs,
       pid: child.pid ?? 0,
       commandLine,
     },
@@ -121,6 +139,29 @@ export async function startServer(target: Target, options: StartOptions): Promis
 }
 
 const POLL_MS = 5;
+
+/** Makes the data directory of the member at `place`; returns the milliseconds that it took. */
+async function restore(
+  { name, utility, restoreArgs }: Target,
+  { file, isBare }: Snapshot,
+  place: Place,
+  { dataDir, identity }: StartOptions,
+): Promise<number> {
+  const startMs = nodeClock.nowMs();
+  const args = [
+    ...[...utility.args, "snapshot", "restore", file, ...restoreArgs],
+    ...(isBare ? ["--skip-hash-check"] : []),
+    ...memberArgs(place, { dataDir, identity }),
+  ];
+  const detached = process.stderr.isTTY === true;
+  const child = spawn(utility.command, args, { stdio: ["ignore", "ignore", "pipe"], detached });
+  const log = keepLog(child);
+  children.add(child);
+  const code = await new Promise((resolve) => child.once("close", resolve));
+  children.delete(child);
+  if (code !== 0) throw new BenchError("SERVER", `${name} was not restored\n${log()}`.trimEnd());
+  return nodeClock.nowMs() - startMs;
+}
 
 /** Variables that name a member's files, addresses and cluster. */
 const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;
@@ -151,29 +192,42 @@ async function placeAlone(): Promise<Place> {
 }
 
 /** Data directory, addresses, certificates: what every server is told alike. */
-function serverArgs(port: number, place: Place, { dataDir, identity }: StartOptions): string[] {
+function serverArgs(port: number, place: Place, options: StartOptions): string[] {
+  const { identity } = options;
   const url = (number: number): string => urlOf(number, identity);
-  const { name, peerPort, members } = place;
-  const advertised = (peer: Peer) => url(peer.proxyPort ?? peer.peerPort);
-  const cluster = members.map((member) => `${member.name}=${advertised(member)}`).join(",");
   return [
-    ...["--name", name, "--data-dir", dataDir],
+    ...memberArgs(place, options),
     ...["--listen-client-urls", url(port), "--advertise-client-urls", url(port)],
-    ...["--listen-peer-urls", url(peerPort), "--initial-advertise-peer-urls", advertised(place)],
-    ...["--initial-cluster", cluster, "--log-level", "error"],
+    ...["--listen-peer-urls", url(place.peerPort), "--log-level", "error"],
     ...(identity?.serverArgs ?? []),
   ];
 }
 
-/** Whether a read of some key is answered. */
-async function answers(endpoint: string, options: StartOptions): Promise<boolean> {
+/** Who a member is; a restore takes the same flags as a server. */
+function memberArgs(place: Place, { dataDir, identity }: StartOptions): string[] {
+  const cluster = place.members.map((member) => `${member.name}=${peerUrlOf(member, identity)}`);
+  return [
+    ...["--name", place.name, "--data-dir", dataDir, "--initial-cluster", cluster.join(",")],
+    ...["--initial-advertise-peer-urls", peerUrlOf(place, identity)],
+  ];
+}
+
+function peerUrlOf({ proxyPort, peerPort }: Peer, identity: Identity | undefined): string {
+  return urlOf(proxyPort ?? peerPort, identity);
+}
+
+/** Whether a read is answered, and by this server rather than by one that has taken its port. */
+async function answers(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
   const { identity, isLearner = false } = options;
   const tls = identity?.client;
   let connection: ClientConnection | undefined;
   try {
     connection = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
-    await new RpcClient(connection).range({ key: Buffer.from("k"), serializable: isLearner });
-    return true;
+    const client = new RpcClient(connection);
+    await client.range({ key: Buffer.from("k"), serializable: isLearner });
+    // A learner does not list members.
+    if (isLearner) return (await client.status()).isLearner;
+    return (await client.peerUrls()).includes(peerUrlOf(place, identity));
   } catch (error) {
     if (error instanceof BenchError) return false;
     throw error;

@@ -20,6 +20,8 @@ export interface Setting {
   /** Processes of one target. */
   readonly members: number;
   readonly rows: readonly Row[];
+  /** Each row gets servers of its own, so that no result depends on the rows before it. */
+  readonly isIsolated?: boolean;
 }
 
 /** How many members a comparison may have: one, or the least that outlives a failure. */
@@ -36,17 +38,19 @@ export function parseMembers(text: string): number[] {
 
 /**
  * The rows of every size: for one process each workload; for three members each workload at the
- * leader and again at a follower, without those that must own the one server.
+ * leader and again at a follower, without those that must own the one server. They are isolated.
  */
 export function settingsOf(members: readonly number[], workloads: readonly Workload[]): Setting[] {
   const filled = workloads.some((workload) => workload.needsFill) ? [FILL] : [];
   return members.map((count) => {
-    if (count === 1) return { members: 1, rows: [...filled, ...workloads].map(rowAlone) };
+    if (count === 1)
+      return { members: 1, rows: [...filled, ...workloads].map(rowAlone), isIsolated: true };
     const shared = workloads.filter((workload) => !workload.needsControl);
     const rows = (["leader", "follower"] as const).flatMap((side) =>
       shared.map((workload) => rowAt(workload, count, side)),
     );
-    return { members: count, rows: [...filled.map((w) => rowAt(w, count, "leader")), ...rows] };
+    const filling = filled.map((workload) => rowAt(workload, count, "leader"));
+    return { members: count, rows: [...filling, ...rows], isIsolated: true };
   });
 }
 
@@ -55,12 +59,17 @@ export function fillRow({ rows }: Setting): Row | undefined {
   return rows.find((row) => row.workload === FILL);
 }
 
-function rowAlone(workload: Workload): Row {
+/** What the report calls a workload that runs at the only member, or at the leader of several. */
+export function rowName(workload: string, members: number): string {
+  return members === 1 ? workload : `${workload}@${members}-leader`;
+}
+
+export function rowAlone(workload: Workload): Row {
   const { name, title, family } = workload;
   return { ...{ workload, name, title, side: "leader" }, ...(family && { family }) };
 }
 
-function rowAt(workload: Workload, members: number, side: Side): Row {
+export function rowAt(workload: Workload, members: number, side: Side): Row {
   return {
     ...{ workload, side, name: `${workload.name}@${members}-${side}` },
     title: `${workload.title}; ${side === "leader" ? "at the leader" : "at a follower"}`,

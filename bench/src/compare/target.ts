@@ -10,6 +10,8 @@ import { BenchError } from "../bench-error.js";
 export interface Target {
   readonly name: string;
   readonly command: string;
+  /** The value of `--backend`; undefined for etcd, and for a server that runs already. */
+  readonly backend?: string;
   /** Before those that every server gets (data directory, addresses). */
   readonly args: readonly string[];
   /** Its environment; that of this process when absent. */
@@ -40,6 +42,7 @@ export async function kvorumTarget(engine: string): Promise<Target> {
   const { capabilities } = await loadEngine(engine);
   return {
     name: `kvorum ${engine.replace(/^.*[\\/]/, "").replace(/\.[cm]?js$/, "")}`,
+    backend: engine,
     // As when it is run by name: the script's header sets up Node and the C library, and finds this
     // Node on PATH.
     command: "/bin/sh",
@@ -51,6 +54,11 @@ export async function kvorumTarget(engine: string): Promise<Target> {
     utility: { command: process.execPath, args: [KVORUMUTL] },
     restoreArgs: ["--backend", engine],
   };
+}
+
+/** Turns Kvorum's cache of records off; 0 would mean its default size. etcd has none. */
+export function uncachedArgs({ backend }: Target): readonly string[] {
+  return backend === undefined ? [] : ["--cache-bytes", "1"];
 }
 
 /**

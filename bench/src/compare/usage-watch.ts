@@ -27,17 +27,25 @@ export class UsageWatch {
     void this.#next();
   }
 
-  /** The points so far; none where the system does not tell. */
-  stop(): readonly UsagePoint[] {
+  /**
+   * The points so far; none where the system does not tell.
+   * @param last gives a run that was shorter than the interval one point
+   */
+  stop(last?: ProcessUsage): readonly UsagePoint[] {
     this.#timer.clear();
+    if (last !== undefined && this.#points.length === 0) this.#note(last);
     return this.#points;
   }
 
   async #next(): Promise<void> {
     if (this.#isLooking) return;
     this.#isLooking = true;
-    const { cpuSeconds, rssBytes } = await this.#look();
+    const usage = await this.#look();
     this.#isLooking = false;
+    this.#note(usage);
+  }
+
+  #note({ cpuSeconds, rssBytes }: ProcessUsage): void {
     if (cpuSeconds === undefined || rssBytes === undefined) return;
     const atMs = nodeClock.nowMs() - this.#startMs;
     const before = this.#before;

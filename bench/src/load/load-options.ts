@@ -30,7 +30,7 @@ export const DEFAULT_LOAD: Omit<LoadOptions, "endpoints"> = {
   connections: 20,
   streams: 50,
   ratePerSecond: undefined,
-  warmupSeconds: 0.5,
+  warmupSeconds: 1,
   seconds: 3,
   keyCount: 100_000,
   keyBytes: 16,

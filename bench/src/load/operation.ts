@@ -8,6 +8,8 @@ export interface Operation {
   readonly requestBytesMax: number;
   /** True when each success makes a revision of its own, so that no two replies may share one. */
   readonly makesRevision: boolean;
+  /** A second request that follows a correct reply; both are timed and counted as one call. */
+  readonly next?: Operation;
   /** Writes a request at `at`; returns the offset behind it. */
   write(into: Buffer, at: number, state: CallState): number;
   /** What is wrong with a reply, or undefined. */

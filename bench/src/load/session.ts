@@ -1,6 +1,6 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { runClosedLoop } from "./closed-loop.js";
+import { type ClosedLoopOptions, runClosedLoop } from "./closed-loop.js";
 import { connectAll } from "./connect-all.js";
 import { KeySpace } from "./key-space.js";
 import type { LoadOptions } from "./load-options.js";
@@ -74,27 +74,35 @@ export async function runLoad(
  * Makes `count` calls with a closed loop as wide as the load, and goes on while `goesOnUntilMs` has
  * not come. The time is that of all calls, from the first start to the last end.
  */
-export async function runCount(
+export function runCount(
   options: LoadOptions,
-  operation: Operation,
+  operation: Operation | (() => Operation),
   count: number,
   goesOnUntilMs = 0,
+): Promise<LoadResult> {
+  const width = Math.min(count, options.connections * options.streams);
+  const streams = Math.max(1, Math.floor(width / options.connections));
+  let left = count - streams * options.connections;
+  return runWhile(
+    { ...options, streams },
+    {
+      choose: typeof operation === "function" ? operation : () => operation,
+      goesOn: () => left-- > 0 || nodeClock.nowMs() < goesOnUntilMs,
+    },
+  );
+}
+
+/** A closed loop without a warm-up, timed from the first start to the last end. */
+export async function runWhile(
+  options: LoadOptions,
+  calls: Pick<ClosedLoopOptions, "choose" | "goesOn">,
 ): Promise<LoadResult> {
   const connections = await connectAll(options);
   try {
     const tally = new Tally(SLICE_MS);
     const startMs = nodeClock.nowMs();
     tally.measure(startMs, Number.POSITIVE_INFINITY);
-    const width = Math.min(count, options.connections * options.streams);
-    const streams = Math.max(1, Math.floor(width / options.connections));
-    let left = count - streams * options.connections;
-    await runClosedLoop({
-      connections,
-      streams,
-      choose: () => operation,
-      tally,
-      goesOn: () => left-- > 0 || nodeClock.nowMs() < goesOnUntilMs,
-    });
+    await runClosedLoop({ ...calls, connections, streams: options.streams, tally });
     const endMs = nodeClock.nowMs();
     return resultOf(tally, { seconds: (endMs - startMs) / 1000, untilMs: endMs });
   } finally {

@@ -56,6 +56,10 @@ export class UnaryCall implements Call, CallState {
     if (status !== GrpcStatus.OK) fault = `status ${status}: ${message}`;
     else if (this.operation.checkEnd !== undefined) fault ??= this.operation.checkEnd(this);
     else if (this.#replies !== 1) fault = `${this.#replies} replies to one request`;
-    this.#onDone(this, connection, fault);
+    const { next } = this.operation;
+    if (fault === undefined && next !== undefined) {
+      this.operation = next;
+      connection.start(this);
+    } else this.#onDone(this, connection, fault);
   }
 }

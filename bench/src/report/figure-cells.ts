@@ -1,8 +1,10 @@
 import type { Comparison, RunRecord } from "../compare/run-record.js";
-import { median, pairedRatio } from "../compare/statistics.js";
 import type { LatencySummary } from "../load/latency-histogram.js";
-import { formatRatio } from "./format.js";
-import { runsOf } from "./summary.js";
+import { median } from "../statistics/median.js";
+import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.js";
+import { type Ranking, rank } from "../statistics/ranking.js";
+import { formatFinding, formatNumber } from "./format.js";
+import { rateOf, runsOf, samplesOf } from "./summary.js";
 
 /** A figure of the runs of one workload. */
 export interface Figure {
@@ -22,6 +24,8 @@ export interface FigureLine {
   readonly label: string;
   readonly isLessBetter: boolean;
   readonly cells: readonly FigureCell[];
+  /** Among the engines. */
+  readonly ranking: Ranking;
 }
 
 export interface FigureCell {
@@ -30,38 +34,40 @@ export interface FigureCell {
   /** "-" where nothing was measured. */
   readonly text: string;
   /** To the reference; undefined for the reference, and for figures that are ratios themselves. */
-  readonly ratio: number | undefined;
+  readonly ratio: Ratio | undefined;
+  readonly verdict: Verdict;
 }
 
-/** Medians over the rounds; ratios within each round, before the median. */
+/** Medians over the rounds, and ratios paired by round. */
 export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
   const { label, workload, of, format, isLessBetter = true, isShare } = figure;
-  const { runs, targets } = comparison;
+  const { targets } = comparison;
   const reference = targets.find(({ isReference }) => isReference)?.name;
-  const valuesOf = (target: string, rounds?: ReadonlySet<number>): number[] =>
-    runsOf({ runs }, workload, target)
-      .filter(({ round }) => rounds?.has(round) ?? true)
-      .map((run) => of(run) ?? Number.NaN);
-  const roundsOf = (target: string): Set<number> =>
-    new Set(runsOf({ runs }, workload, target).map(({ round }) => round));
+  const samples = (target: string) => samplesOf(runsOf(comparison, workload, target), of);
   const cells = targets.map(({ name, isReference }) => {
-    const value = median(valuesOf(name).filter((one) => Number.isFinite(one)));
+    const value = median([...samples(name).values()]);
     const isHeld = !isReference && reference !== undefined && isShare !== true;
-    const ratio = isHeld
-      ? pairedRatio(valuesOf(name, roundsOf(reference)), valuesOf(reference, roundsOf(name)))
-      : Number.NaN;
+    const ratio = isHeld ? pairedRatio(samples(name), samples(reference)) : undefined;
     return {
-      ...{ target: name, isReference },
+      ...{ target: name, isReference, ratio },
       text: Number.isFinite(value) ? format(value) : "-",
-      ratio: Number.isFinite(ratio) ? ratio : undefined,
+      verdict: verdictOf(ratio, { isLessBetter }),
     };
   });
-  return { label, isLessBetter, cells };
+  // The race is between engines: etcd is only their yardstick.
+  const engines = targets.filter(({ name }) => !/^etcd\b/.test(name) && isShare !== true);
+  const contenders = new Map(engines.map(({ name }) => [name, samples(name)]));
+  return { label, isLessBetter, cells, ranking: rank(contenders, { isLessBetter }) };
 }
 
-/** "318 MiB (0.61x)". */
+/** The rate of a workload as a figure. */
+export function rateFigure(label: string, workload: string): Figure {
+  return { label, workload, format: formatNumber, isLessBetter: false, of: rateOf };
+}
+
+/** "318 MiB (0.61x, 0.55-0.68)". */
 export function withRatio({ text, ratio }: FigureCell): string {
-  return ratio === undefined ? text : `${text} (${formatRatio(ratio)})`;
+  return ratio === undefined ? text : `${text} (${formatFinding(ratio)})`;
 }
 
 /** A percentile of a run; undefined where no call was answered. */

@@ -1,3 +1,5 @@
+import { type Ratio, verdictOf } from "../statistics/paired-ratio.js";
+
 /** Three significant digits, thousands apart; "-" when there is none. */
 export function formatNumber(value: number | undefined): string {
   if (value === undefined || !Number.isFinite(value)) return "-";
@@ -31,6 +33,42 @@ export function formatRatio(ratio: number | undefined): string {
   if (ratio === undefined || !Number.isFinite(ratio)) return "-";
   if (ratio < 0.01) return `${Number(ratio.toPrecision(1))}x`;
   return `${ratio.toFixed(ratio < 100 ? 2 : 0)}x`;
+}
+
+export const NO_CLEAR_DIFFERENCE = "no clear difference";
+
+/** "3.91-5.40"; `NO_CLEAR_DIFFERENCE` if it includes 1, and "-" if there is none. */
+export function formatInterval(ratio: Ratio | undefined): string {
+  if (ratio?.interval === undefined) return "-";
+  if (isUnclear(ratio)) return NO_CLEAR_DIFFERENCE;
+  const bound = (value: number): string => formatRatio(value).slice(0, -1);
+  return `${bound(ratio.interval.low)}-${bound(ratio.interval.high)}`;
+}
+
+/** "4.58x, 3.91-5.40"; "4.58x" after one round; no number where it could be noise. */
+export function formatFinding(ratio: Ratio): string {
+  if (ratio.interval === undefined) return formatRatio(ratio.value);
+  if (isUnclear(ratio)) return NO_CLEAR_DIFFERENCE;
+  return `${formatRatio(ratio.value)}, ${formatInterval(ratio)}`;
+}
+
+function isUnclear(ratio: Ratio): boolean {
+  return verdictOf(ratio, { isLessBetter: false }) === "unclear";
+}
+
+/** A share from 0 to 1 as "23 %"; "-" when there is none. */
+export function formatPercent(share: number | undefined): string {
+  return share === undefined || !Number.isFinite(share) ? "-" : `${(share * 100).toFixed(0)} %`;
+}
+
+/** "lmdb" of "kvorum lmdb". */
+export function shortName(target: string): string {
+  return target.replace(/^kvorum /, "");
+}
+
+/** "a, b and c". */
+export function formatList(names: readonly string[]): string {
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
 /** Text for HTML and SVG. */

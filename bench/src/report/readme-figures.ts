@@ -1,10 +1,5 @@
-import { cpuUsOf, type Figure, latencyOf } from "./figure-cells.js";
-import { formatBytes, formatLatency, formatNumber } from "./format.js";
-
-const rate = (label: string, workload: string): Figure => ({
-  ...{ label, workload, format: formatNumber, isLessBetter: false },
-  of: (run) => run.result.ratePerSecond,
-});
+import { cpuUsOf, type Figure, latencyOf, rateFigure as rate } from "./figure-cells.js";
+import { formatBytes, formatLatency } from "./format.js";
 
 const p50 = (label: string, workload: string): Figure => ({
   ...{ label, workload, format: formatLatency },
@@ -25,18 +20,20 @@ const memory = (label: string, workload: string): Figure => ({
 export const ONE_MEMBER: readonly Figure[] = [
   rate("put", "put"),
   p99("put, p99", "put"),
-  rate("range of one key", "range"),
-  p99("range of one key, p99", "range"),
-  rate("serializable range", "range-serializable"),
-  rate("20 % put, 80 % range", "mixed"),
+  rate("cached read of one key", "range"),
+  p99("cached read of one key, p99", "range"),
+  rate("engine read of one key", "range-uncached"),
+  rate("cached read, serializable", "range-serializable"),
+  rate("20 % put, 80 % cached read", "mixed"),
   rate("txn: compare and put", "txn-put"),
   rate("one client: put", "put-alone"),
-  rate("one client: range", "range-alone"),
+  rate("one client: cached read", "range-alone"),
   rate("range of 100,000 keys", "range-100k"),
   rate("watch: 1,000 watchers, 100 streams", "watch-1k"),
   rate("watch: 10,000 watchers, 10 streams", "watch-10k"),
   p50("answer of a put that 10,000 watch, p50", "watch-10k"),
   rate("Kubernetes-like mix", "kubernetes"),
+  ...[..."abcdef"].map((letter) => rate(`YCSB ${letter.toUpperCase()}`, `ycsb-${letter}`)),
   { label: "server CPU of a put", workload: "put", format: formatLatency, of: cpuUsOf },
   memory("resident memory after puts", "put"),
 ];
@@ -46,9 +43,11 @@ export const THREE_MEMBERS: readonly Figure[] = [
   rate("put at the leader", "put@3-leader"),
   p99("put at the leader, p99", "put@3-leader"),
   rate("put at a follower", "put@3-follower"),
-  rate("range at the leader", "range@3-leader"),
-  rate("range at a follower", "range@3-follower"),
-  rate("20 % put, 80 % range at the leader", "mixed@3-leader"),
+  rate("cached read at the leader", "range@3-leader"),
+  rate("cached read at a follower", "range@3-follower"),
+  rate("engine read at the leader", "range-uncached@3-leader"),
+  rate("engine read at a follower", "range-uncached@3-follower"),
+  rate("20 % put, 80 % cached read at the leader", "mixed@3-leader"),
   rate("txn: compare and put at the leader", "txn-put@3-leader"),
   rate("one client: put at the leader", "put-alone@3-leader"),
   rate("watch: 1,000 watchers at the leader", "watch-1k@3-leader"),

@@ -1,7 +1,11 @@
+import { adviceMarkdown } from "../advise/advice-markdown.js";
 import type { Comparison } from "../compare/run-record.js";
-import { type Figure, type FigureLine, figureLine, withRatio } from "./figure-cells.js";
+import { busyMachineNote, provenance, ratioNote } from "./conditions.js";
+import { type Figure, type FigureLine, figureLine } from "./figure-cells.js";
+import { formatPercent, shortName } from "./format.js";
 import { joinReports } from "./join-reports.js";
 import { largeLines } from "./large-lines.js";
+import { markdownTable } from "./markdown-table.js";
 import { ONE_MEMBER, THREE_MEMBERS } from "./readme-figures.js";
 import { summarize } from "./summary.js";
 import { renderFaults } from "./table.js";
@@ -15,6 +19,7 @@ export function readmeText(reports: readonly Comparison[]): string {
 }
 
 function sectionsOf(report: Comparison): string[] {
+  if (report.kind === "advise") return [...adviceMarkdown(report), ...faultText(report)];
   if (report.kind === "large") return largeText(report);
   if (report.kind === "kubernetes") return storeText(report);
   if (report.kind === "kubernetes-load") return clientText(report);
@@ -30,36 +35,13 @@ function sectionsOf(report: Comparison): string[] {
   return [...sections, ...faultText(report)];
 }
 
-/** What the figures are, how they came about, and how far the rounds lay apart. */
+/** What the figures are, and how they came about. */
 function reading(report: Comparison): string {
-  const { machine, options, targets } = report;
-  const reference = targets.find(({ isReference }) => isReference);
-  const ratio =
-    reference === undefined
-      ? ""
-      : `, in brackets the ratio to ${reference.name} ${reference.version ?? ""} in the same run`;
-  const spreads = report.workloads.flatMap(({ name }) =>
-    targets.flatMap((target) => summarize(report, name, target.name)?.spread ?? []),
-  );
-  const percent = (share: number): string => (share * 100).toFixed(0);
-  const sorted = spreads.filter(Number.isFinite).sort((a, b) => a - b);
-  const middle = sorted[sorted.length >> 1];
-  const apart =
-    Number(options.rounds) > 1 && middle !== undefined
-      ? ` The rounds lay ${percent(middle)} % apart at the median of all figures, ` +
-        `${percent(sorted.at(-1)!)} % at most.`
-      : "";
+  const { options } = report;
   return (
-    `${ratio.trimEnd()}. ${rounds(report)}, ${options.secondsPerRun} s each; ${machine.processor} ` +
-    `shared by servers and load generator, ${machine.memory}, ${kindOf(machine.system)}, ` +
-    `Node ${machine.node?.replace(/^v/, "")}; ${load(options)}.${apart}`
+    `. ${rounds(report)}, ${options.secondsPerRun} s each; ${load(options)}. ` +
+    `${ratioNote(report)} ${provenance(report)}`
   );
-}
-
-/** "Linux" of "linux 6.1.0": a page that outlives the machine has no use for more. */
-function kindOf(system = "unknown"): string {
-  const [kind = ""] = system.split(" ");
-  return kind.slice(0, 1).toUpperCase() + kind.slice(1);
 }
 
 function rounds({ options }: Comparison): string {
@@ -85,9 +67,19 @@ function has(report: Comparison, figures: readonly Figure[]): boolean {
 
 function tableText(report: Comparison, figures: readonly Figure[]): string[] {
   const lines = figures
-    .map((figure) => figureLine(report, figure))
+    .map((figure) => figureLine(report, { ...figure, label: withHitRatio(report, figure) }))
     .filter(({ cells }) => cells.some(({ text }) => text !== "-"));
-  return [markdown(report, "work", lines), ...behindText(lines)];
+  return [markdownTable(report, "work", lines), ...behindText(lines)];
+}
+
+/** The label of a rate, with the engines' cache hit ratios where they were measured. */
+function withHitRatio(report: Comparison, { label, workload, isLessBetter }: Figure): string {
+  const ratios = report.targets.flatMap(
+    ({ name }) => summarize(report, workload, name)?.figures.cacheHitRatio ?? [],
+  );
+  if (ratios.length === 0 || isLessBetter !== false) return label;
+  const bounds = new Set([Math.min(...ratios), Math.max(...ratios)].map(formatPercent));
+  return `${label} (${[...bounds].join(" to ")} cache hits)`;
 }
 
 function largeText(report: Comparison): string[] {
@@ -98,80 +90,69 @@ function largeText(report: Comparison): string[] {
     `A store of ${keys} keys with ${valueBytes}-byte values, on the same machine. ` +
     `${rounds(report)}; puts ran for ${secondsPerRun} s without and ${secondsPerRun} s with ` +
     `compactions one after the other, or defragmentations half of the time. The latencies of the ` +
-    `last lines are those of calls at a steady rate.`;
-  return [opening, markdown(report, "figure", lines), ...behindText(lines), ...faultText(report)];
+    `last lines are those of calls at a steady rate. ${ratioNote(report)}`;
+  return [
+    opening,
+    markdownTable(report, "figure", lines),
+    ...behindText(lines),
+    ...faultText(report),
+  ];
 }
 
 function storeText(report: Comparison): string[] {
-  const { machine, options } = report;
   const lines = largeLines(report);
-  const opening =
-    `${options.data}, one server at a time; ${machine.processor} shared by server and load ` +
-    `generator, ${machine.memory}, ${kindOf(machine.system)}, Node ${machine.node?.replace(/^v/, "")}.`;
-  return [opening, markdown(report, "figure", lines), ...behindText(lines), ...faultText(report)];
+  const opening = `${report.options.data}, one server at a time. ${ratioNote(report)} ${provenance(report)}`;
+  return [
+    opening,
+    markdownTable(report, "figure", lines),
+    ...behindText(lines),
+    ...faultText(report),
+  ];
 }
 
 /** What etcd's own Go client sees, in short: the terminal and the page have every figure. */
 function clientText(report: Comparison): string[] {
-  const { machine, options } = report;
+  const { options } = report;
   const lines = largeLines(report).filter(({ label }) => CLIENT_HEADLINES.test(label));
   const opening =
-    `The load of Kubernetes through etcd's own Go client: ${options.data}. ${rounds(report)}; ` +
-    `${machine.processor} shared by servers and client, ${machine.memory}, ` +
-    `${kindOf(machine.system)}, Node ${machine.node?.replace(/^v/, "")}. The last lines are those ` +
-    `of ${Number(options.ratePerSecond).toLocaleString("en-US")} calls a second for every server.`;
-  return [opening, markdown(report, "figure", lines), ...behindText(lines), ...faultText(report)];
+    `The load of Kubernetes through etcd's own Go client: ${options.data}. ${rounds(report)}. ` +
+    `The last lines are those of ${Number(options.ratePerSecond).toLocaleString("en-US")} calls a ` +
+    `second for every server. ${ratioNote(report)} ${provenance(report)}`;
+  return [
+    opening,
+    markdownTable(report, "figure", lines),
+    ...behindText(lines),
+    ...faultText(report),
+  ];
 }
 
 const CLIENT_HEADLINES =
   /^(create|update|update-watched|list|get): (rate|processor)|(event|list-stream): rate|^steady: [^:]*$/;
 
-function markdown({ targets }: Comparison, corner: string, lines: readonly FigureLine[]): string {
-  const row = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [
-    row([corner, ...targets.map(({ name }) => name.replace(/^kvorum /, ""))]),
-    `|${"---|".repeat(targets.length + 1)}`,
-    ...lines.map(({ label, cells }) => row([label, ...cells.map(withRatio)])),
-  ].join("\n");
-}
-
-/** A target within this fraction of the reference does not count as behind it. */
-const EVEN = 0.05;
-
-/** Sentences that say where the reference is ahead of every engine, and where only of some. */
+/** Sentences that say where the reference is clearly ahead of every engine, and where of some. */
 function behindText(lines: readonly FigureLine[]): string[] {
   const reference = lines[0]?.cells.find(({ isReference }) => isReference)?.target;
   const all: string[] = [];
   const some: string[] = [];
-  for (const { label, cells, isLessBetter } of lines) {
+  for (const { label, cells } of lines) {
     const held = cells.filter(({ ratio }) => ratio !== undefined);
-    const behind = held.filter(({ ratio }) =>
-      isLessBetter ? ratio! > 1 + EVEN : ratio! < 1 - EVEN,
-    );
+    const behind = held.filter(({ verdict }) => verdict === "worse");
     if (behind.length === 0) continue;
     if (behind.length === held.length) all.push(label);
-    else some.push(`${label} (${behind.map(({ target }) => short(target)).join(", ")})`);
+    else some.push(`${label} (${behind.map(({ target }) => shortName(target)).join(", ")})`);
   }
   const sentences = [
     all.length === 0 ? "" : `${reference} is ahead of every engine in: ${all.join("; ")}.`,
-    some.length === 0 ? "" : `Of some engines in: ${some.join("; ")}.`,
+    some.length === 0 ? "" : `${reference} is ahead of some engines in: ${some.join("; ")}.`,
   ].filter((sentence) => sentence !== "");
-  if (all.length === 0 && some.length > 0) {
-    return [`${reference} is ahead of some engines in: ${some.join("; ")}.`];
-  }
   return sentences.length === 0 ? [] : [sentences.join(" ")];
-}
-
-function short(target: string): string {
-  return target.replace(/^kvorum /, "");
 }
 
 /** What went wrong is said beside the figures, too. */
 function faultText(report: Comparison): string[] {
   const lines = renderFaults(report);
-  return lines.length === 0
-    ? []
-    : [`Errors in this run, which no rate counts: ${lines.map(oneLine).join("; ")}.`];
+  const errors = `Errors in this run, which no rate counts: ${lines.map(oneLine).join("; ")}.`;
+  return [busyMachineNote(report), lines.length === 0 ? "" : errors].filter((text) => text !== "");
 }
 
 /** Characters of one fault: a server's last words may be a page. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import type { Comparison, RunRecord } from "../compare/run-record.js";
-import { median, pairedRatio, spread } from "../compare/statistics.js";
 import { judge, judgeTwins } from "../guard/judge.js";
 import { LatencyHistogram } from "../load/latency-histogram.js";
 import type { LoadResult } from "../load/load-result.js";
 import { mergeResults } from "../load/merge-results.js";
+import { median, spread } from "../statistics/median.js";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
 import { renderGrowth } from "./growth-table.js";
 import { joinReports } from "./join-reports.js";
@@ -13,6 +13,7 @@ import { renderLarge } from "./large-table.js";
 import { linearAxis, logAxis } from "./page/axis.js";
 import { renderHtml } from "./page/html-page.js";
 import { readmeText } from "./readme-text.js";
+import { renderText } from "./render-text.js";
 import { summarize } from "./summary.js";
 import { renderTable } from "./table.js";
 
@@ -59,6 +60,17 @@ function comparison(runs: readonly RunRecord[]): Comparison {
   };
 }
 
+function roundsOf(rates: Readonly<Record<string, readonly number[]>>): Comparison {
+  const entries = Object.entries(rates);
+  return {
+    ...comparison(
+      entries.flatMap(([name, all]) => all.map((rate, round) => run(name, round, rate))),
+    ),
+    options: { rounds: entries[0]![1].length },
+    targets: entries.map(([name], i) => ({ name, isReference: i === 0, version: "3.4.23" })),
+  };
+}
+
 /** A machine that slows down all along: the pairs agree where the rates do not. */
 const SLOWING = comparison([
   ...[1000, 500, 100].map((rate, round) => run("etcd", round, rate)),
@@ -96,13 +108,12 @@ describe("statistics", () => {
     expect(median([4, 1, 2, 3])).toBe(2.5);
     expect(median([])).toBeNaN();
     expect(spread([80, 100, 120])).toBeCloseTo(0.4);
-    expect(pairedRatio([3000, 1500, 400], [1000, 500, 100])).toBe(3);
-    expect(pairedRatio([10, 20], [0, 10])).toBe(2);
   });
 
   it("summarizes the rounds of a target", () => {
     const summary = summarize(SLOWING, "put", "kvorum lmdb");
-    expect(summary).toMatchObject({ ratePerSecond: 1500, rateMin: 400, rateMax: 3000, ratio: 3 });
+    expect(summary).toMatchObject({ ratePerSecond: 1500, rateMin: 400, rateMax: 3000 });
+    expect(summary?.ratio?.value).toBeCloseTo(Math.cbrt(3 * 3 * 4));
     expect(summary?.typical.round).toBe(1);
     expect(summarize(SLOWING, "put", "nobody")).toBeUndefined();
   });
@@ -152,7 +163,7 @@ describe("the report", () => {
   it("is a page that stands by itself, with every text escaped", () => {
     const html = renderHtml(SLOWING);
     expect(html).toContain("<svg");
-    expect(html).toContain("3.00x");
+    expect(html).toContain("3.30x, 2.08-5.24");
     expect(html).toContain("2 x &#60;Fast &#38; Small&#62;");
     expect(html).not.toMatch(/(src|href)="(?!#)|url\(|@import|<script/);
     expect(html).not.toMatch(/NaN|undefined|Infinity/);
@@ -182,7 +193,7 @@ describe("the report", () => {
 
   it("holds a large store against the reference", () => {
     const memory = largeLines(LARGE).find(({ label }) => label.includes("after the fill"))!;
-    expect(memory.cells.map(({ ratio }) => ratio)).toEqual([undefined, 2]);
+    expect(memory.cells.map(({ ratio }) => ratio?.value)).toEqual([undefined, 2]);
     expect(renderLarge(LARGE)).toContain("191 MiB (2.00x)");
     expect(renderHtml(LARGE)).toContain("1,000 keys");
   });
@@ -190,8 +201,11 @@ describe("the report", () => {
   it("writes the README's table, with what the reference is better at and with errors", () => {
     const text = readmeText([SLOWING, LARGE]);
     expect(text).toContain("| work | etcd | lmdb |");
-    expect(text).toContain("| put | 500 | 1,500 (3.00x) |");
-    expect(text).toContain("etcd is ahead of every engine in: resident memory after the fill");
+    expect(text).toContain("| put | 500 | 1,500 (3.30x, 2.08-5.24) |");
+    expect(text).not.toContain("is ahead");
+    expect(readmeText([LARGE, LARGE])).toContain(
+      "etcd is ahead of every engine in: resident memory",
+    );
     expect(text).not.toContain("Errors");
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { odd: 7 })]);
     expect(readmeText([wrong])).toContain("no rate counts: kvorum lmdb: put: odd (7 times)");
@@ -203,7 +217,7 @@ describe("the report", () => {
     const [joined, more] = joinReports([first, second]);
     expect(more).toBeUndefined();
     expect(summarize(joined!, "put", "kvorum lmdb")).toMatchObject({
-      ...{ ratePerSecond: 700, ratio: 3 },
+      ...{ ratePerSecond: 700, ratio: { value: expect.closeTo(Math.sqrt(8)) } },
     });
     expect(readmeText([first, second])).toContain("Medians of 6 interleaved rounds in 2 runs");
     expect(joinReports([first, LARGE])).toEqual([first, LARGE]);
@@ -233,7 +247,7 @@ describe("the report", () => {
         .find((line) => line.label === label)!
         .cells.at(-1),
     );
-    expect([fill!.ratio, range!.ratio]).toEqual([2, 3]);
+    expect([fill!.ratio?.value, range!.ratio?.value]).toEqual([2, 3]);
     expect(readmeText([joined!])).toContain("1 GB, one server at a time");
     expect(renderHtml(joined!)).toContain("Its changes are those of a running cluster");
   });
@@ -249,6 +263,58 @@ describe("the report", () => {
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { "<odd>": 7 })]);
     expect(renderHtml(wrong)).toContain("&#60;odd&#62; (7 times)");
     expect(renderTable(wrong)).toMatch(/kvorum lmdb.* 7 /);
+  });
+
+  it("shows no finding where the rounds disagree", () => {
+    const noisy = roundsOf({ etcd: [100, 100, 100], "kvorum lmdb": [67, 130, 60] });
+    for (const text of [renderText(noisy, 80), renderHtml(noisy), readmeText([noisy])]) {
+      expect(text).toContain("no clear difference");
+    }
+    expect(readmeText([noisy])).toContain("| put | 100 | 67 (no clear difference) |");
+    expect(renderHtml(noisy)).not.toMatch(/class="(best|bad)/);
+  });
+
+  it("claims neither a spread nor an interval after one round", () => {
+    const text = renderText(roundsOf({ etcd: [100], "kvorum lmdb": [200] }), undefined);
+    expect(text).not.toContain("0 %");
+    expect(text).toContain("One round gives no interval");
+  });
+
+  it("ends with etcd's version and a summary by engine, and marks the best on the page", () => {
+    const rates = { etcd: [10, 10, 10], "kvorum a": [50, 51, 52], "kvorum b": [30, 31, 30] };
+    const text = renderText(roundsOf(rates), 100).replace(/\s+/g, " ");
+    expect(text).toContain("Ratios are to etcd 3.4.23");
+    expect(text).toMatch(
+      /kvorum a writes 5.10x, [\d.-]+ Faster in put, .* Best engine in put. kvorum b/,
+    );
+    expect(renderHtml(roundsOf(rates)).match(/<td class="best">\d+/g)).toEqual([
+      '<td class="best">51',
+    ]);
+  });
+
+  it("warns if other processes used the machine", () => {
+    const withOthers = (otherCores: number) => ({
+      ...{ ...SLOWING, runs: SLOWING.runs.map((one) => ({ ...one, otherCores })) },
+    });
+    const forms = (report: Comparison) => [
+      renderText(report, 100),
+      renderHtml(report),
+      readmeText([report]),
+    ];
+    for (const text of forms(withOthers(0.9))) expect(text).toContain("used about 0.9 of 2 cores");
+    for (const text of forms(withOthers(0.1))) expect(text).not.toContain("other processes");
+  });
+
+  it("draws every server of the legend, also one whose run was short", () => {
+    const points = (length: number) =>
+      Array.from({ length }, (_, i) => ({ atMs: 500 * (i + 1), processors: 1, rssBytes: 1e8 }));
+    const runs = [
+      { ...run("etcd", 0, 10), usage: points(9) },
+      { ...run("kvorum lmdb", 0, 90), usage: points(1) },
+    ];
+    const figures = renderHtml(comparison(runs)).match(/<figure>.*?<\/figure>/g)!;
+    expect(figures.map((figure) => figure.match(/<title>/g)?.length)).toEqual([2, 2, 2, 2]);
+    expect(figures.at(-1)).toContain("<circle");
   });
 
   it("leaves columns out of the table where the terminal is narrow", () => {

@@ -1,6 +1,7 @@
 import type { Comparison, RunRecord } from "../compare/run-record.js";
-import { median, pairedRatio, spread } from "../compare/statistics.js";
 import type { LatencySummary } from "../load/latency-histogram.js";
+import { median, spread } from "../statistics/median.js";
+import { pairedRatio, type Ratio, type Samples } from "../statistics/paired-ratio.js";
 
 /** One workload on one target over all rounds: what every form of the report shows. */
 export interface Summary {
@@ -10,10 +11,10 @@ export interface Summary {
   readonly ratePerSecond: number;
   readonly rateMin: number;
   readonly rateMax: number;
-  /** (max - min) / median. */
+  /** (max - min) / median; NaN after one round. */
   readonly spread: number;
   /** To the reference, pairwise by round; undefined without one. */
-  readonly ratio: number | undefined;
+  readonly ratio: Ratio | undefined;
   readonly p50Us: number;
   readonly p99Us: number;
   readonly p999Us: number;
@@ -56,7 +57,7 @@ export function summarize(
     ...{ workload, target, unit: first.result.unit, ratePerSecond, spread: spread(rates) },
     rateMin: Math.min(...rates),
     rateMax: Math.max(...rates),
-    ratio: ratioToReference(comparison, workload, runs),
+    ratio: ratioToReference(comparison, workload, target),
     p50Us: latency(({ p50Us }) => p50Us),
     p99Us: latency(({ p99Us }) => p99Us),
     p999Us: latency(({ p999Us }) => p999Us),
@@ -94,23 +95,29 @@ export function failuresOf(
   return failures.filter((run) => run.workload === workload && run.target === target).length;
 }
 
+/** A measure of runs by round; runs that lack it are left out. */
+export function samplesOf(
+  runs: readonly RunRecord[],
+  of: (run: RunRecord) => number | undefined,
+): Samples {
+  const all = runs.map((run) => [run.round, of(run) ?? Number.NaN] as const);
+  return new Map(all.filter(([, value]) => Number.isFinite(value)));
+}
+
+export function rateOf({ result }: RunRecord): number {
+  return result.ratePerSecond;
+}
+
 function ratioToReference(
   comparison: Pick<Comparison, "runs" | "targets">,
   workload: string,
-  runs: readonly RunRecord[],
-): number | undefined {
-  const reference = comparison.targets.find((target) => target.isReference);
+  target: string,
+): Ratio | undefined {
+  const reference = comparison.targets.find(({ isReference }) => isReference)?.name;
   if (reference === undefined) return undefined;
-  const against = runsOf(comparison, workload, reference.name);
-  const pairs = runs.flatMap((run) => {
-    const other = against.find((candidate) => candidate.round === run.round);
-    return other === undefined ? [] : [{ run, other }];
-  });
-  const ratio = pairedRatio(
-    pairs.map(({ run }) => run.result.ratePerSecond),
-    pairs.map(({ other }) => other.result.ratePerSecond),
-  );
-  return Number.isNaN(ratio) ? undefined : ratio;
+  if (reference === target) return { value: 1, interval: undefined };
+  const rates = (name: string) => samplesOf(runsOf(comparison, workload, name), rateOf);
+  return pairedRatio(rates(target), rates(reference));
 }
 
 /** The CPU time covers the warm-up too, and so does the total. */

@@ -1,13 +1,24 @@
 import Table from "cli-table3";
 import type { Comparison } from "../compare/run-record.js";
-import { formatBytes, formatLatency, formatNumber, formatRate, formatRatio } from "./format.js";
+import { aligned } from "./aligned.js";
+import {
+  formatBytes,
+  formatFinding,
+  formatInterval,
+  formatLatency,
+  formatNumber,
+  formatPercent,
+  formatRate,
+  formatRatio,
+  shortName,
+} from "./format.js";
 import { failuresOf, type Summary, summarize } from "./summary.js";
 
 /** Right-aligned columns behind the two names. */
 const COLUMNS: readonly (readonly [head: string, cell: (summary: Summary) => string])[] = [
   ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
-  ["spread", (s) => `${(s.spread * 100).toFixed(0)} %`],
-  ["to ref.", (s) => formatRatio(s.ratio)],
+  ["spread", (s) => formatPercent(s.spread)],
+  ["to ref.", (s) => formatRatio(s.ratio?.value)],
   ["p50", (s) => formatLatency(s.p50Us)],
   ["p99", (s) => formatLatency(s.p99Us)],
   ["CPU us each", (s) => formatNumber(s.cpuUsPerOperation)],
@@ -16,6 +27,9 @@ const COLUMNS: readonly (readonly [head: string, cell: (summary: Summary) => str
   ["disk", (s) => formatBytes(s.diskBytes)],
   ["write x", (s) => formatNumber(s.writeAmplification)],
   ["errors", (s) => String(s.errors)],
+  // Last, so that the columns before them keep their positions for scripts.
+  ["interval", (s) => formatInterval(s.ratio)],
+  ["cache hits", (s) => formatPercent(s.figures.cacheHitRatio)],
 ];
 
 /** Columns that a narrow terminal drops, in this order; the report's other formats have them. */
@@ -26,14 +40,35 @@ const DISPENSABLE = ["client CPU s", "write x", "disk", "spread", "p50", "RSS", 
  * @param width characters of a line; columns that don't fit are left out
  */
 export function renderTable(comparison: Comparison, width = Number.POSITIVE_INFINITY): string {
-  for (let dropped = 0; ; dropped++) {
+  for (let dropped = 0; dropped <= DISPENSABLE.length; dropped++) {
     const without = DISPENSABLE.slice(0, dropped);
     const table = tableOf(
       comparison,
       COLUMNS.filter(([head]) => !without.includes(head)),
     );
-    if (table.indexOf("\n") <= width || dropped === DISPENSABLE.length) return table;
+    if (table.indexOf("\n") <= width) return table;
   }
+  return narrowTable(comparison);
+}
+
+/** Only what can't be left out, without borders: it fits 80 columns. */
+function narrowTable(comparison: Comparison): string {
+  const rows = comparison.workloads.flatMap(({ name: workload }) =>
+    comparison.targets.map(({ name }) => {
+      const summary = summarize(comparison, workload, name);
+      const names = [workload, shortName(name)];
+      if (summary === undefined) {
+        return [...names, failuresOf(comparison, workload, name) > 0 ? "failed" : "-", "", "", ""];
+      }
+      const { ratePerSecond, unit, ratio, figures, errors } = summary;
+      const rate =
+        unit === "bytes" ? formatRate(ratePerSecond, unit) : `${formatNumber(ratePerSecond)}/s`;
+      const finding = ratio === undefined ? "-" : formatFinding(ratio);
+      return [...names, rate, finding, formatPercent(figures.cacheHitRatio), String(errors)];
+    }),
+  );
+  const head = ["workload", "server", "rate", "to ref.", "cached", "errors"];
+  return aligned([head, ...rows], 2).join("\n");
 }
 
 function tableOf(comparison: Comparison, columns: typeof COLUMNS): string {

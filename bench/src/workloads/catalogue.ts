@@ -1,4 +1,5 @@
 import { BenchError } from "../bench-error.js";
+import { YCSB_WORKLOADS } from "../ycsb/core-workloads.js";
 import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./disturbed-put.js";
 import { KUBERNETES } from "./kubernetes.js";
 import { KV_WORKLOADS, WIDE_WORKLOADS } from "./kv-workloads.js";
@@ -11,8 +12,8 @@ import { WATCH_LATENCY } from "./watch-latency.js";
 import { WATCH_SLOW } from "./watch-slow.js";
 import type { Workload } from "./workload.js";
 
-/** Every workload, in the order of a report. */
-export const WORKLOADS: readonly Workload[] = [
+/** The workloads of a full comparison, in the order of a report. */
+export const USUAL_WORKLOADS: readonly Workload[] = [
   ...family("Keys and transactions", KV_WORKLOADS),
   ...family("Ranges of many keys", WIDE_WORKLOADS),
   ...family("Watches", [
@@ -32,28 +33,37 @@ export const WORKLOADS: readonly Workload[] = [
   ]),
 ];
 
+/** Every workload. YCSB's run only when they are named. */
+export const WORKLOADS: readonly Workload[] = [
+  ...USUAL_WORKLOADS,
+  ...family("YCSB", YCSB_WORKLOADS),
+];
+
 function family(name: string, workloads: readonly Workload[]): Workload[] {
   return workloads.map((workload) => ({ ...workload, family: name }));
 }
 
-/** The workloads with these names. @throws BenchError "USAGE" */
+/** The workloads with these names; "ycsb" stands for all six. @throws BenchError "USAGE" */
 export function findWorkloads(names: readonly string[]): Workload[] {
-  return names.map((name) => {
-    const found = WORKLOADS.find((workload) => workload.name === name);
-    if (found !== undefined) return found;
-    const known = WORKLOADS.map((workload) => workload.name).join(", ");
-    throw new BenchError("USAGE", `no workload is called ${name}; there are: ${known}`);
-  });
+  const ycsb = YCSB_WORKLOADS.map(({ name }) => name);
+  return names
+    .flatMap((name) => (name === "ycsb" ? ycsb : [name]))
+    .map((name) => {
+      const found = WORKLOADS.find((workload) => workload.name === name);
+      if (found !== undefined) return found;
+      const known = WORKLOADS.map((workload) => workload.name).join(", ");
+      throw new BenchError("USAGE", `no workload is called ${name}; there are: ${known}, ycsb`);
+    });
 }
 
 /** Those that the goals of the design name, for a quick look. */
 export const QUICK_WORKLOADS: readonly string[] = [
-  ...["put", "range", "range-serializable", "mixed", "txn-put", "put-alone", "range-alone"],
-  ...["watch-1k", "watch-10k"],
+  ...["put", "range", "range-uncached", "range-serializable", "mixed", "txn-put", "put-alone"],
+  ...["range-alone", "watch-1k", "watch-10k"],
 ];
 
 /** Those that tell most of a cluster, where each runs at two members. */
 export const CLUSTER_WORKLOADS: readonly string[] = [
-  ...["put", "range", "range-serializable", "mixed", "txn-put", "put-alone", "range-alone"],
-  ...["watch-1k", "lease-keepalive"],
+  ...["put", "range", "range-uncached", "range-serializable", "mixed", "txn-put", "put-alone"],
+  ...["range-alone", "watch-1k", "lease-keepalive"],
 ];

@@ -1,13 +1,16 @@
 import { nodeClock } from "@kvorum/base/node";
+import { awaitCommits } from "../load/await-commits.js";
 import { KeySpace } from "../load/key-space.js";
 import type { LoadOptions } from "../load/load-options.js";
 import { type LoadResult, sumOfErrors } from "../load/load-result.js";
 import type { Operation } from "../load/operation.js";
 import { createSource, runCount, runLoad, type Source } from "../load/session.js";
+import { datasetOf, PAGE_KEYS } from "./dataset.js";
 import { ALONE, portionOf } from "./portion.js";
 import { putOperation } from "./put-operation.js";
 import { rangeOperation, rangeStreamOperation } from "./range-operation.js";
 import { txnPutOperation } from "./txn-operation.js";
+import { warmCache } from "./warm-cache.js";
 import type { Team, Workload } from "./workload.js";
 
 /**
@@ -28,6 +31,7 @@ export const FILL: Workload = {
   title: "fill: every key put once, in order",
   family: "Keys and transactions",
   needsFill: false,
+  isWrite: true,
   run: ({ load }) => fill(load),
 };
 
@@ -41,20 +45,22 @@ function range(
   return rangeOperation({ keys, prng, ...options, span, valueBytes });
 }
 
+/** Traits of a workload of small unary calls. */
+export const UNARY = { canSplit: true, takesRate: true, takesStreams: true } as const;
+const WRITES = { needsFill: false, isWrite: true } as const;
+/** Traits of a workload that reads from a warm cache. */
+export const CACHED_READS = { needsFill: true, isRead: true, prepare: warmCache } as const;
+const READS = { needsFill: true, isRead: true } as const;
+
 /** One operation again and again. */
 function single(
   name: string,
   title: string,
   operation: (source: Source, load: LoadOptions) => Operation,
-  needsFill = true,
+  traits: Pick<Workload, "needsFill" | "isRead" | "isWrite" | "prepare">,
 ): Workload {
   return {
-    name,
-    title,
-    needsFill,
-    canSplit: true,
-    takesRate: true,
-    takesStreams: true,
+    ...{ name, title, ...UNARY, ...traits },
     run({ load, onConnected }) {
       const chosen = operation(createSource(load), load);
       return runLoad(load, () => chosen, { onConnected });
@@ -99,12 +105,7 @@ function mixed(
   write: (source: Source) => Operation,
 ): Workload {
   return {
-    name,
-    title,
-    needsFill: true,
-    canSplit: true,
-    takesRate: true,
-    takesStreams: true,
+    ...{ name, title, ...UNARY, ...CACHED_READS, isWrite: true },
     run({ load, onConnected }) {
       const source = createSource(load);
       const writes = write(source);
@@ -136,7 +137,7 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
   return {
     name,
     title,
-    needsFill: true,
+    ...READS,
     canSplit: true,
     takesRate: streams > 1,
     connectionsMax: WIDE_CONNECTIONS,
@@ -158,7 +159,10 @@ function wide(name: string, title: string, { span, streams, isStream }: Wide): W
  * measured time lasts until the last call has ended, and a slow server gets extra time to answer
  * enough calls for a meaningful median.
  */
-async function runWhole(load: LoadOptions, operation: Operation): Promise<LoadResult> {
+async function runWhole(
+  load: LoadOptions,
+  operation: Operation | (() => Operation),
+): Promise<LoadResult> {
   const warmUp = await runCount(load, operation, load.connections);
   const untilMs = nodeClock.nowMs() + load.seconds * 1000;
   const result = await runCount(load, operation, WIDE_CALLS_MIN, untilMs);
@@ -166,39 +170,76 @@ async function runWhole(load: LoadOptions, operation: Operation): Promise<LoadRe
   return { ...result, total, errors: sumOfErrors(warmUp.errors, result.errors) };
 }
 
-const put = single("put", "put", (source) => putOperation(source), false);
-const rangeOne = single("range", "range of one key, linearizable", (source, load) =>
-  range(source, load, { isSerializable: false }),
-);
+const put: Workload = {
+  ...{ name: "put", title: "put, until the engine has committed", ...UNARY, ...WRITES },
+  run: (context) => runLoad(context.load, datasetOf(context).put, context),
+};
+
+const rangeOne: Workload = {
+  ...{ name: "range", title: "cached read of one key, linearizable", ...UNARY, ...CACHED_READS },
+  run: (context) => runLoad(context.load, datasetOf(context).get, context),
+};
+
+const rangeUncached: Workload = {
+  ...rangeOne,
+  name: "range-uncached",
+  title: "engine read of one key, linearizable: the cache is off",
+  isUncached: true,
+  // The write buffer answers reads, too.
+  prepare: ({ load }) => awaitCommits(load),
+};
+
+const list: Workload = {
+  ...{ name: "list", title: `pages of ${PAGE_KEYS} keys from anywhere in the store`, ...READS },
+  connectionsMax: WIDE_CONNECTIONS,
+  async run(context) {
+    const connections = Math.min(context.load.connections, WIDE_CONNECTIONS);
+    const load = { ...context.load, connections, streams: 1 };
+    return { ...(await runWhole(load, datasetOf(context).page)), unit: "pages" };
+  },
+};
 
 export const KV_WORKLOADS: readonly Workload[] = [
   put,
   rangeOne,
-  single("range-serializable", "range of one key, serializable", (source, load) =>
-    range(source, load, { isSerializable: true }),
+  rangeUncached,
+  single(
+    "range-serializable",
+    "cached read of one key, serializable",
+    (source, load) => range(source, load, { isSerializable: true }),
+    CACHED_READS,
   ),
-  mixed("mixed", "20 % put, 80 % linearizable range", 20, putOperation),
-  single("txn-put", "transaction: compare and put", txnPutOperation, false),
-  mixed("txn-mixed", "20 % compare-and-put, 80 % range", 20, txnPutOperation),
+  mixed("mixed", "20 % put, 80 % cached read, linearizable", 20, putOperation),
+  single("txn-put", "transaction: compare and put", txnPutOperation, WRITES),
+  mixed("txn-mixed", "20 % compare-and-put, 80 % cached read", 20, txnPutOperation),
   alone(put, "put-alone", "put, one client, one at a time"),
-  alone(rangeOne, "range-alone", "linearizable range, one client, one at a time"),
+  alone(rangeOne, "range-alone", "cached read, one client, one at a time"),
 ];
 
 export const WIDE_WORKLOADS: readonly Workload[] = [
   wide("range-10", "range of 10 keys", { span: 10, streams: 50 }),
+  list,
   wide("range-100k", "range of all keys (100,000 at most)", { span: 100_000, streams: 1 }),
   wide("range-stream", "RangeStream of all keys (100,000 at most)", {
     ...{ span: 100_000, streams: 1 },
     isStream: true,
   }),
   narrow(
-    single("range-keys-only", "range of 1,000 keys, keys only", (source, load) =>
-      range(source, load, { isSerializable: false, span: 1000, isKeysOnly: true }),
+    single(
+      "range-keys-only",
+      "range of 1,000 keys, keys only",
+      (source, load) =>
+        range(source, load, { isSerializable: false, span: 1000, isKeysOnly: true }),
+      READS,
     ),
   ),
   narrow(
-    single("range-count", "count of all keys (100,000 at most)", (source, load) =>
-      range(source, load, { isSerializable: false, span: 100_000, isCountOnly: true }),
+    single(
+      "range-count",
+      "count of all keys (100,000 at most)",
+      (source, load) =>
+        range(source, load, { isSerializable: false, span: 100_000, isCountOnly: true }),
+      READS,
     ),
   ),
 ];

@@ -4,15 +4,14 @@ import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
 import { connectAll } from "../load/connect-all.js";
-import type { LoadOptions } from "../load/load-options.js";
 import { type LoadResult, resultOf } from "../load/load-result.js";
 import { ProtoScan } from "../load/proto-scan.js";
-import { createSource, runCount, SLICE_MS } from "../load/session.js";
+import { runCount, SLICE_MS } from "../load/session.js";
 import { Tally } from "../load/tally.js";
 import type { Call } from "../wire/call.js";
 import { GrpcStatus } from "../wire/call.js";
 import type { ClientConnection } from "../wire/connection.js";
-import { rangeOperation } from "./range-operation.js";
+import { datasetOf } from "./dataset.js";
 import type { Workload, WorkloadContext } from "./workload.js";
 
 /** Stops and starts the server, and counts its keys; the rate is keys a second until it serves. */
@@ -25,13 +24,14 @@ export const RESTART: Workload = {
   run: runRestart,
 };
 
-async function runRestart({ load, server }: WorkloadContext): Promise<LoadResult> {
+async function runRestart(context: WorkloadContext): Promise<LoadResult> {
+  const { load, server } = context;
   if (server === undefined) throw new BenchError("CHECK", "only a server of our own is restarted");
   const tally = new Tally(SLICE_MS);
   tally.measure(0, Number.POSITIVE_INFINITY);
   const { readyMs } = await server.restart();
   tally.success(0, readyMs);
-  await countKeys(load, tally);
+  await countKeys(context, tally);
   const seconds = readyMs / 1000;
   return {
     ...resultOf(tally, { seconds, untilMs: 0, unit: "keys", count: load.keyCount }),
@@ -91,7 +91,7 @@ async function runRestore({ load, server }: WorkloadContext): Promise<LoadResult
     const bytes = await receiveSnapshot(connection!, (part) => writeSync(file, part));
     closeSync(file);
     const restored = await server.restore(path);
-    await countKeys({ ...load, endpoints: [restored.endpoint] }, tally);
+    await countKeys({ load: { ...load, endpoints: [restored.endpoint] }, server }, tally);
     await restored.stop();
     tally.success(0, restored.restoreMs);
     const seconds = restored.restoreMs / 1000;
@@ -104,12 +104,8 @@ async function runRestore({ load, server }: WorkloadContext): Promise<LoadResult
 }
 
 /** Every key must be there; what is not is an error of the tally. */
-async function countKeys(load: LoadOptions, tally: Tally): Promise<void> {
-  const { keys, prng } = createSource(load);
-  const count = rangeOperation({
-    ...{ keys, prng, span: load.keyCount, isSerializable: false, isCountOnly: true },
-  });
-  const counted = await runCount({ ...load, connections: 1 }, count, 1);
+async function countKeys(context: WorkloadContext, tally: Tally): Promise<void> {
+  const counted = await runCount({ ...context.load, connections: 1 }, datasetOf(context).count, 1);
   for (const what of Object.keys(counted.errors)) tally.error(what);
 }
 

@@ -39,7 +39,12 @@ export function writePut(
 }
 
 /** A PutResponse without `prev_kv` is its header and nothing else. */
-function checkPut(bytes: Buffer, start: number, end: number, state: CallState): string | undefined {
+export function checkPut(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  state: CallState,
+): string | undefined {
   state.revision = headerRevision(bytes, start, end);
   if (state.revision < 2) return "a put's reply has no header with a revision";
   if (start + 2 + bytes[start + 1]! !== end) return "a put's reply has more than a header";

@@ -9,6 +9,8 @@ export interface RangeOptions {
   readonly prng: Prng;
   /** Keys of one request; 1 asks for a key, more for a range. */
   readonly span: number;
+  /** Picks the number of a request's first key. Default: any, at random. */
+  readonly first?: () => number;
   readonly isSerializable: boolean;
   readonly isKeysOnly?: boolean;
   readonly isCountOnly?: boolean;
@@ -25,13 +27,15 @@ export function rangeOperation(options: RangeOptions): Operation {
     ...(options.isCountOnly ? [0x48, 1] : []),
   ]);
   const check = rangeCheck(options);
+  // A range begins where all of it lies within the key space.
+  const anywhere = () => (span === 1 ? keys.pick(prng) : prng.below(keys.count - span + 1));
+  const first = options.first ?? anywhere;
   return {
     path: "/etcdserverpb.KV/Range",
     makesRevision: false,
     requestBytesMax: 2 * fieldBytes(keys.keyBytes) + flags.length,
     write(into, from, state) {
-      // A range begins where all of it lies within the key space.
-      const key = span === 1 ? keys.pick(prng) : prng.below(keys.count - span + 1);
+      const key = first();
       state.key = key;
       let at = putFieldHead(into, from, 1, keys.keyBytes);
       at = keys.write(into, at, key);

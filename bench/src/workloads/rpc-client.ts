@@ -72,6 +72,17 @@ export class RpcClient {
     return member.ID;
   }
 
+  /** The peer URLs of all members, as the one that is asked knows them. */
+  async peerUrls(): Promise<string[]> {
+    const bytes = await this.#call("Cluster/MemberList", Buffer.alloc(0));
+    return etcdserverpb.MemberListResponse.decode(bytes).members.flatMap((one) => one.peerURLs);
+  }
+
+  async removeMember(id: bigint): Promise<void> {
+    const bytes = etcdserverpb.MemberRemoveRequest.encode({ ID: id }).finish();
+    await this.#call("Cluster/MemberRemove", bytes);
+  }
+
   async promote(id: bigint): Promise<void> {
     const bytes = etcdserverpb.MemberPromoteRequest.encode({ ID: id }).finish();
     await this.#call("Cluster/MemberPromote", bytes);

@@ -1,5 +1,6 @@
 import type { LoadOptions } from "../load/load-options.js";
 import type { LoadResult } from "../load/load-result.js";
+import type { Dataset } from "./dataset.js";
 
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {
@@ -41,6 +42,8 @@ export interface WorkloadContext {
   readonly load: LoadOptions;
   /** Undefined against a server that somebody else runs. */
   readonly server: ServerControl | undefined;
+  /** The user's keys and values, in place of generated ones; see `datasetOf`. */
+  readonly data?: Dataset | undefined;
   /** Set in a process that runs a share of the load. */
   readonly team?: Team;
   /** Loads of unary calls call this once connected, so they are not charged for connecting. */
@@ -65,6 +68,12 @@ export interface Workload {
   readonly family?: string;
   /** True where every key of the key space must have been put before. */
   readonly needsFill: boolean;
+  /** True where it reads records: its result gets the server's cache hit ratio. */
+  readonly isRead?: boolean;
+  /** True where it writes: the rate of a closed loop counts until the engine has committed. */
+  readonly isWrite?: boolean;
+  /** True where the server must be started without its cache of records. */
+  readonly isUncached?: boolean;
   /** True where the run must own the server, which must keep its data. */
   readonly needsControl?: boolean;
   /** True where it compacts or defragments the store, the keys of others included. */
@@ -79,5 +88,7 @@ export interface Workload {
   readonly hasFixedConnections?: boolean;
   /** The most of the load's connections that it uses; undefined means all. */
   readonly connectionsMax?: number;
+  /** Brings the server into the state that `run` measures; nothing of it is timed or charged. */
+  readonly prepare?: (context: WorkloadContext) => Promise<unknown>;
   run(context: WorkloadContext): Promise<LoadResult>;
 }

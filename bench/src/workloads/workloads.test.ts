@@ -6,6 +6,8 @@ import { type Host, startHost, stopHost } from "../compare/host.js";
 import { kvorumTarget } from "../compare/target.js";
 import { connectAll } from "../load/connect-all.js";
 import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
+import { runCount } from "../load/session.js";
+import { mixOf } from "../ycsb/mix.js";
 import { findWorkloads } from "./catalogue.js";
 import { fill } from "./kv-workloads.js";
 import { RpcClient } from "./rpc-client.js";
@@ -41,7 +43,8 @@ describe("against a node", () => {
     ...["put", "range", "range-serializable", "mixed", "txn-put", "txn-mixed", "put-alone"],
     ...["range-10", "range-100k", "range-stream", "range-keys-only", "range-count"],
     ...["watch-latency", "watch-slow", "lease-keepalive", "lock-contention", "kubernetes"],
-    ...["put-compacting", "put-defragmenting", "snapshot-save"],
+    ...["put-compacting", "put-defragmenting", "snapshot-save", "list"],
+    ...["ycsb-a", "ycsb-b", "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f"],
   ])("%s", async (name) => {
     const [workload] = findWorkloads([name]);
     const result = await runWorkload(workload!, { load: load(), server: undefined });
@@ -58,6 +61,19 @@ describe("against a node", () => {
     const before = await revision();
     const { writes } = await runWorkload(workload!, { load: load(), server: undefined });
     expect(writes).toBe((await revision()) - before);
+  });
+
+  it("counts a read-modify-write as one call that makes one revision", async () => {
+    const [connection] = await connectAll(load(), 1);
+    onTestFinished(() => connection!.close());
+    const revision = async () => (await new RpcClient(connection!).status()).header!.revision;
+    const before = await revision();
+    const choose = mixOf(
+      { distribution: "zipfian", percent: { "read-modify-write": 100 } },
+      load(),
+    );
+    const { total, errors } = await runCount(load(), choose, 300);
+    expect([total, (await revision()) - before, errors]).toEqual([300, 300, {}]);
   });
 
   it("lock-contention runs again on the same server", async () => {

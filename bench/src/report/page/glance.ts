@@ -1,11 +1,13 @@
 import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
-import { escapeHtml, formatRate, formatRatio } from "../format.js";
+import { ratioNote } from "../conditions.js";
+import { figureLine, rateFigure } from "../figure-cells.js";
+import { escapeHtml, formatPercent, formatRate } from "../format.js";
 import { failuresOf, summarize } from "../summary.js";
-import { grade } from "./grade.js";
+import { MARKS_NOTE, markedCell } from "./marks.js";
 import { familiesOf, type Part } from "./parts.js";
 import { anchorOf } from "./words.js";
 
-/** Every workload against every target: ratios where there is a reference, rates else. */
+/** Every workload against every target: the rate, its ratio, and the best engine. */
 export function glance(comparison: Comparison): Part {
   const { targets } = comparison;
   const head = targets.map(({ name }) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
@@ -15,10 +17,7 @@ export function glance(comparison: Comparison): Part {
     return `<tr class="family">${title}</tr>${lines}`;
   });
   const body = `<thead><tr><th>workload</th>${head}</tr></thead><tbody>${rows.join("")}</tbody>`;
-  const legend = targets.some(({ isReference }) => isReference)
-    ? `<p class="dim">Ratios to the reference, above the rates: more than 1 is faster. Green ` +
-      `is faster, strong green at least twice as fast, red slower; within 5 % there is no colour.</p>`
-    : "";
+  const legend = `<p class="dim">${escapeHtml(ratioNote(comparison))} ${MARKS_NOTE}</p>`;
   return {
     heading: "At a glance",
     content: `${legend}<div class="scroll"><table>${body}</table></div>`,
@@ -26,16 +25,20 @@ export function glance(comparison: Comparison): Part {
 }
 
 function row(comparison: Comparison, workload: ReportedWorkload): string {
-  const cells = comparison.targets.map(({ name, isReference }) => {
-    const summary = summarize(comparison, workload.name, name);
+  const line = figureLine(comparison, rateFigure(workload.name, workload.name));
+  const cells = line.cells.map((cell) => {
+    const summary = summarize(comparison, workload.name, cell.target);
     if (summary === undefined) {
-      return `<td>${failuresOf(comparison, workload.name, name) > 0 ? "failed" : "-"}</td>`;
+      return `<td>${failuresOf(comparison, workload.name, cell.target) > 0 ? "failed" : "-"}</td>`;
     }
-    const rate = escapeHtml(formatRate(summary.ratePerSecond, summary.unit));
+    const { cacheHitRatio } = summary.figures;
+    const hits =
+      cacheHitRatio === undefined
+        ? ""
+        : `<small>${formatPercent(cacheHitRatio)} cache hits</small>`;
     const errors = summary.errors > 0 ? `<small>${summary.errors} errors</small>` : "";
-    if (isReference || summary.ratio === undefined) return `<td>${rate}${errors}</td>`;
-    const ratio = formatRatio(summary.ratio);
-    return `<td class="${grade(summary.ratio)}">${ratio}<small>${rate}</small>${errors}</td>`;
+    const text = formatRate(summary.ratePerSecond, summary.unit);
+    return markedCell(line, { ...cell, text }, hits + errors);
   });
   const link = `<a href="#${anchorOf(workload.name)}">${escapeHtml(workload.title)}</a>`;
   return `<tr><th scope="row">${link}</th>${cells.join("")}</tr>`;

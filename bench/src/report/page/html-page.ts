@@ -1,6 +1,7 @@
 import type { Comparison } from "../../compare/run-record.js";
 import { escapeHtml } from "../format.js";
 import { isTableOfFigures } from "../large-lines.js";
+import { adviceSections } from "./advice-sections.js";
 import { glance } from "./glance.js";
 import { growthSections } from "./growth-sections.js";
 import { conditions, faults, introduction } from "./introduction.js";
@@ -13,6 +14,7 @@ import { workloadSection } from "./workload-section.js";
 
 const TITLES = {
   compare: "Kvorum: engines side by side",
+  advise: "Kvorum: which engine to take",
   growth: "Kvorum: growth",
   large: "Kvorum: a large store",
   kubernetes: "Kvorum: a store of Kubernetes' objects",
@@ -49,6 +51,7 @@ function partsOf(comparison: Comparison): Part[] {
     heading,
     content: workloads.map((one) => workloadSection(comparison, one, classes)).join(""),
   }));
+  if (kind === "advise") return [...adviceSections(comparison), ...sections];
   const first = isTableOfFigures(comparison) ? largeSection(comparison) : glance(comparison);
   return [first, ...sections];
 }

@@ -1,5 +1,6 @@
 import type { Comparison } from "../../compare/run-record.js";
-import { escapeHtml } from "../format.js";
+import { busyMachineNote } from "../conditions.js";
+import { escapeHtml, formatList } from "../format.js";
 import { renderFaults } from "../table.js";
 import type { Part } from "./parts.js";
 import { words } from "./words.js";
@@ -17,14 +18,16 @@ export function introduction({ kind, ...comparison }: Comparison): string {
   const medians =
     rounds > 1
       ? `Figures are medians of ${rounds} interleaved rounds; whiskers show the slowest and the ` +
-        `fastest. A ratio to the reference is taken within each round, before the median.`
+        `fastest. A ratio to the reference is taken within each round; their geometric mean is shown.`
       : `One round, in which ${kind === "kubernetes" ? ALONE : IN_TURNS}: no figure has been ` +
         `repeated, so read small differences as none.`;
+  const busy = busyMachineNote(comparison);
+  const warning = busy === "" ? "" : `<p class="status faults">${busy}</p>`;
   const where = [machine.processor, machine.memory].filter(Boolean).join(", ");
   return (
-    `<p>${escapeHtml(list(names))} on one machine (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
+    `<p>${escapeHtml(formatList(names))} on one machine (${escapeHtml(where)}), ${escapeHtml(when)}. ` +
     `Servers, load generator and disk share it, so figures say how the servers compare there and ` +
-    `nothing about a network.</p><p class="dim">${medians}</p>`
+    `nothing about a network.</p><p class="dim">${medians}</p>${warning}`
   );
 }
 
@@ -72,9 +75,4 @@ export function conditions({ machine, options, command, targets }: Comparison): 
 
 function block(text: string): string {
   return `<pre>${escapeHtml(text)}</pre>`;
-}
-
-/** "a, b and c". */
-function list(names: readonly string[]): string {
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }

@@ -1,8 +1,9 @@
 import type { Comparison } from "../../compare/run-record.js";
+import { ratioNote } from "../conditions.js";
 import type { FigureLine } from "../figure-cells.js";
-import { escapeHtml, formatRatio } from "../format.js";
+import { escapeHtml } from "../format.js";
 import { largeHeading, largeLines } from "../large-lines.js";
-import { grade } from "./grade.js";
+import { MARKS_NOTE, markedCell } from "./marks.js";
 import type { Part } from "./parts.js";
 
 const LARGE_NOTE =
@@ -23,31 +24,31 @@ const CLIENT_NOTE =
 
 const NOTES = { kubernetes: STORE_NOTE, "kubernetes-load": CLIENT_NOTE, large: LARGE_NOTE };
 
-/** The table of a large store, coloured by what is better. */
+/** The table of a large store. */
 export function largeSection(comparison: Comparison): Part {
-  const { targets } = comparison;
-  const head = targets.map(({ name }) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
-  const rows = largeLines(comparison).map(row).join("");
-  const body = `<thead><tr><th>figure</th>${head}</tr></thead><tbody>${rows}</tbody>`;
+  const { kind = "large" } = comparison;
+  const note = kind in NOTES ? NOTES[kind as keyof typeof NOTES] : "";
   return {
     heading: largeHeading(comparison),
-    content:
-      `<p class="dim">In small: the ratio to the reference. Green is better than it, strong green ` +
-      `twice as good, red worse, no colour within 5 %; of times, memory and disk less is better. ` +
-      `${noteOf(comparison)}</p>` +
-      `<div class="scroll"><table>${body}</table></div>`,
+    content: figureTable(comparison, largeLines(comparison), note),
   };
 }
 
-function noteOf({ kind = "large" }: Comparison): string {
-  return kind in NOTES ? NOTES[kind as keyof typeof NOTES] : "";
-}
-
-function row({ label, cells, isLessBetter }: FigureLine): string {
-  const shown = cells.map(({ text, ratio }) => {
-    if (ratio === undefined) return `<td>${escapeHtml(text)}</td>`;
-    const look = grade(isLessBetter ? 1 / ratio : ratio);
-    return `<td class="${look}">${escapeHtml(text)}<small>${formatRatio(ratio)}</small></td>`;
+/** A row a figure, a column a server, under a note that says how to read it. */
+export function figureTable(
+  comparison: Comparison,
+  lines: readonly FigureLine[],
+  note = "",
+): string {
+  const { targets } = comparison;
+  const head = targets.map(({ name }) => `<th scope="col">${escapeHtml(name)}</th>`).join("");
+  const rows = lines.map((line) => {
+    const cells = line.cells.map((cell) => markedCell(line, cell)).join("");
+    return `<tr><th scope="row">${escapeHtml(line.label)}</th>${cells}</tr>`;
   });
-  return `<tr><th scope="row">${escapeHtml(label)}</th>${shown.join("")}</tr>`;
+  const body = `<thead><tr><th>figure</th>${head}</tr></thead><tbody>${rows.join("")}</tbody>`;
+  return (
+    `<p class="dim">${escapeHtml(ratioNote(comparison))} Of times, memory and disk less is ` +
+    `better. ${MARKS_NOTE} ${note}</p><div class="scroll"><table>${body}</table></div>`
+  );
 }

@@ -1,11 +1,11 @@
 /** The style of the page; light or dark as the reader's system is. Colours after Okabe and Ito. */
 export const PAGE_STYLE = `
 :root { color-scheme: light dark; --ink: #1b1f24; --dim: #59636e; --paper: #fff; --card: #f6f8fa;
-  --rule: #d9dee3; --best: #b9e8cf; --good: #e3f5ea; --bad: #fbd9cc; --band: #f0b90033;
+  --rule: #d9dee3; --best: #b9e8cf; --bad: #fbd9cc; --band: #f0b90033;
   --ref: #6e7781; --a: #0072b2; --b: #d55e00; --c: #009e73; --d: #b5519b; --e: #c98a00;
   --f: #3aa0d8; }
 @media (prefers-color-scheme: dark) { :root { --ink: #e6e9ec; --dim: #9da7b1; --paper: #0f1216;
-  --card: #171b21; --rule: #343b44; --best: #14583c; --good: #143526; --bad: #63291b;
+  --card: #171b21; --rule: #343b44; --best: #14583c; --bad: #63291b;
   --band: #f0b90030; --ref: #a3adb8; --a: #4fa8e8; --b: #ff8c42; --c: #2ecc9b; --d: #e58fcb;
   --e: #f0bd4a; --f: #93d5fa; } }
 * { box-sizing: border-box; }
@@ -42,15 +42,15 @@ thead th { color: var(--dim); font-weight: 500; vertical-align: bottom; backgrou
 thead th:first-child { text-align: left; position: sticky; left: 0; }
 tr.family th { background: var(--card); color: var(--dim); font-size: .8rem; }
 td small { display: block; color: var(--dim); font-size: .78rem; }
-td.best { background: var(--best); } td.good { background: var(--good); }
-td.bad { background: var(--bad); } td.best small, td.good small, td.bad small { color: inherit; }
+td.best { background: var(--best); font-weight: 600; } td.bad { background: var(--bad); }
+td.ahead { box-shadow: inset 0 0 0 2px var(--c); } td.best small, td.bad small { color: inherit; }
 .status { border-left: 5px solid; padding: .5rem .9rem; background: var(--card);
   border-radius: 0 6px 6px 0; margin: 1rem 0; }
 .clean { border-color: var(--c); } .faults { border-color: var(--b); }
 .faults ul { margin: .3rem 0; padding-left: 1.2rem; }
 section { border: 1px solid var(--rule); border-radius: 8px; padding: 1rem; margin: 1rem 0; }
 .bars { display: grid; gap: .35rem; }
-.bar { display: grid; grid-template-columns: 9.5rem 1fr 15rem; gap: .7rem; align-items: center;
+.bar { display: grid; grid-template-columns: 12rem 1fr 22rem; gap: .7rem; align-items: center;
   font-size: .9rem; font-variant-numeric: tabular-nums; }
 .track { position: relative; height: 1.05rem; background: var(--card); border-radius: 3px; }
 .track b { display: block; height: 100%; background: var(--s); border-radius: 3px; }

@@ -55,7 +55,9 @@ export function svgPlot(plot: Plot): string {
   const paths = plot.lines.map(({ series, label, points }) => {
     const path = points.map(([a, b], i) => `${i === 0 ? "M" : "L"}${px(a)} ${py(b)}`).join("");
     const dots = points.map(([a, b]) => `<circle cx="${px(a)}" cy="${py(b)}" r="3.5"/>`);
-    const drawn = `<path class="line" d="${path}"/>${plot.hasDots ? dots.join("") : ""}`;
+    // A line through one point can't be seen.
+    const hasDots = plot.hasDots || points.length === 1;
+    const drawn = `<path class="line" d="${path}"/>${hasDots ? dots.join("") : ""}`;
     return `<g class="${series}"><title>${escapeHtml(label)}</title>${drawn}</g>`;
   });
   const titles = [

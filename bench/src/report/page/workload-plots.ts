@@ -1,6 +1,7 @@
+import type { RunRecord } from "../../compare/run-record.js";
 import type { UsagePoint } from "../../compare/usage-watch.js";
 import type { TimelinePoint } from "../../load/tally.js";
-import { formatLatency } from "../format.js";
+import { escapeHtml, formatLatency, formatList } from "../format.js";
 import type { Summary } from "../summary.js";
 import { linearAxis, logAxis } from "./axis.js";
 import { CURVE_SAMPLES_MIN } from "./curve-samples.js";
@@ -37,10 +38,29 @@ function grid(figures: string, more = ""): string {
   return figures === "" ? "" : `<div class="plots${more}">${figures}</div>`;
 }
 
+/**
+ * A plot is drawn if one server has `least` samples. It then shows every server that has any, as the
+ * legend promises; `lacking` is HTML that names the others.
+ */
+function drawable(
+  summaries: readonly Summary[],
+  samples: (run: RunRecord) => number,
+  least: number,
+) {
+  const isDrawn = summaries.some(({ typical }) => samples(typical) >= least);
+  const shown = summaries.filter(({ typical }) => isDrawn && samples(typical) > 0);
+  const names = summaries.filter((summary) => !shown.includes(summary)).map(({ target }) => target);
+  const lacking =
+    names.length === 0 ? "" : `<p class="dim">No samples of ${escapeHtml(formatList(names))}.</p>`;
+  return { shown, lacking };
+}
+
 /** Percentiles on an axis where each further nine is as far: 90, 99, 99.9, 99.99 %. */
 function latencyPlot(summaries: readonly Summary[], classes: Classes): string {
-  const shown = summaries.filter(
-    (summary) => summary.typical.result.latency.count >= CURVE_SAMPLES_MIN,
+  const { shown, lacking } = drawable(
+    summaries,
+    (run) => run.result.latency.count,
+    CURVE_SAMPLES_MIN,
   );
   if (shown.length === 0) return "";
   const beyond = (fraction: number): number => 1 / Math.max(1e-4, 1 - fraction);
@@ -58,11 +78,11 @@ function latencyPlot(summaries: readonly Summary[], classes: Classes): string {
   const x = logAxis({ least: 1, most: 1e4 }, "share of the calls that took at most", percent);
   const bounds = { least: Math.min(...all), most: Math.max(...all) };
   const y = logAxis(bounds, "latency (logarithmic)", formatLatency);
-  return figure("Latency", svgPlot({ lines, x, y }));
+  return figure("Latency", svgPlot({ lines, x, y }), lacking);
 }
 
 function timelinePlot(summaries: readonly Summary[], classes: Classes): string {
-  const shown = summaries.filter(({ typical }) => typical.result.timeline.length > 1);
+  const { shown, lacking } = drawable(summaries, (run) => run.result.timeline.length, 2);
   if (shown.length === 0) return "";
   const lines = shown.map(({ target, typical }) =>
     lineOf(
@@ -73,11 +93,11 @@ function timelinePlot(summaries: readonly Summary[], classes: Classes): string {
   );
   const unit = shown[0]!.typical.result.unit === "events" ? "puts" : "requests";
   const y = linearAxis(most(lines), `${unit} a second`, compact);
-  return figure("Rate over time", svgPlot({ lines, x: secondsAxis(lines), y }));
+  return figure("Rate over time", svgPlot({ lines, x: secondsAxis(lines), y }), lacking);
 }
 
 function coursePlot(summaries: readonly Summary[], classes: Classes): string {
-  const shown = summaries.filter(({ typical }) => typical.result.timeline.length > 1);
+  const { shown, lacking } = drawable(summaries, (run) => run.result.timeline.length, 2);
   const lines = shown.map(({ target, typical }) => {
     const answered = typical.result.timeline.filter(({ ratePerSecond }) => ratePerSecond > 0);
     const points = over(answered, ({ p99Us }) => Math.max(1, p99Us));
@@ -87,7 +107,7 @@ function coursePlot(summaries: readonly Summary[], classes: Classes): string {
   if (all.length === 0) return "";
   const bounds = { least: Math.min(...all), most: Math.max(...all) };
   const y = logAxis(bounds, "p99 (logarithmic)", formatLatency);
-  return figure("Latency over time", svgPlot({ lines, x: secondsAxis(lines), y }));
+  return figure("Latency over time", svgPlot({ lines, x: secondsAxis(lines), y }), lacking);
 }
 
 /** Server usage is sampled twice a second; fewer points than this show no trend. */
@@ -95,7 +115,7 @@ const USAGE_POINTS_MIN = 8;
 
 /** What the servers used over time, in runs that are long enough to show it. */
 function usagePlots(summaries: readonly Summary[], classes: Classes): string {
-  const shown = summaries.filter(({ typical }) => (typical.usage?.length ?? 0) >= USAGE_POINTS_MIN);
+  const { shown, lacking } = drawable(summaries, (run) => run.usage?.length ?? 0, USAGE_POINTS_MIN);
   if (shown.length === 0) return "";
   const pick = (of: (point: UsagePoint) => number) =>
     shown.map(({ target, typical }) =>
@@ -111,8 +131,12 @@ function usagePlots(summaries: readonly Summary[], classes: Classes): string {
   const busyAxis = linearAxis(most(busy), "processors", compact);
   const memoryAxis = linearAxis(most(memory), "MiB", compact);
   return (
-    figure("Processors that the server keeps busy", svgPlot({ lines: busy, x, y: busyAxis })) +
-    figure("Resident memory of the server", svgPlot({ lines: memory, x, y: memoryAxis }))
+    figure(
+      "Processors that the server keeps busy",
+      svgPlot({ lines: busy, x, y: busyAxis }),
+      lacking,
+    ) +
+    figure("Resident memory of the server", svgPlot({ lines: memory, x, y: memoryAxis }), lacking)
   );
 }
 

@@ -3,8 +3,11 @@ import { STEADY } from "../client-lines.js";
 import {
   escapeHtml,
   formatBytes,
+  formatFinding,
+  formatInterval,
   formatLatency,
   formatNumber,
+  formatPercent,
   formatRate,
   formatRatio,
 } from "../format.js";
@@ -37,7 +40,7 @@ export function workloadSection(
       ratio:
         summary.ratio === undefined || isReference(comparison, summary)
           ? ""
-          : formatRatio(summary.ratio),
+          : formatFinding(summary.ratio),
       series: classes.get(summary.target) ?? "",
     })),
   );
@@ -61,8 +64,9 @@ type Column = readonly [name: string, cell: (summary: Summary) => string];
 
 const COLUMNS: readonly Column[] = [
   ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
-  ["spread", (s) => `${(s.spread * 100).toFixed(0)} %`],
-  ["to the reference", (s) => formatRatio(s.ratio)],
+  ["spread", (s) => formatPercent(s.spread)],
+  ["to the reference", (s) => formatRatio(s.ratio?.value)],
+  ["its interval", (s) => formatInterval(s.ratio)],
   ["p50", (s) => formatLatency(s.p50Us)],
   ["p99", (s) => formatLatency(s.p99Us)],
   ["p99.9", (s) => formatLatency(s.p999Us)],

@@ -1,0 +1,84 @@
+import type { FigureLine } from "../report/figure-cells.js";
+import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.js";
+import type { Verdict } from "../statistics/paired-ratio.js";
+import { type Advice, hasFaults } from "./advice.js";
+
+/** A paragraph with the word that leads it. */
+type Paragraph = readonly [lead: string, text: string];
+
+/** The advice in words, for every form of the report. */
+export function adviceText(advice: Advice): Paragraph[] {
+  const { choice, comparison } = advice;
+  if (choice === undefined) return [["Take:", "no advice: no engine completed a clean round."]];
+  const isQuick = comparison.options.accuracy === "indicative";
+  const caveat = isQuick ? " (indicative: --quick makes short runs)" : "";
+  const failed = comparison.targets.filter(({ name }) => hasFaults(comparison, name));
+  const leftOut = formatList(failed.map(({ name }) => shortName(name)));
+  return [
+    ["Take:", `${shortName(choice.name)}${caveat}`],
+    ["Why:", why(advice)],
+    ["Costs:", costs(advice)],
+    ...(leftOut === ""
+      ? []
+      : [["Errors:", `${leftOut} had errors, and can't be advised.`] as const]),
+    ["Flag:", `--backend ${quoted(choice.backend ?? shortName(choice.name))}`],
+  ];
+}
+
+/** What was measured, in one sentence. */
+export function adviceHeading({ comparison: { options }, members }: Advice): string {
+  const size = members === 1 ? "one member" : `${members} members`;
+  const rounds = Number(options.rounds) === 1 ? "one round" : `${options.rounds} rounds`;
+  return `${options.data}; ${size}, ${rounds}.`;
+}
+
+function why(advice: Advice): string {
+  const { choice, baseline, scores, prefer } = advice;
+  const score = prefer === undefined ? "weighted score" : `score weighted for ${prefer}`;
+  const base = shortName(baseline!.name);
+  if (scores.size === 0) return "It is the only engine with a clean round.";
+  if (choice !== baseline) {
+    const gains = rowsWhere(advice, baseline!.name, "worse");
+    const where = gains === "" ? "" : ` It is clearly ahead in ${gains}.`;
+    return `Its ${score} against ${base} is ${formatFinding(scores.get(choice!.name)!)}.${where}`;
+  }
+  if ([...scores.values()].every(({ interval }) => interval === undefined)) {
+    return `One round can't tell a difference from noise, and a tie goes to ${base}.`;
+  }
+  const level = [...scores].filter(([, { interval }]) => (interval?.high ?? 1) >= 1);
+  if (level.length === 0) return `Its ${score} is clearly the best.`;
+  const names = formatList(level.map(([name]) => shortName(name)));
+  const rest = level.length < scores.size ? " The others are clearly behind." : "";
+  return `The ${score} shows ${NO_CLEAR_DIFFERENCE} to ${names}, and a tie goes to ${base}.${rest}`;
+}
+
+/** The rows in which `target` is clearly better or worse than the choice, with both figures. */
+function rowsWhere({ againstChoice }: Advice, target: string, verdict: Verdict): string {
+  return formatList(
+    againstChoice.flatMap((line) => {
+      const cell = line.cells.find((one) => one.target === target && one.verdict === verdict);
+      return cell === undefined ? [] : [`${line.label} (${ownText(line)} against ${cell.text})`];
+    }),
+  );
+}
+
+/** Each row in which another engine clearly beats the choice, with the best such engine. */
+function costs({ againstChoice, comparison }: Advice): string {
+  const lost = againstChoice.flatMap((line) => {
+    const [best] = line.cells
+      .filter(({ target, verdict }) => verdict === "better" && !hasFaults(comparison, target))
+      .toSorted((a, b) => (a.ratio!.value - b.ratio!.value) * (line.isLessBetter ? 1 : -1));
+    if (best === undefined) return [];
+    return [`${line.label} ${ownText(line)}, where ${shortName(best.target)} has ${best.text}`];
+  });
+  return lost.length === 0 ? "No engine is clearly better in any row." : `${lost.join("; ")}.`;
+}
+
+function ownText({ cells }: FigureLine): string {
+  return cells.find(({ isReference }) => isReference)!.text;
+}
+
+/** For a POSIX shell, which would expand a question mark. */
+function quoted(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}

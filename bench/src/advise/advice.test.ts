@@ -1,0 +1,137 @@
+import { describe, expect, it } from "vitest";
+import type { Comparison, RunRecord } from "../compare/run-record.js";
+import { resultOf } from "../load/load-result.js";
+import { Tally } from "../load/tally.js";
+import { renderHtml } from "../report/page/html-page.js";
+import { readmeText } from "../report/readme-text.js";
+import { renderText } from "../report/render-text.js";
+import { adviceOf } from "./advice.js";
+import { MEASURES, weightsOf } from "./measures.js";
+
+/** An engine's figures as multiples of a common base; `all` makes every one of them that much better. */
+type Profile = Partial<Record<"all" | "writes" | "reads" | "p99" | "disk" | "memory", number>>;
+
+const NOISE = [1, 1.02, 0.97, 1.01, 0.99];
+
+function runsOf(engine: string, profile: Profile, round: number, noise: number): RunRecord[] {
+  const { all = 1, writes = 1, reads = 1, p99 = 1, disk = 1, memory = 1 } = profile;
+  const good = all * noise;
+  const rates = { put: writes, "range-uncached": reads };
+  return [...new Set(MEASURES.map(({ workload }) => workload))].map((workload) => {
+    const tally = new Tally(100);
+    tally.measure(0, Number.POSITIVE_INFINITY);
+    tally.success(0, (5 * p99) / good);
+    const count = 1000 * good * (rates[workload as keyof typeof rates] ?? 1);
+    const figures = { tookMs: 500 / good, readyMs: 300 / good };
+    return {
+      ...{ workload, target: `kvorum ${engine}`, round, cpuSeconds: 1, rssBytes: 1e8 },
+      result: resultOf(tally, { seconds: 1, untilMs: 0, count, figures }),
+      ...{ storeBytes: (1e8 * disk) / good, anonymousPeakBytes: (1e8 * memory) / good },
+      writeAmplification: 2 / good,
+    };
+  });
+}
+
+function reportOf(engines: Record<string, Profile>, options = {}, rounds = 3): Comparison {
+  const entries = Object.entries(engines);
+  return {
+    ...{ kind: "advise", startedAt: "2026-01-01T00:00:00.000Z", machine: { processor: "2 x any" } },
+    options: { data: "Some data", rounds, members: "1", steadyRate: 1000, ...options },
+    targets: entries.map(([backend]) => ({
+      ...{ name: `kvorum ${backend}`, backend, isReference: backend === "lmdb" },
+    })),
+    workloads: [{ name: "put", title: "put" }],
+    runs: entries.flatMap(([engine, profile], i) =>
+      Array.from({ length: rounds }, (_, round) =>
+        runsOf(engine, profile, round, NOISE[(round + i) % NOISE.length]!),
+      ).flat(),
+    ),
+    failures: [],
+  };
+}
+
+const choiceOf = (report: Comparison) => adviceOf(report)[0]!.choice?.backend;
+
+describe("the rule", () => {
+  const TRADES = {
+    lmdb: {},
+    small: { disk: 0.4, writes: 0.7, reads: 0.5 },
+    steady: { p99: 0.5, disk: 2 },
+    lean: { memory: 0.5, reads: 0.6 },
+    fast: { writes: 1.6, reads: 1.6, disk: 2, memory: 2 },
+  };
+
+  it.each([
+    ["nothing", "lmdb"],
+    ["disk", "small"],
+    ["latency", "steady"],
+    ["memory", "lean"],
+    ["throughput", "fast"],
+  ])("with %s preferred takes %s", (prefer, engine) => {
+    expect(choiceOf(reportOf(TRADES, { prefer }))).toBe(engine);
+  });
+
+  it("gives the preferred rows three quarters of the weight", () => {
+    const weights = weightsOf(MEASURES, "disk").map((weight) => Math.round(weight * 1000));
+    expect(weights).toEqual([50, 50, 50, 25, 25, 25, 500, 250, 25]);
+  });
+
+  it("gives a tie to the default engine, wherever it stands, and other ties to the first", () => {
+    expect(choiceOf(reportOf({ other: { all: 1.05 }, lmdb: {} }))).toBe("lmdb");
+    expect(choiceOf(reportOf({ lmdb: {}, other: { all: 3 } }, {}, 1))).toBe("lmdb");
+    expect(choiceOf(reportOf({ lmdb: {}, a: { all: 2 }, b: { all: 2.05 } }))).toBe("a");
+    expect(choiceOf(reportOf({ lmdb: {}, a: { all: 2 }, b: { all: 3 } }))).toBe("b");
+  });
+
+  it("never takes an engine that failed or gave a wrong reply", () => {
+    const report = reportOf({ lmdb: {}, a: { all: 0.5 }, b: { all: 3 } });
+    const failures = [{ workload: "start", target: "kvorum lmdb", round: 0, reason: "no" }];
+    const runs = report.runs.map((run) =>
+      run.target === "kvorum b" ? { ...run, result: { ...run.result, errors: { odd: 1 } } } : run,
+    );
+    expect(choiceOf({ ...report, failures, runs })).toBe("a");
+    expect(renderText({ ...report, failures, runs }, 100)).toContain("lmdb and b had errors");
+    expect(renderText({ ...report, runs: [] }, 100)).toContain("no advice");
+  });
+
+  it("leaves out the rows that the system does not measure", () => {
+    const report = reportOf({ lmdb: {}, a: { all: 2 } }, { prefer: "memory" });
+    const runs = report.runs.map((run) => ({ ...run, anonymousPeakBytes: 0 }));
+    const [advice] = adviceOf({ ...report, runs });
+    expect([advice!.choice?.backend, advice!.lines.length]).toEqual(["a", MEASURES.length - 1]);
+  });
+});
+
+describe("the screen", () => {
+  const ZSTD = { disk: 0.25, reads: 0.6 };
+  const SIX = {
+    ...{ lmdb: {}, "lmdb?values=zstd": ZSTD, leveldb: {}, "leveldb?values=zstd": ZSTD },
+    ...{ sqlite: {}, "sqlite?values=zstd": ZSTD },
+  };
+  const report = reportOf(SIX, { prefer: "disk", accuracy: "indicative" });
+
+  it("says which engine, why, at what cost, and with which flag", () => {
+    const text = renderText(report, 100).replace(/\s+/g, " ");
+    expect(text).toContain("Take: lmdb?values=zstd (indicative");
+    expect(text).toContain("clearly ahead in disk (24 MiB against 95 MiB)");
+    expect(text).toMatch(/Costs: engine reads 606\/s, where \w+ has /);
+    expect(text).toContain("Flag: --backend 'lmdb?values=zstd'");
+  });
+
+  it("fits six engines into 100 columns and 40 lines, and overflows no narrower terminal", () => {
+    expect(renderText(report, 100).split("\n").length).toBeLessThanOrEqual(40);
+    for (const width of [100, 80, 50]) {
+      const text = renderText(report, width);
+      expect(text.split("\n").filter((line) => line.length > width)).toEqual([]);
+      expect(text.match(/ \* 24 MiB/g)).toHaveLength(3);
+    }
+  });
+
+  it("is also a page and a Markdown table", () => {
+    expect(renderHtml(report)).toContain("--backend &#39;lmdb?values=zstd&#39;");
+    expect(renderHtml(report)).not.toMatch(/NaN|undefined/);
+    expect(readmeText([report])).toContain(
+      "| restart: to the first read | 300 ms | 297 ms (no clear",
+    );
+  });
+});

@@ -1,0 +1,111 @@
+import type { Comparison, ReportedTarget } from "../compare/run-record.js";
+import { rowName } from "../compare/settings.js";
+import { type FigureLine, figureLine } from "../report/figure-cells.js";
+import { formatNumber, formatPercent } from "../report/format.js";
+import { runsOf, samplesOf, summarize } from "../report/summary.js";
+import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.js";
+import { rank } from "../statistics/ranking.js";
+import { MEASURES, type Measure, PREFERENCES, type Preference, weightsOf } from "./measures.js";
+
+/** Which engine to take for one size of cluster; it follows from a report alone. */
+export interface Advice {
+  readonly members: number;
+  /** The report, with `baseline` as its reference. */
+  readonly comparison: Comparison;
+  readonly prefer: Preference | undefined;
+  /** The table, with ratios to `baseline`. Rows that nothing measured are left out. */
+  readonly lines: readonly (FigureLine & { readonly detail: string })[];
+  /** Wins a tie: the report's reference, or if that failed, the first engine that did not. */
+  readonly baseline: ReportedTarget | undefined;
+  /** Undefined if no engine completed a round without an error. */
+  readonly choice: ReportedTarget | undefined;
+  /** Of the other engines without errors, relative to `baseline`; above 1 is better. */
+  readonly scores: ReadonlyMap<string, Ratio>;
+  /** The table's rows with ratios to `choice`. */
+  readonly againstChoice: readonly FigureLine[];
+}
+
+const MORE_IS_BETTER = { isLessBetter: false };
+
+/** The advice for each size of cluster in a report of `advise`. */
+export function adviceOf(report: Comparison): Advice[] {
+  const prefer = PREFERENCES.find((name) => name === report.options.prefer);
+  const sizes = String(report.options.members).split(" and ").map(Number);
+  return sizes.map((members) => advise(report, { members, prefer }));
+}
+
+function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): Advice {
+  const measures = MEASURES.map((measure) => ({
+    ...{ ...measure, workload: rowName(measure.workload, asked.members) },
+  })).filter(({ workload, of }) => samplesOf(allRunsOf(report, workload), of).size > 0);
+  const weights = weightsOf(measures, asked.prefer);
+  const candidates = report.targets
+    .filter(({ name }) => !hasFaults(report, name))
+    .map((target) => ({ target, merits: meritsOf(report, target.name, { measures, weights }) }))
+    .filter(({ merits }) => merits.size > 0);
+  const first = candidates.find(({ target }) => target.isReference) ?? candidates[0];
+  const scores = new Map<string, Ratio>();
+  const ahead = new Map<string, Samples>();
+  for (const { target, merits } of candidates) {
+    const score = target === first!.target ? undefined : pairedRatio(merits, first!.merits);
+    if (score !== undefined) scores.set(target.name, score);
+    if (verdictOf(score, MORE_IS_BETTER) === "better") ahead.set(target.name, merits);
+  }
+  // Of engines that tie with one another the first is taken, so that noise does not pick.
+  const name = rank(ahead, MORE_IS_BETTER).winners[0] ?? [...ahead.keys()][0];
+  const choice = report.targets.find((target) => target.name === name) ?? first?.target;
+  const comparison = withReference(report, first?.target);
+  return {
+    ...{ ...asked, comparison, baseline: first?.target, choice, scores },
+    lines: measures.map((measure) => ({
+      ...{ ...figureLine(comparison, measure), detail: detailOf(report, measure) },
+    })),
+    againstChoice: measures.map((measure) => figureLine(withReference(report, choice), measure)),
+  };
+}
+
+/**
+ * The weighted geometric mean of an engine's figures in each complete round, those inverted of which
+ * less is better. Its unit means nothing; the ratio of two engines' merits does.
+ */
+function meritsOf(
+  report: Comparison,
+  target: string,
+  { measures, weights }: { measures: readonly Measure[]; weights: readonly number[] },
+): Samples {
+  const all = measures.map(({ workload, of }) => samplesOf(runsOf(report, workload, target), of));
+  const rounds = [...(all[0]?.keys() ?? [])].filter((round) => all.every((one) => one.has(round)));
+  const merit = (round: number): number =>
+    measures.reduce((product, { isLessBetter = true }, i) => {
+      return product * all[i]!.get(round)! ** (isLessBetter ? -weights[i]! : weights[i]!);
+    }, 1);
+  return new Map(rounds.map((round) => [round, merit(round)]));
+}
+
+/** Whether a server failed, or gave a wrong reply. Such an engine is never advised. */
+export function hasFaults({ failures, runs }: Comparison, name: string): boolean {
+  return (
+    failures.some(({ target }) => target === name) ||
+    runs.some(({ target, result }) => target === name && Object.keys(result.errors).length > 0)
+  );
+}
+
+function allRunsOf({ runs }: Comparison, name: string) {
+  return runs.filter(({ workload }) => workload === name);
+}
+
+function withReference(report: Comparison, reference: ReportedTarget | undefined): Comparison {
+  if (reference === undefined) return report;
+  const targets = report.targets.map((one) => ({ ...one, isReference: one === reference }));
+  return { ...report, targets };
+}
+
+/** What a row measures, with the steady rate or the highest cache hit ratio that was seen. */
+function detailOf(report: Comparison, { workload, detail, serves }: Measure): string {
+  if (serves === "latency") return `at ${formatNumber(Number(report.options.steadyRate))}/s`;
+  const ratios = report.targets.flatMap(
+    ({ name }) => summarize(report, workload, name)?.figures.cacheHitRatio ?? [],
+  );
+  if (ratios.length === 0) return detail;
+  return `${detail}, ${formatPercent(Math.max(...ratios))} cached`;
+}

@@ -1,0 +1,152 @@
+import { existsSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { BackendError } from "@kvorum/backends";
+import { freeBytesAt } from "@kvorum/base/node";
+import { type AdviceData, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
+import { PREFERENCES } from "../advise/measures.js";
+import { adviceSetting, runAdvice, type Script } from "../advise/run-advice.js";
+import { BenchError } from "../bench-error.js";
+import { parseMembers } from "../compare/settings.js";
+import { kvorumTarget, type Target } from "../compare/target.js";
+import { formatBytes, shortName } from "../report/format.js";
+import { checkLoad, report, withProgress } from "./compare.js";
+import { loadOptions, type OpenEnded, roundsOf, targetsOf } from "./flag-values.js";
+import type { CommandLine, Flags } from "./flags.js";
+import { type ReportPaths, reportPaths } from "./output-paths.js";
+import { warn } from "./warn.js";
+
+/** Three rounds are the fewest that give a usable interval. */
+const QUICK = { rounds: 3, seconds: 1, warmupSeconds: 0.3, keyCount: 50_000, overwrites: 50_000 };
+const FULL = { rounds: 7, seconds: 2, warmupSeconds: 0.5, keyCount: 200_000, overwrites: 200_000 };
+/** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */
+const OVERWRITE_BYTES = 1_000;
+/** Large values get a lower steady rate, which every engine and disk should keep up with. */
+const STEADY = { rate: 1_000, bytesPerSecond: 10e6 };
+
+/** Measures engines and says which to take; returns the exit code. @throws BenchError */
+export async function advise({ flags, text }: CommandLine): Promise<number> {
+  const paths = reportPaths(flags, "bench-advice");
+  const plan = flags.quick ? QUICK : FULL;
+  const prefer = preferenceOf(flags);
+  const members = parseMembers(flags.members ?? "1");
+  const rounds = roundsOf(flags, plan.rounds);
+  const { seconds, warmupSeconds, keyCount } = plan;
+  const asked = checkLoad(loadOptions(flags, { seconds, warmupSeconds, keyCount }));
+  const named = await enginesOf(flags);
+  const { snapshot } = flags;
+  if (snapshot !== undefined) refuseOverwriting(snapshot, paths);
+  const data =
+    snapshot === undefined ? generatedData(asked) : await snapshotData(snapshot, asked.seed);
+  const putBytes = data.shape.keyBytes + data.shape.valueBytes;
+  const script: Script = {
+    fills: snapshot === undefined,
+    overwrites: Math.ceil(plan.overwrites * Math.min(1, OVERWRITE_BYTES / putBytes)),
+    steadyRate:
+      asked.ratePerSecond ?? Math.ceil(Math.min(STEADY.rate, STEADY.bytesPerSecond / putBytes)),
+  };
+  const load = { ...asked, ...data.shape, ratePerSecond: undefined };
+  const scratchDir = flags["scratch-dir"];
+  await checkDisk(scratchDir ?? tmpdir(), diskBytesOf(data, load, Math.max(...members)));
+  const comparison = await withProgress((options) => runAdvice(options, snapshot), {
+    ...{ kind: "advise", command: text, load, rounds, scratchDir, data: data.dataset },
+    settings: members.map((count) => adviceSetting(count, script)),
+    targets: compresses(data, warn) ? await withCompressed(named) : named,
+    isSecure: flags.tls ?? false,
+    moreArgs: limitArgs(data),
+    described: {
+      ...{ data: data.description, rounds, members: members.join(" and ") },
+      ...{ prefer: prefer ?? "nothing", accuracy: flags.quick ? "indicative" : "full" },
+      ...{ steadyRate: script.steadyRate, overwrites: script.overwrites, seed: load.seed },
+      ...{ secondsPerRun: load.seconds, warmupSeconds: load.warmupSeconds },
+      ...{ connections: load.connections, streamsPerConnection: load.streams },
+      transport: flags.tls ? "TLS" : "plain text",
+    },
+  });
+  return report(comparison, paths);
+}
+
+function preferenceOf({ prefer }: Flags): string | undefined {
+  if (prefer === undefined || PREFERENCES.some((name) => name === prefer)) return prefer;
+  throw new BenchError("USAGE", `--prefer ${prefer}: must be one of ${PREFERENCES.join(", ")}`);
+}
+
+const DEFAULT_ENGINE = "lmdb";
+
+/** The reference, which wins a tie, is the default engine if that is among them. */
+async function enginesOf(flags: Flags): Promise<Target[]> {
+  const targets = await targetsOf({ ...flags, "no-etcd": true }, "persistent");
+  const volatile = targets.find(({ isPersistent }) => !isPersistent);
+  if (volatile !== undefined) {
+    const name = shortName(volatile.name);
+    const remedy = "leave it out, or measure it with the command compare";
+    throw new BenchError("USAGE", `--engines ${name} keeps nothing on the disk: ${remedy}`);
+  }
+  const reference = targets.find(({ backend }) => backend === DEFAULT_ENGINE) ?? targets[0];
+  return targets.map((target) => ({ ...target, isReference: target === reference }));
+}
+
+/** Puts each engine's form with `values=zstd` behind it, unless it was named or there is none. */
+async function withCompressed(targets: readonly Target[]): Promise<Target[]> {
+  const all: Target[] = [];
+  for (const target of targets) {
+    all.push(target);
+    const plain = target.backend!;
+    const backend = `${plain}${plain.includes("?") ? "&" : "?"}values=zstd`;
+    const isKnown = [...targets, ...all].some((other) => other.backend === backend);
+    if (isKnown || /[?&]values=/.test(plain)) continue;
+    try {
+      all.push(await kvorumTarget(backend));
+    } catch (error) {
+      if (!(error instanceof BackendError)) throw error;
+      warn(`${backend} is left out: ${error.message}`);
+    }
+  }
+  return all;
+}
+
+/** The snapshot is only read, even if a slip names it as a report. @throws BenchError "USAGE" */
+function refuseOverwriting(snapshot: string, paths: ReportPaths): void {
+  const identity = (path: string): string => {
+    const found = existsSync(path) ? statSync(path) : undefined;
+    return found === undefined ? resolve(path) : `${found.dev} ${found.ino}`;
+  };
+  for (const [flag, path] of Object.entries(paths)) {
+    if (identity(path) !== identity(snapshot)) continue;
+    throw new BenchError("USAGE", `--${flag} ${path} is the snapshot: name another file`);
+  }
+}
+
+/** The default of --max-request-bytes. */
+const REQUEST_BYTES_DEFAULT = 1.5 * 2 ** 20;
+
+/** No quota, and room for the largest value, since the user's servers may have raised both. */
+function limitArgs({ putBytesMax }: AdviceData): string[] {
+  const requestBytes = Math.max(REQUEST_BYTES_DEFAULT, 2 * putBytesMax);
+  return ["--quota-backend-bytes=-1", "--max-request-bytes", String(requestBytes)];
+}
+
+/** What a run's puts add to WAL and engine at most. Source: 150 MB/s on two cores, doubled. */
+const WRITE_BYTES_PER_SECOND_MAX = 300e6;
+const PUTS_PER_SECOND_MAX = 200_000;
+/** Two WAL segments, which are allocated in advance. */
+const WAL_BYTES = 128e6;
+
+/** An estimate: the snapshot's copy, and for each member twice the store and the puts. */
+function diskBytesOf({ storeBytes, shape }: AdviceData, load: OpenEnded, members: number): number {
+  const putBytes = shape.keyBytes + shape.valueBytes;
+  const perSecond = Math.min(WRITE_BYTES_PER_SECOND_MAX, PUTS_PER_SECOND_MAX * putBytes);
+  const written = perSecond * (load.warmupSeconds + load.seconds);
+  return storeBytes + members * (2 * (storeBytes + written) + WAL_BYTES);
+}
+
+/** @throws BenchError "USAGE" */
+async function checkDisk(directory: string, neededBytes: number): Promise<void> {
+  const freeBytes = await freeBytesAt(directory);
+  if (freeBytes === undefined || freeBytes >= neededBytes) return;
+  throw new BenchError(
+    "USAGE",
+    `${directory} has ${formatBytes(freeBytes)} free, and this run needs about ` +
+      `${formatBytes(neededBytes)}: make room, or name another disk with --scratch-dir DIR`,
+  );
+}

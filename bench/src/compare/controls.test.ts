@@ -1,0 +1,52 @@
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { DEFAULT_LOAD } from "../load/load-options.js";
+import { findWorkloads } from "../workloads/catalogue.js";
+import { runComparison } from "./run-comparison.js";
+import { settingsOf } from "./settings.js";
+import { kvorumTarget } from "./target.js";
+
+/** Negative controls. Their bounds follow from the engines' delays, so no slow machine breaks them. */
+
+const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));
+
+async function compare(engines: readonly string[], workloads: readonly string[], seconds = 0.3) {
+  const { runs, failures } = await runComparison({
+    ...{ kind: "compare", command: "a test", rounds: 1, isSecure: false },
+    targets: await Promise.all(engines.map(kvorumTarget)),
+    settings: settingsOf([1], findWorkloads(workloads)),
+    load: { ...DEFAULT_LOAD, connections: 2, streams: 5, keyCount: 30, warmupSeconds: 0, seconds },
+    ...{ isInterrupted: () => false, onStep: () => undefined },
+  });
+  expect(failures).toEqual([]);
+  for (const { result } of runs) expect(result.errors).toEqual({});
+  return (workload: string) =>
+    runs.filter((run) => run.workload === workload).map(({ result }) => result);
+}
+
+it("puts an engine with slow reads last in engine reads, which no cache serves", async () => {
+  const results = await compare([SLOW, `${SLOW}?read=40`], ["range", "range-uncached"], 1);
+  const [quick, slow] = results("range-uncached");
+  expect(slow!.ratePerSecond).toBeLessThanOrEqual(1000 / 40);
+  expect(slow!.ratePerSecond).toBeLessThan(quick!.ratePerSecond);
+  const hitRatios = (name: string) => results(name).map(({ figures }) => figures.cacheHitRatio);
+  expect(hitRatios("range-uncached")).toEqual([0, 0]);
+  expect(hitRatios("range")).toEqual([1, 1]);
+});
+
+it("puts an engine with slow commits last in writes, though it acknowledges them at once", async () => {
+  const results = await compare([SLOW, `${SLOW}?commit=5`], ["put"], 0.15);
+  const [quick, slow] = results("put");
+  expect(slow!.ratePerSecond).toBeLessThanOrEqual(1000 / 5);
+  expect(slow!.ratePerSecond).toBeLessThan(slow!.figures.acknowledgedPerSecond!);
+  expect(slow!.ratePerSecond).toBeLessThan(quick!.ratePerSecond);
+});
+
+it("gives a workload the same store whatever ran before it", async () => {
+  // The size of a snapshot shows every write that the store has seen.
+  const sizeAfter = async (before: readonly string[]) => {
+    const results = await compare(["memory"], [...before, "snapshot-save"]);
+    return results("snapshot-save")[0]!.figures.snapshotBytes;
+  };
+  expect(await sizeAfter(["put"])).toBe(await sizeAfter([]));
+});

@@ -1,0 +1,45 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { freePorts } from "./free-ports.js";
+import { startMembers } from "./host.js";
+import { startServer } from "./server-process.js";
+import { kvorumTarget } from "./target.js";
+
+const TAKEN = /EADDRINUSE|address already in use/i;
+
+function scratch(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-ports-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
+
+/** A port on which connections are accepted and never answered. */
+async function silentPort(): Promise<number> {
+  const server = createServer((socket) => onTestFinished(() => void socket.destroy()));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  return (server.address() as { port: number }).port;
+}
+
+it("does not take another server on its port for the one that it started", async () => {
+  const [target, directory] = [await kvorumTarget("memory"), scratch()];
+  const other = await startServer(target, { dataDir: join(directory, "other") });
+  onTestFinished(() => other.stop());
+  const port = Number(other.endpoint.split(":")[1]);
+  await expect(startServer(target, { dataDir: join(directory, "own"), port })).rejects.toThrow(
+    TAKEN,
+  );
+});
+
+it("ends a cluster's start when a member's port is taken by a program that never answers", async () => {
+  const [target, directory, taken] = [await kvorumTarget("memory"), scratch(), await silentPort()];
+  const members = (await freePorts(2)).map((peerPort, i) => ({ name: `m${i}`, peerPort }));
+  const starts = members.map((member, i) => ({
+    ...{ dataDir: join(directory, member.name), place: { ...member, members } },
+    ...(i === 1 && { port: taken }),
+  }));
+  await expect(startMembers(target, starts)).rejects.toThrow(TAKEN);
+});

@@ -1,0 +1,53 @@
+import type { Comparison } from "../compare/run-record.js";
+import { median } from "../statistics/median.js";
+
+/** "etcd 3.7.1"; an engine by its name alone. Undefined without a reference. */
+export function referenceName({ targets }: Pick<Comparison, "targets">): string | undefined {
+  const reference = targets.find(({ isReference }) => isReference);
+  if (reference === undefined) return undefined;
+  const { name, backend, version = "unknown" } = reference;
+  const isSaid = backend !== undefined || version === "unknown" || name.includes(version);
+  return isSaid ? name : `${name} ${version}`;
+}
+
+/** What the ratios of a report are, and how far they can be trusted. */
+export function ratioNote(comparison: Comparison): string {
+  const reference = referenceName(comparison);
+  if (reference === undefined || comparison.targets.length < 2) return "";
+  const rounds = Number(comparison.options.rounds);
+  return rounds > 1
+    ? `Ratios are to ${reference}, with a 95 % interval from ${rounds} rounds.`
+    : `Ratios are to ${reference}. One round gives no interval, so any difference may be noise.`;
+}
+
+/** The machine and the commit, for a page that outlives both. */
+export function provenance({ machine, commit }: Comparison): string {
+  const [system = ""] = (machine.system ?? "").split(" ");
+  const facts = [
+    `${machine.processor} shared by servers and load generator`,
+    machine.memory,
+    system.slice(0, 1).toUpperCase() + system.slice(1),
+    machine.node?.replace(/^v/, "Node "),
+    commit && `commit \`${commit}\``,
+  ];
+  return `Measured on ${facts.filter(Boolean).join(", ")}.`;
+}
+
+/** Kernel threads that write the bench's files stay below both of these. */
+const OTHER_CORES_MIN = 0.25;
+const OTHER_SHARE_MIN = 0.1;
+/** The share of the runs that must have been disturbed. */
+const DISTURBED_SHARE_MIN = 0.2;
+
+/** A warning if other processes competed for the CPU; "" if not. */
+export function busyMachineNote({ runs, machine }: Comparison): string {
+  const cores = Number.parseInt(machine.processor ?? "", 10) || 1;
+  const limit = Math.max(OTHER_CORES_MIN, OTHER_SHARE_MIN * cores);
+  const known = runs.flatMap(({ otherCores }) => otherCores ?? []);
+  const high = known.filter((otherCores) => otherCores > limit);
+  if (high.length === 0 || high.length < DISTURBED_SHARE_MIN * known.length) return "";
+  return (
+    `Warning: other processes used about ${median(high).toFixed(1)} of ${cores} cores during ` +
+    `${high.length} of ${known.length} runs. Measure again on an idle machine.`
+  );
+}

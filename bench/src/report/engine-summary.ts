@@ -1,0 +1,64 @@
+import type { Comparison } from "../compare/run-record.js";
+import type { Verdict } from "../statistics/paired-ratio.js";
+import { type FigureLine, figureLine, rateFigure } from "./figure-cells.js";
+import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.js";
+import { wrap } from "./wrap.js";
+
+/** The workloads whose ratios the summary quotes, and what it calls them. */
+const HEADLINES = new Map([
+  ["put", "writes"],
+  ["range", "cached reads"],
+  ["range-uncached", "engine reads"],
+]);
+/** Workloads that are named; beyond that they are only counted. */
+const NAMES_MAX = 3;
+
+/** A few lines for each server of a comparison: its main ratios, and where it wins and loses. */
+export function engineSummary(comparison: Comparison, width: number | undefined): string[] {
+  const { targets, workloads } = comparison;
+  if (targets.length < 2) return [];
+  const lines = workloads.map(({ name }) => figureLine(comparison, rateFigure(name, name)));
+  const indent = Math.max(...targets.map(({ name }) => name.length)) + 2;
+  return targets.flatMap(({ name }, column) => {
+    const parts = [headlines(lines, column), verdicts(lines, column), wins(lines, name)];
+    const text = parts.filter((part) => part !== "").join(" ");
+    return text === "" ? [] : [wrap(text, { lead: name.padEnd(indent), width })];
+  });
+}
+
+function headlines(lines: readonly FigureLine[], column: number): string {
+  const known = lines.flatMap(({ label, cells }) => {
+    const [, workload = label] = /^(.*)@3-leader$/.exec(label) ?? [];
+    const name = HEADLINES.get(workload);
+    if (name === undefined) return [];
+    return [{ label: workload === label ? name : `${name} of three members`, cells }];
+  });
+  const quoted = (known.length > 0 ? known : lines.slice(0, NAMES_MAX)).flatMap(
+    ({ label, cells }) => {
+      const { ratio } = cells[column]!;
+      return ratio === undefined ? [] : [`${label} ${formatFinding(ratio)}`];
+    },
+  );
+  return quoted.length === 0 ? "" : `${quoted.join("; ")}.`;
+}
+
+function verdicts(lines: readonly FigureLine[], column: number): string {
+  const where = (verdict: Verdict): string[] =>
+    lines.filter(({ cells }) => cells[column]!.verdict === verdict).map(({ label }) => label);
+  const [faster, slower, unclear] = [where("better"), where("worse"), where("unclear")];
+  if (faster.length + slower.length + unclear.length === 0) return "";
+  return (
+    `Faster in ${named(faster)}, slower in ${named(slower)}, ` +
+    `${NO_CLEAR_DIFFERENCE} in ${named(unclear)}.`
+  );
+}
+
+function wins(lines: readonly FigureLine[], target: string): string {
+  const won = lines.filter(({ ranking }) => ranking.winners.join() === target);
+  return won.length === 0 ? "" : `Best engine in ${named(won.map(({ label }) => label))}.`;
+}
+
+function named(workloads: readonly string[]): string {
+  if (workloads.length === 0) return "none";
+  return workloads.length > NAMES_MAX ? `${workloads.length} workloads` : formatList(workloads);
+}

@@ -1,0 +1,197 @@
+import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { etcdserverpb, leasepb, mvccpb } from "@kvorum/api";
+import { writeBoltFileTo } from "@kvorum/backends/boltfile";
+import { nodeFileSystem } from "@kvorum/base/node";
+import { encodeRevisionKey } from "@kvorum/mvcc";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { compresses, generatedData, snapshotData } from "../advise/advice-data.js";
+import { runCommand } from "../commands/run-command.js";
+import type { Comparison } from "../compare/run-record.js";
+import { DEFAULT_LOAD } from "../load/load-options.js";
+import { profileSnapshot } from "./snapshot-profile.js";
+
+let directory: string;
+let file: string;
+let scratch: string;
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-advise-"));
+  [file, scratch] = [join(directory, "snapshot.db"), join(directory, "scratch")];
+  fs.mkdirSync(scratch);
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  fs.rmSync(directory, { recursive: true });
+});
+
+/** A put, or without a value a deletion. */
+type Change = { key: string; value?: string; version?: number; lease?: bigint };
+type Records = Record<string, [key: Uint8Array, value: Uint8Array][]>;
+
+/** Writes a snapshot with one revision for each change. */
+async function save(changes: readonly Change[], others: Records = {}): Promise<void> {
+  const lives = new Map<string, { createRevision: number; version: number }>();
+  const key = changes.map(({ key, value, version, lease }, i): Records[string][number] => {
+    const place = Buffer.from(encodeRevisionKey(i + 2, 0));
+    const life = lives.get(key) ?? { createRevision: i + 2, version: 0 };
+    life.version = version ?? life.version + 1;
+    if (value === undefined) lives.delete(key);
+    else lives.set(key, life);
+    const put = value !== undefined && {
+      ...life,
+      modRevision: i + 2,
+      value: Buffer.from(value),
+      lease,
+    };
+    const record = mvccpb.KeyValue.fromPartial({ key: Buffer.from(key, "latin1"), ...put });
+    const bytes = mvccpb.KeyValue.encode(record).finish();
+    return [put ? place : Buffer.concat([place, Buffer.from("t")]), bytes];
+  });
+  const buckets: Records = { key, ...others };
+  async function* scan(bucket: string) {
+    const records = buckets[bucket] ?? [];
+    if (records.length > 0)
+      yield { keys: records.map(([k]) => k), values: records.map(([, v]) => v) };
+  }
+  const opened = await nodeFileSystem.open(file, "create");
+  await writeBoltFileTo({ scan }, opened);
+  await opened.close();
+  fs.appendFileSync(file, createHash("sha256").update(fs.readFileSync(file)).digest());
+}
+
+const times = (count: number, change: (i: number) => Change) =>
+  Array.from({ length: count }, (_, i) => change(i));
+
+async function writeShares() {
+  const { writes, weighedBy, keys } = await profileSnapshot(file);
+  const share = (name: string) =>
+    Math.round((100 * writes.filter(({ key }) => `${key}` === name).length) / writes.length);
+  return { weighedBy, ...Object.fromEntries(keys.map((key) => [key, share(key)])) };
+}
+
+it("writes to each key as often as the history does", async () => {
+  await save([
+    ...times(500, () => ({ key: "reborn", value: "old" })),
+    ...[
+      { key: "reborn" },
+      { key: "reborn", value: "new" },
+      { key: "gone", value: "x" },
+      { key: "gone" },
+    ],
+    ...times(901, (i) => ({ key: "hot", value: `${i}` })),
+    ...times(301, (i) => ({ key: "warm", value: `${i}` })),
+  ]);
+  expect(await writeShares()).toEqual({ weighedBy: "history", hot: 75, warm: 25, reborn: 0 });
+});
+
+it("goes by versions where the history was compacted", async () => {
+  await save([
+    { key: "hot", value: "x", version: 9 },
+    { key: "cold", value: "" },
+  ]);
+  expect(await writeShares()).toEqual({ weighedBy: "versions", hot: 90, cold: 10 });
+});
+
+it("tries zstd only on data that it makes smaller", async () => {
+  const generated = (changes: object) => generatedData({ ...DEFAULT_LOAD, ...changes });
+  await save(times(10, (i) => ({ key: `k${i}`, value: "abc".repeat(200) })));
+  const all = [await snapshotData(file, 1), generated({ entropy: 0.3 }), generated({})];
+  all.push(generated({ entropy: 0, valueBytes: 100 }));
+  expect(all.map((data) => compresses(data, expect.fail))).toEqual([true, true, false, false]);
+});
+
+const argsOf = (...more: string[]) => [
+  ...["advise", "--quick", "--snapshot", file, "--scratch-dir", scratch],
+  ...["--json", join(directory, "report.json"), "--html", join(directory, "report.html"), ...more],
+];
+const SHORT = ["--engines=lmdb", "--rounds=1", "--seconds=0.2", "--warmup=0", "--connections=2"];
+
+it.each([
+  ["cut in half", (bytes: Buffer) => bytes.subarray(0, 4096 * 4), /truncated/],
+  ["cut within its hash", (bytes: Buffer) => bytes.subarray(0, -5), /truncated/],
+  ["changed", (bytes: Buffer) => bytes.fill(7, 9000, 9001), /SHA-256 does not match/],
+  ["empty", () => Buffer.alloc(0), /is no usable snapshot/],
+  ["text", () => Buffer.from("key: value\n".repeat(9000)), /is no usable snapshot/],
+])("refuses a file that is %s before anything runs", async (_, spoil, message) => {
+  await save(times(100, (i) => ({ key: `k${i}`, value: "v".repeat(500) })));
+  fs.writeFileSync(file, spoil(fs.readFileSync(file)));
+  await expect(runCommand(argsOf())).rejects.toMatchObject({
+    ...{ code: "USAGE", message: expect.stringMatching(message) },
+  });
+  expect(fs.readdirSync(directory).sort()).toEqual(["scratch", "snapshot.db"]);
+});
+
+it("refuses what else would waste a run or harm the file", async () => {
+  await expect(runCommand(argsOf())).rejects.toThrow(/can't be read/);
+  await expect(runCommand(argsOf("--snapshot", scratch))).rejects.toThrow(/is a directory/);
+  await save([{ key: "gone", value: "x" }, { key: "gone" }]);
+  await expect(runCommand(argsOf())).rejects.toThrow(/holds no keys/);
+  await expect(runCommand(argsOf("--json", file))).rejects.toThrow(/is the snapshot/);
+  await expect(runCommand(argsOf("--keys=5"))).rejects.toThrow(/means nothing with --snapshot/);
+  await expect(runCommand(argsOf("--prefer=speed"))).rejects.toThrow(/one of latency, throughput/);
+  await expect(runCommand(argsOf("--engines=memory"))).rejects.toThrow(/keeps nothing/);
+  const huge = ["advise", "--keys=1000000000", "--value-size=1000000", "--scratch-dir", scratch];
+  await expect(runCommand(huge)).rejects.toThrow(/free, and this run needs about .* --scratch-dir/);
+});
+
+/** Each of these would stop a load: users, a raised alarm, and a lease that is about to expire. */
+const OBSTACLES: Records = {
+  auth: [[Buffer.from("authEnabled"), Buffer.of(1)]],
+  alarm: [[etcdserverpb.AlarmMember.encode({ memberID: 1n, alarm: 1 }).finish(), Buffer.alloc(0)]],
+  lease: [
+    [
+      Buffer.of(0, 0, 0, 0, 0, 0, 0, 7),
+      leasepb.Lease.encode({ ID: 7n, TTL: 1, RemainingTTL: 1 }).finish(),
+    ],
+  ],
+};
+
+it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", async (members) => {
+  const value = (i: number) =>
+    createHash("shake256", { outputLength: 10_000 }).update(`${i}`).digest("hex");
+  const changes = times(20, (i) => ({
+    key: `/secret/\xff${i}`,
+    value: `secret${value(i)}`,
+    lease: 7n,
+  }));
+  await save(changes, OBSTACLES);
+  const before = fs.readFileSync(file);
+  const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
+  vi.spyOn(process.stderr, "write").mockImplementation(() => true);
+  const engines = "--engines=lmdb?values=plain";
+  await runCommand(argsOf(...SHORT.slice(1), engines, "--streams=5", `--members=${members}`));
+  const screen = log.mock.calls.join("\n");
+  const [json, html] = ["json", "html"].map((end) =>
+    fs.readFileSync(join(directory, `report.${end}`), "utf8"),
+  );
+  const { failures, runs } = JSON.parse(json!) as Comparison;
+  expect(failures).toEqual([]);
+  const errors = runs.flatMap(({ result }) => Object.keys(result.errors));
+  // On a machine that is busy enough a cluster elects, which ends its round.
+  expect(errors.filter((error) => !error.includes("elected"))).toEqual([]);
+  if (errors.length === 0) {
+    expect(screen).toContain("Flag:   --backend 'lmdb?values=plain'");
+    expect(screen).toMatch(/sustained writes.*engine reads.* 0 % cached.*compaction.*disk/s);
+  }
+  for (const text of [screen, json, html]) expect(text).not.toMatch(/secret/);
+  expect(fs.readFileSync(file).equals(before)).toBe(true);
+  expect(fs.readdirSync(scratch)).toEqual([]);
+});
+
+it("keeps its copies private, and removes them after Ctrl-C", async () => {
+  await save(times(20, (i) => ({ key: `k${i}`, value: "v" })));
+  const bench = fileURLToPath(new URL("../../bin/kvorum-bench.js", import.meta.url));
+  const child = spawn(process.execPath, [bench, ...argsOf(...SHORT)], { stdio: "ignore" });
+  const ended = once(child, "close");
+  const session = () => join(scratch, fs.readdirSync(scratch)[0] ?? "none");
+  await expect.poll(() => fs.existsSync(join(session(), "store")), { timeout: 50_000 }).toBe(true);
+  expect(fs.statSync(session()).mode & 0o077).toBe(0);
+  child.kill("SIGINT");
+  expect(await ended).toEqual([1, null]);
+  expect(fs.readdirSync(scratch)).toEqual([]);
+});
