@@ -110,7 +110,8 @@ export async function startMembers(
   );
   const running = started.filter((member) => member !== undefined);
   if (!signal.aborted) return running;
-  for (const member of running) await member.kill();
+  // The signal has killed them: this waits for their end, and fails for those that are gone.
+  await Promise.allSettled(running.map((member) => member.kill()));
   throw signal.reason;
 }
 

@@ -48,7 +48,7 @@ export interface StartOptions {
   readonly memory?: MemoryWatch | undefined;
   /** Restored into `dataDir` first. */
   readonly snapshot?: Snapshot | undefined;
-  /** Ends a server that is not serving yet. */
+  /** Kills the server, whether it serves already or not. */
   readonly signal?: AbortSignal;
 }
 
@@ -100,10 +100,12 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const endpoint = `127.0.0.1:${port}`;
   // The kill also ends a connection that the kernel has accepted but the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
+  // A member without a quorum does not answer at all, so this can't wait for the next poll.
+  options.signal?.addEventListener("abort", () => child.kill("SIGKILL"));
+  if (options.signal?.aborted) child.kill("SIGKILL");
   // Another program may have taken the port, and may never answer.
   const ended = exited.then(() => false);
   while (!(await Promise.race([answers(endpoint, place, options), ended]))) {
-    if (options.signal?.aborted) child.kill("SIGKILL");
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
