@@ -5,7 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { testEngine } from "../conformance/index.js";
 import { loadEngine } from "../load-engine.js";
 
-/** The example of docs/engines.md, as somebody has it who installed the package `kvorum`. */
+/** The example of docs/writing-an-engine.md, as somebody has it who installed the package `kvorum`. */
 
 const place = mkdtempSync(join(tmpdir(), "kvorum-example-"));
 afterAll(() => rmSync(place, { recursive: true }));
@@ -30,7 +30,10 @@ writeFileSync(
 testEngine({ engine, test });
 
 test("the page on engines shows it as it is tested", () => {
-  const page = readFileSync(new URL("../../../../docs/engines.md", import.meta.url), "utf8");
+  const page = readFileSync(
+    new URL("../../../../docs/writing-an-engine.md", import.meta.url),
+    "utf8",
+  );
   expect(page).toContain(example);
 });
 
