@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 
 const pages = [
   ...readdirSync(root).filter((name) => name.endsWith(".md")),
-  ...readdirSync(join(root, "docs"))
+  ...readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
     .map((name) => `docs/${name}`),
 ].map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
@@ -25,21 +25,24 @@ const FOREIGN_FLAGS = new Set([
   ...["experimental-watch-progress-notify-interval", "experimental-initial-corrupt-check"],
 ]);
 
-/** All that the programs of the workspace are made of, as one text. */
-function programs(): string {
-  const folders = [
-    "scripts",
-    "bench/src",
-    ...["server", "ctl"].flatMap((name) => [`packages/${name}/src`, `packages/${name}/bin`]),
-  ];
-  return folders
-    .flatMap((folder) =>
-      readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-        .filter((name) => /\.(ts|mjs|js)$/.test(name) && !name.endsWith(".test.ts"))
-        .map((name) => readFileSync(join(root, folder, name), "utf8")),
-    )
-    .join("\n");
+function filesIn(folders: string[]): { path: string; text: string }[] {
+  return folders.flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+      .filter((name) => /\.(tsx?|[cm]?js|service)$/.test(name))
+      .map((name) => join(folder, name))
+      .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") })),
+  );
 }
+
+/** The source of the workspace's executables, as one text. */
+const programs = filesIn([
+  "scripts",
+  "bench/src",
+  ...["server", "ctl"].flatMap((name) => [`packages/${name}/src`, `packages/${name}/bin`]),
+])
+  .filter(({ path }) => !path.endsWith(".test.ts"))
+  .map(({ text }) => text)
+  .join("\n");
 
 /** The anchor that a reader's page gives a heading. */
 function anchorOf(heading: string): string {
@@ -51,6 +54,23 @@ function anchorsOf(text: string): Set<string> {
   return new Set([...text.matchAll(/^#+ (.*)$/gm)].map((match) => anchorOf(match[1]!)));
 }
 
+function exists(path: string, anchor: string | undefined): boolean {
+  if (!existsSync(join(root, path))) return false;
+  return anchor === undefined || anchorsOf(readFileSync(join(root, path), "utf8")).has(anchor);
+}
+
+test("messages and comments name pages and headings that are there", () => {
+  const packages = readdirSync(join(root, "packages")).map((name) => `packages/${name}/src`);
+  const named = filesIn([...packages, "bench/src", "scripts", "packaging"]).flatMap(
+    ({ path, text }) =>
+      [...text.matchAll(/(?<!\w\/|[\w-])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(
+        ([, page, anchor]) => ({ path, page: page!, anchor }),
+      ),
+  );
+  expect(named).toContainEqual(expect.objectContaining({ anchor: "a-member-that-does-not-start" }));
+  expect(named.filter(({ page, anchor }) => !exists(page, anchor))).toEqual([]);
+});
+
 describe.each(pages)("$path", ({ path, text }) => {
   test("links to pages and headings that are there", () => {
     const broken = [...text.matchAll(/\]\(([^)\s]+)\)/g)]
@@ -59,9 +79,7 @@ describe.each(pages)("$path", ({ path, text }) => {
       .filter((link) => {
         const [file, anchor] = link.split("#");
         const target = file === "" ? path : join(dirname(path), file!);
-        if (!existsSync(join(root, target))) return true;
-        if (anchor === undefined) return false;
-        return !anchorsOf(readFileSync(join(root, target), "utf8")).has(anchor);
+        return !exists(target, anchor);
       });
     expect(broken).toEqual([]);
   });
@@ -74,11 +92,10 @@ describe.each(pages)("$path", ({ path, text }) => {
   });
 
   test("names flags that a program of the workspace knows", () => {
-    const known = programs();
     const unknown = [...text.matchAll(/(?<![\w-])--([a-z][a-z0-9-]+)/g)]
       .map((match) => match[1]!)
       .filter((flag) => !FOREIGN_FLAGS.has(flag))
-      .filter((flag) => !new RegExp(`(["'\`]|--|^\\s+)${flag}(?![a-z0-9-])`, "m").test(known));
+      .filter((flag) => !new RegExp(`(["'\`]|--|^\\s+)${flag}(?![a-z0-9-])`, "m").test(programs));
     expect([...new Set(unknown)]).toEqual([]);
   });
 
