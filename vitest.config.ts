@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { SlowestFirst } from "./tests/support/slowest-first.js";
-import { filesLeftOut, ISOLATED } from "./tests/support/tiers.js";
+import { filesLeftOut, ISOLATED, isQuick } from "./tests/support/tiers.js";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 
@@ -14,6 +14,16 @@ const AFTER_UNITS = { sequence: { groupOrder: 1 } };
 // The etcd that `npm run test:etcd` has built takes precedence over the one on PATH.
 const builtEtcd = `${here}.kvorum/etcd/etcd`;
 if (existsSync(builtEtcd)) process.env.KVORUM_TEST_ETCD ||= builtEtcd;
+
+const leftOut = filesLeftOut(process.env);
+/** A reporter, because this file itself is evaluated once for each project. */
+const skippedFiles = {
+  onInit() {
+    for (const file of leftOut) {
+      if (!isQuick(file)) console.log(`skipped: ${file} is not in this sample`);
+    }
+  },
+};
 
 /**
  * Tests run against the sources; workers and executables come from the build that precedes them.
@@ -35,7 +45,8 @@ export default defineConfig({
       { name: "processes", include: PROCESSES, exclude: [...UNITS, ...ISOLATED], ...AFTER_UNITS },
     ].map((test) => ({ extends: true, test })),
     // Each project adds its own to these.
-    exclude: filesLeftOut(process.env),
+    exclude: leftOut,
+    ...(process.env.KVORUM_TEST_TIER === "sample" && { reporters: ["default", skippedFiles] }),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
     // One more than cores in CI: much of it waits for disks and elections.

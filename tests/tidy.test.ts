@@ -3,7 +3,7 @@ import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { CPU_SECONDS } from "./support/test-costs.js";
-import { ALWAYS_SAMPLED, ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
+import { ISOLATED, QUICK, RUNTIME } from "./support/tiers.js";
 
 /** The house style as a test: the import graph, sizes, names, and what only adapters may touch. */
 
@@ -351,7 +351,7 @@ describe("files", () => {
 });
 
 describe("lists of paths", () => {
-  test.each(Object.entries({ QUICK, ALWAYS_SAMPLED, RUNTIME, ISOLATED }))(
+  test.each(Object.entries({ QUICK, RUNTIME, ISOLATED }))(
     "%s in tests/support/tiers.ts names files that exist",
     (_, paths) => {
       expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);

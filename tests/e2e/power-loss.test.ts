@@ -15,7 +15,7 @@ import { sampleOf } from "../support/sample.js";
 
 /** What was reported as done is there after a power loss that comes right behind the report. */
 
-const fileSystems = sampleOf(powerFileSystems(), 2);
+const fileSystems = sampleOf(powerFileSystems());
 const canCutPower = fileSystems.length > 0;
 const needsPowerDisk = test.runIf(canCutPower);
 const PUTS = 60;

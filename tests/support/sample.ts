@@ -17,7 +17,9 @@ export function sampleSize(sizes: { readonly whole: number; readonly sample: num
 export function sampleOf<Case>(cases: readonly Case[], count = 1): readonly Case[] {
   if (drawn === undefined) return cases;
   const file = basename(expect.getState().testPath ?? "");
-  const first = createHash("sha256").update(`${drawn} ${file}`).digest().readUInt32BE();
+  // With the cases in the hash, two draws of one file (an engine, a file system) are independent.
+  const seed = `${drawn} ${file} ${JSON.stringify(cases)}`;
+  const first = createHash("sha256").update(seed).digest().readUInt32BE();
   const taken = cases.filter((_, i) => (first + i) % cases.length < count);
   const left = JSON.stringify(cases.filter((each) => !taken.includes(each)));
   console.log(`skipped: ${left} are not in the sample ${drawn}`);

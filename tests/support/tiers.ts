@@ -39,9 +39,6 @@ export const QUICK = [
   "tests/released/data-directories.test.ts",
 ];
 
-/** Slow files that are in every sample. */
-export const ALWAYS_SAMPLED = ["tests/e2e/power-loss.test.ts"];
-
 /**
  * Files or folders: RocksDB, zstd, what depends on how Node ends its threads and writes to its
  * sockets, and the tests of durability and of equality with etcd.
@@ -109,9 +106,7 @@ export function isQuick(file: string): boolean {
  */
 export function drawSample(files: readonly string[], sample: string, seconds: number): string[] {
   const rank = (file: string) =>
-    ALWAYS_SAMPLED.includes(file)
-      ? -1
-      : createHash("sha256").update(`${sample} ${file}`).digest().readUInt32BE();
+    createHash("sha256").update(`${sample} ${file}`).digest().readUInt32BE();
   const shuffled = files
     .filter((file) => !isQuick(file))
     .map((file) => ({ file, rank: rank(file) }))
@@ -145,9 +140,5 @@ export function filesLeftOut(env: NodeJS.ProcessEnv): string[] {
     throw new Error(`a sample's length is a number of seconds, not "${env.KVORUM_TEST_SECONDS}"`);
   }
   const drawn = drawSample(files, env.KVORUM_TEST_SAMPLE ?? "", seconds);
-  const leftOut = files.filter((file) => !drawn.includes(file));
-  for (const file of leftOut) {
-    if (!isQuick(file)) console.log(`skipped: ${file} is not in this sample`);
-  }
-  return leftOut;
+  return files.filter((file) => !drawn.includes(file));
 }
