@@ -27,7 +27,7 @@ export class Faults {
     this.#cluster = cluster;
     this.#size = cluster.machines.length;
     cluster.onLog = (machine, message) => {
-      if (message === "applied snapshot") world.reach("snapshot installed");
+      if (message === "applied snapshot") this.#snapshotInstalled();
       if (!world.chance(CRASH_POINTS.get(message) ?? 0)) return;
       world.clock.after(world.prng.float() * 12 * machine.diskLatencyMsMax, () => {
         if (this.#isOver) return;
@@ -70,6 +70,14 @@ export class Faults {
     if (!this.#isOver) this.#cluster.network.heal();
     this.#isOver = true;
     for (const machine of this.#cluster.members) machine.start();
+  }
+
+  /** A new term makes a member repeat lost proposals, but not those that a snapshot may hold. */
+  #snapshotInstalled(): void {
+    const world = this.#world;
+    world.reach("snapshot installed");
+    if (this.#isOver || !world.chance(0.5)) return;
+    world.clock.after(world.prng.below(200), () => void this.#moveLeader().catch(world.fail));
   }
 
   #crash(machine: Machine): void {
