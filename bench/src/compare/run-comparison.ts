@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.js";
+import { prime } from "../workloads/kv-workloads.js";
 import type { ComparisonOptions, Session } from "./comparison-session.js";
 import { describeCommit, describeLoad, describeMachine, describeTargets } from "./describe.js";
 import { type Host, type HostOptions, startHost, stopHost } from "./host.js";
@@ -106,13 +107,14 @@ async function runIsolated(session: Session, setting: Setting, round: number): P
     return isRight;
   };
   for (const row of rows.filter((one) => one !== filling)) {
-    const { needsFill, needsControl, isUncached } = row.workload;
+    const { needsFill, needsControl, isUncached, isWrite } = row.workload;
+    const workload = isWrite && !needsFill ? { ...row.workload, prepare: prime } : row.workload;
     for (const target of orderOf(session.options.targets, round)) {
       if (broken.has(target) || (needsControl && !target.isPersistent)) continue;
       const start = { targets: [target], directory, members, isUncached };
       const work = async ([host]: readonly Host[]): Promise<void> => {
         if (host === undefined) broken.add(target);
-        else await runRow(session, host, row, { round });
+        else await runRow(session, host, { ...row, workload }, { round });
       };
       await withHosts(session, start, work, needsFill ? fill : undefined);
     }

@@ -36,7 +36,7 @@ function headlines(lines: readonly FigureLine[], column: number): string {
   const quoted = (known.length > 0 ? known : lines.slice(0, NAMES_MAX)).flatMap(
     ({ label, cells }) => {
       const { ratio } = cells[column]!;
-      return ratio === undefined ? [] : [`${label} ${formatFinding(ratio)}`];
+      return ratio === undefined ? [] : [`${label}: ${formatFinding(ratio)}`];
     },
   );
   return quoted.length === 0 ? "" : `${quoted.join("; ")}.`;
@@ -45,12 +45,13 @@ function headlines(lines: readonly FigureLine[], column: number): string {
 function verdicts(lines: readonly FigureLine[], column: number): string {
   const where = (verdict: Verdict): string[] =>
     lines.filter(({ cells }) => cells[column]!.verdict === verdict).map(({ label }) => label);
-  const [faster, slower, unclear] = [where("better"), where("worse"), where("unclear")];
-  if (faster.length + slower.length + unclear.length === 0) return "";
-  return (
-    `Faster in ${named(faster)}, slower in ${named(slower)}, ` +
-    `${NO_CLEAR_DIFFERENCE} in ${named(unclear)}.`
-  );
+  const groups = Object.entries({
+    faster: where("better"),
+    slower: where("worse"),
+    [NO_CLEAR_DIFFERENCE]: where("unclear"),
+  }).filter(([, workloads]) => workloads.length > 0);
+  const said = groups.map(([verdict, workloads]) => `${verdict} in ${named(workloads)}`);
+  return said.length === 0 ? "" : `In all: ${said.join("; ")}.`;
 }
 
 function wins(lines: readonly FigureLine[], target: string): string {
@@ -59,6 +60,5 @@ function wins(lines: readonly FigureLine[], target: string): string {
 }
 
 function named(workloads: readonly string[]): string {
-  if (workloads.length === 0) return "none";
   return workloads.length > NAMES_MAX ? `${workloads.length} workloads` : formatList(workloads);
 }

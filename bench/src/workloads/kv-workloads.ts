@@ -11,7 +11,7 @@ import { putOperation } from "./put-operation.js";
 import { rangeOperation, rangeStreamOperation } from "./range-operation.js";
 import { txnPutOperation } from "./txn-operation.js";
 import { warmCache } from "./warm-cache.js";
-import type { Team, Workload } from "./workload.js";
+import type { Team, Workload, WorkloadContext } from "./workload.js";
 
 /**
  * Puts every key of the key space once, in order.
@@ -32,8 +32,20 @@ export const FILL: Workload = {
   family: "Keys and transactions",
   needsFill: false,
   isWrite: true,
+  // Loads the code of the server's metrics page, whose CPU time is not the fill's.
+  prepare: ({ load }) => awaitCommits(load),
   run: ({ load }) => fill(load),
 };
+
+const PRIMING = { puts: 20_000, bytes: 8e6 };
+
+/** A short fill for a new process, which starts its engine's threads and compiles its write path. */
+export async function prime({ load }: WorkloadContext): Promise<void> {
+  const byBytes = Math.ceil(PRIMING.bytes / (load.keyBytes + load.valueBytes));
+  // Wrong replies are not reported here: the workload makes the same calls next.
+  await fill({ ...load, keyCount: Math.min(load.keyCount, PRIMING.puts, byBytes) });
+  await awaitCommits(load);
+}
 
 function range(
   { keys, prng }: Source,

@@ -1,0 +1,22 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { renderHtml } from "../report/page/html-page.js";
+import { readReport } from "../report/read-report.js";
+import { readmeText } from "../report/readme-text.js";
+import { renderText } from "../report/render-text.js";
+
+/** Real reports of `--engines lmdb,lmdb`, without their histograms and timelines. */
+const RECORDED = fileURLToPath(new URL("../../testdata/self-comparisons", import.meta.url));
+
+it.each(readdirSync(RECORDED))("finds no winner between an engine and itself: %s", (name) => {
+  const report = readReport(join(RECORDED, name));
+  const forms = [renderText(report, 250), readmeText([report]), renderHtml(report)];
+  for (const text of forms) {
+    expect(text).toContain("no clear difference");
+    // An interval is printed only where it excludes 1.
+    expect(text).not.toMatch(/\d\.\d\d-\d+\.\d\d/);
+    expect(text).not.toMatch(/Best engine|faster in|slower in|is ahead|class="(best|bad)|\* \d/);
+  }
+});
