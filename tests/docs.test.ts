@@ -14,7 +14,7 @@ const pages = [
     .map((name) => `docs/${name}`),
 ].map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
 
-/** Folders from which a page may name a file in short, such as `consensus/proposer.ts`. */
+/** Folders from which a page may name a file in short, such as `consensus/proposals/proposer.ts`. */
 const NAMED_FROM = ["", "packages", "packages/server/src", "packages/mvcc/src"];
 
 /** Flags that belong to other programs. */

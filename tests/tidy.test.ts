@@ -31,7 +31,7 @@ const ARROWS: Record<string, readonly string[]> = {
  * stands before it. ARCHITECTURE.md says what the floors do.
  */
 const SERVER_LAYERS = [
-  ...["limits", "start-error", "fair-queue", "work-turns", "waiting-room"],
+  ...["limits", "start-error", "admission"],
   ...["timing", "config", "observe"],
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
@@ -60,7 +60,7 @@ const MAY_TOUCH_THE_WORLD = [
   /^packages\/server\/src\/main\.ts$/,
   /^packages\/server\/src\/listen\//,
   /^packages\/server\/src\/(observe|http|process|tls)\//,
-  /^packages\/server\/src\/peer\/dialer\.ts$/,
+  /^packages\/server\/src\/peer\/http\/dialer\.ts$/,
   /^packages\/server\/src\/discovery\/node-dns\.ts$/,
   /^packages\/ui\/src\/browser\//,
   // Asks whether an address is one, and which the machine has: facts of text and host, no traffic.
@@ -74,7 +74,7 @@ const MAY_SET_TIMERS = [
   "packages/base/src/node/signal-echo.ts",
   // Have no clock, as an engine of somebody else.
   "packages/rocksdb/src/database.ts",
-  "packages/rocksdb/src/held-files.ts",
+  "packages/rocksdb/src/repair/held-files.ts",
   // As text, for a process without this workspace's modules.
   "packages/server/src/process/prepare-exit.ts",
 ];

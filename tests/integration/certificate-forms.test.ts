@@ -8,7 +8,7 @@ import { readMetrics } from "@kvorum/client/relay";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { TlsConfig } from "../../packages/server/src/config/config.js";
 import { recordingLogger } from "../../packages/server/src/observe/testing/recording-logger.js";
-import { Dialer } from "../../packages/server/src/peer/dialer.js";
+import { Dialer } from "../../packages/server/src/peer/http/dialer.js";
 import { commonNameOf } from "../../packages/server/src/tls/common-name.js";
 import { createDialTls } from "../../packages/server/src/tls/dial-tls.js";
 import { createServerTls } from "../../packages/server/src/tls/server-tls.js";

@@ -2,9 +2,9 @@ import { isMainThread } from "node:worker_threads";
 import { SQLITE_FREE_LIST } from "../../packages/backends/dist/sqlite/limits.js";
 import { createPrng } from "../../packages/base/dist/index.js";
 import { defaultLimits as transportLimits } from "../../packages/grpc/dist/limits.js";
-import { limits as checkpointLimits } from "../../packages/mvcc/dist/checkpoint/limits.js";
 import { leaseLimits } from "../../packages/mvcc/dist/lease/limits.js";
 import { limits as storeLimits } from "../../packages/mvcc/dist/limits.js";
+import { limits as checkpointLimits } from "../../packages/mvcc/dist/recovery/checkpoint/limits.js";
 import { watchLimits } from "../../packages/mvcc/dist/watch/limits.js";
 import { raftLimits } from "../../packages/raft/dist/limits.js";
 import { serverLimits } from "../../packages/server/dist/limits.js";
@@ -63,9 +63,9 @@ const SMALLEST = new Map([
   [
     serverLimits,
     {
-      ...{ applyEntriesPerTurnMax: 1, proposalsUnderWayMax: 1, applyingBytesMax: 1_000 },
+      ...{ applyEntriesPerTurnMax: 1, proposalsInFlightMax: 1, applyingBytesMax: 1_000 },
       ...{ raftMessageBytesMax: 1_000, raftInflightMessagesMax: 2, raftInflightBytesMax: 5_000 },
-      ...{ logMemoryBytesMax: 1_000, logTailBytesMax: 100, logPiecesMax: 1, logTrimEntries: 1 },
+      ...{ logMemoryBytesMax: 1_000, logTailBytesMax: 100, walChunksMax: 1, logTrimEntries: 1 },
       ...{ raftCommittedBytesMax: 1_000, proposalSlabBytes: 8_192, purgeMs: 100 },
       ...{ earlyAppendsMax: 1, earlyAppendTicks: 1, logMemoryEntriesMax: 2 },
     },

@@ -45,7 +45,7 @@ export const QUICK = [
  */
 export const RUNTIME = [
   "packages/rocksdb/",
-  "packages/backends/src/common/scan-thread.test.ts",
+  "packages/backends/src/scan/scan-thread.test.ts",
   "packages/backends/src/compression/load-zstd.test.ts",
   "packages/backends/src/compression/zstd.test.ts",
   "packages/backends/src/lmdb/exit-gate.test.ts",
@@ -53,7 +53,7 @@ export const RUNTIME = [
   "packages/grpc/src/feed.test.ts",
   "packages/server/src/gateway/stream-json-call.test.ts",
   "packages/server/src/membership/snapshot-exchange.test.ts",
-  "packages/server/src/peer/snapshot.test.ts",
+  "packages/server/src/peer/snapshot/snapshot.test.ts",
   "tests/e2e/cold-store.test.ts",
   "tests/e2e/kill.test.ts",
   "tests/e2e/power-loss.test.ts",
@@ -62,22 +62,22 @@ export const RUNTIME = [
 
 /** These get a process of their own: they mock modules, or count what native libraries hold. */
 export const ISOLATED = [
-  "packages/backends/src/common/idle-check.test.ts",
-  "packages/backends/src/common/open-by-form.test.ts",
-  "packages/backends/src/common/read-ahead.test.ts",
-  "packages/backends/src/common/unsynced-store.test.ts",
-  "packages/backends/src/directory-lock.refusal.test.ts",
+  "packages/backends/src/lifecycle/idle-check.test.ts",
+  "packages/backends/src/lifecycle/open-with-fallback.test.ts",
+  "packages/backends/src/prefetch/read-ahead.test.ts",
+  "packages/backends/src/commit/unsynced-store.test.ts",
+  "packages/backends/src/os/directory-lock.refusal.test.ts",
   "packages/backends/src/lmdb/environment.test.ts",
   "packages/backends/src/lmdb/exit-gate.test.ts",
-  "packages/backends/src/lmdb/page-set.test.ts",
+  "packages/backends/src/lmdb/format/page-set.test.ts",
   "packages/backends/src/lmdb/start-commits.test.ts",
   "packages/backends/src/sqlite/checkpoints.test.ts",
   "packages/backends/src/sqlite/journal.test.ts",
   "packages/backends/src/sqlite/library.test.ts",
   "packages/rocksdb/src/disk-pace.test.ts",
   "packages/rocksdb/src/engine.test.ts",
-  "packages/rocksdb/src/held-files.test.ts",
-  "packages/rocksdb/src/read-ahead.test.ts",
+  "packages/rocksdb/src/repair/held-files.test.ts",
+  "packages/rocksdb/src/format/read-ahead.test.ts",
 ];
 
 export function allTestFiles(): string[] {

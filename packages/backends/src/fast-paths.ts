@@ -4,7 +4,7 @@ import type {
   PagesLayout,
   PagesMemory,
   PagesRequest,
-} from "./packed-forms.js";
+} from "./packed-formats.js";
 import type { Backend, Engine, Op, OpenOptions, ScanBatch, View } from "./port.js";
 import type { Coding } from "./recordstream/codings.js";
 

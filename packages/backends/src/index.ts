@@ -1,11 +1,8 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
-export { claimFile } from "./claim-file.js";
-export { packedOf } from "./common/packed-batch.js";
 export { loadZstd } from "./compression/load-zstd.js";
-export { COMPRESSED_FORMAT_VERSION } from "./compression/value-form.js";
+export { COMPRESSED_FORMAT_VERSION } from "./compression/value-encoding.js";
 export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
 export type { EngineDefinition, Store } from "./define/definition.js";
-export { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 export type {
   CommitInParts,
   CompressedOp,
@@ -24,7 +21,10 @@ export {
 } from "./load-engine.js";
 export { MemoryDisk } from "./memory/disk.js";
 export { createMemoryEngine, type MemoryEngineOptions } from "./memory/engine.js";
-export type { ExpectedRecords, PackedRecords } from "./packed-forms.js";
+export { claimFile } from "./os/claim-file.js";
+export { type DirectoryLock, lockDirectory } from "./os/directory-lock.js";
+export { reserveSpace } from "./os/reserve-space.js";
+export type { ExpectedRecords, PackedRecords } from "./packed-formats.js";
 export {
   type Backend,
   BackendError,
@@ -42,4 +42,4 @@ export {
   type ScanRange,
   type View,
 } from "./port.js";
-export { reserveSpace } from "./reserve-space.js";
+export { packedOf } from "./scan/packed-batch.js";

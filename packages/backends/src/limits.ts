@@ -148,13 +148,13 @@ export const LMDB_COPY_PER_COMMITTED_BYTE = 2;
  * make the next step larger still. Source: a usual step that ends with the largest request is
  * smaller.
  */
-export const LMDB_COPY_HURRIED_BYTES = 2 << 20;
+export const LMDB_COPY_URGENT_BYTES = 2 << 20;
 
 /** Bytes copied between two syncs of the copy, which bounds each burst of disk writes. */
 export const LMDB_COPY_SYNC_BYTES = 2 << 20;
 
 /** The sleep after each step, as a multiple of the time that it and its sync, if any, took. */
-export const LMDB_REST_RATIO = 2;
+export const LMDB_SLEEP_RATIO = 2;
 
 /**
  * Bytes committed between two measurements of a store's files. Source: LevelDB's default file size.
@@ -187,7 +187,7 @@ export const LEVELDB_TABLE_BYTES = 8 << 20;
 export const LEVELDB_DEFRAGMENT_PART_BYTES = 32 << 20;
 
 /** The sleep after each such step, as a multiple of the time that it took. */
-export const LEVELDB_DEFRAGMENT_REST_RATIO = 2;
+export const LEVELDB_DEFRAGMENT_SLEEP_RATIO = 2;
 
 /**
  * The step size when reclaiming deleted records under load: a few tenths of a second. Too little is
@@ -200,7 +200,7 @@ export const LEVELDB_RECLAIM_PART_BYTES = 8 << 20;
  * step then takes up to `partsMax` parts. Source: without it, 100 MB rewritten at full speed took 2
  * GB in a minute.
  */
-export const LEVELDB_HURRIED = { share: 0.5, bytes: 128 << 20, partsMax: 32 } as const;
+export const LEVELDB_URGENT_RECLAIM = { share: 0.5, bytes: 128 << 20, partsMax: 32 } as const;
 
 /**
  * One part is sampled between two commits, or `parts` once the store has grown by this fraction
@@ -250,7 +250,7 @@ export const LEVELDB_DELETED_BYTES = 1 << 10;
  * A defragmentation step needs this many times its size in free disk space. It writes more than its
  * size: SQLite also rewrites pages that point to moved ones, and LevelDB the overlapping tables.
  */
-export const STEP_ROOM_FACTOR = 4;
+export const STEP_FREE_SPACE_FACTOR = 4;
 
 /** What lmdb's copy needs before its first record: its lock file, and its first pages. */
 export const LMDB_EMPTY_COPY_BYTES = 1 << 20;
@@ -305,7 +305,7 @@ export const UNUSED_BYTES_MIN = 64 << 20;
 export const WAIT_MARK_MS = 1_000;
 
 /** Batches that a scan thread prefetches for its reader: 3 MiB at most batch sizes. */
-export const SCAN_AHEAD_BATCHES = 3;
+export const SCAN_PREFETCH_BATCHES = 3;
 
 /**
  * With this many full batches waiting, a scan stops partway through the leaf pages it has read, and
@@ -349,7 +349,7 @@ export const LEVELDB_HINT_TABLES_MS = 2_000;
  * the step's time. That uses at most a quarter of the disk and of a CPU, and takes minutes for 20
  * GB.
  */
-export const LEVELDB_VERIFY_REST_RATIO = 3;
+export const LEVELDB_VERIFY_SLEEP_RATIO = 3;
 
 /**
  * Lengths of the values that are compressed. Both are part of the format: `plainLengthOf` reads no

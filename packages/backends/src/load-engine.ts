@@ -3,9 +3,9 @@ import { createRequire } from "node:module";
 import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf } from "@kvorum/base";
-import { loadNative } from "./common/native-library.js";
 import { exportedEngine, faultOf } from "./engine-module.js";
 import type { FastEngine } from "./fast-paths.js";
+import { loadNative } from "./os/native-library.js";
 import { BackendError, type Engine } from "./port.js";
 import { portOnly } from "./port-only.js";
 

@@ -5,7 +5,7 @@
  * no other package.
  */
 
-import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-forms.js";
+import type { PackedRecords, PagesLayout, PagesRequest } from "./packed-formats.js";
 
 /** The buckets of etcd's backend, in byte order of their names. An engine creates all at open. */
 export const BUCKETS = [

@@ -19,10 +19,10 @@ export interface Clock {
   /** Runs `callback` after the pending IO events, before any timer. */
   soon(callback: () => void): void;
   /** Undefined unless the process has a CPU limit. */
-  processorUse?(): ProcessorUse | undefined;
+  processorUse?(): CpuUse | undefined;
 }
 
-export interface ProcessorUse {
+export interface CpuUse {
   /** CPU time of all threads, since an arbitrary start. */
   readonly usedMs: number;
   /** The CPU limit in cores; it may be a fraction. */

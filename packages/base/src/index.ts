@@ -14,18 +14,9 @@ export {
   utf8Text,
 } from "./bytes.js";
 export type { Clock, Timer } from "./clock.js";
-export { type DecodedPem, decodePem, type PemContent } from "./decode-pem.js";
-export { type DecodedText, decodeText, markOf } from "./decode-text.js";
-export { type DerElement, DerTag, derChildren, readDer } from "./der.js";
-export { Fifo } from "./fifo.js";
-export type {
-  File,
-  FileStat,
-  FileSystem,
-  OpenMode,
-  PinnedFiles,
-  PinRequest,
-} from "./file-system.js";
+export { Fifo } from "./collections/fifo.js";
+export { GatheredBytes } from "./collections/gathered-bytes.js";
+export { TimeHeap } from "./collections/time-heap.js";
 export type {
   ClusterId,
   Flavor,
@@ -35,23 +26,31 @@ export type {
   MemberId,
   Term,
 } from "./flavor.js";
-export { GatheredBytes } from "./gathered-bytes.js";
-export { goDuration } from "./go-duration.js";
-export { goQuote, runeSize } from "./go-quote.js";
-export { humanBytes } from "./human-bytes.js";
-export { isPeerUrl } from "./is-peer-url.js";
-export { isError, messageOf } from "./message-of.js";
-export { parseGoBool, parseGoDuration, parseGoInteger } from "./parse-go.js";
-export { createPrng, type Prng } from "./prng.js";
-export { ProcessorPace } from "./processor-pace.js";
+export type {
+  File,
+  FileStat,
+  FileSystem,
+  OpenMode,
+  PinnedFiles,
+  PinRequest,
+} from "./fs/file-system.js";
 export {
   FREE_STEP_BYTES,
   freeInSteps,
   type RemoveInStepsOptions,
   removeInSteps,
-} from "./remove-in-steps.js";
+} from "./fs/remove-in-steps.js";
+export { syncNames, syncPath } from "./fs/sync-names.js";
+export { writeGathered } from "./fs/write-gathered.js";
+export { isError, messageOf } from "./message-of.js";
+export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js";
+export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
+export { createPrng, type Prng } from "./prng.js";
 export { REPLACE_MEMBER } from "./replace-member.js";
-export { shellWord } from "./shell-word.js";
+export { ProcessorPace } from "./scheduling/processor-pace.js";
+export { pause, turn } from "./scheduling/turn.js";
+export { TurnShare } from "./scheduling/turn-share.js";
+export { waitForSign } from "./scheduling/wait-for-sign.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";
 export {
@@ -61,12 +60,15 @@ export {
   type MemoryFileSystemOptions,
 } from "./sim/memory-file-system.js";
 export { SimulatedClock } from "./sim/simulated-clock.js";
-export { syncNames, syncPath } from "./sync-names.js";
 export { systemCode } from "./system-code.js";
-export { TimeHeap } from "./time-heap.js";
-export { pause, turn } from "./turn.js";
-export { TurnShare } from "./turn-share.js";
-export { hasTypographicQuotes, withPlainDashes } from "./typography.js";
+export { type DecodedText, decodeText, markOf } from "./text/decode-text.js";
+export { goDuration } from "./text/go-duration.js";
+export { goQuote, runeSize } from "./text/go-quote.js";
+export { humanBytes } from "./text/human-bytes.js";
+export { isPeerUrl } from "./text/is-peer-url.js";
+export { parseGoBool, parseGoDuration, parseGoInteger } from "./text/parse-go.js";
+export { shellWord } from "./text/shell-word.js";
+export { hasTypographicQuotes, withPlainDashes } from "./text/typography.js";
 export {
   VARINT_BYTES_MAX,
   varintEnd,
@@ -77,5 +79,3 @@ export {
   writeVarint,
   writeVarint64,
 } from "./varint.js";
-export { waitForSign } from "./wait-for-sign.js";
-export { writeGathered } from "./write-gathered.js";

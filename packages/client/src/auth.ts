@@ -1,7 +1,6 @@
 import { authpb, etcdserverpb } from "@kvorum/api";
 import { checkOptions, warnOfMisuse } from "@kvorum/base/node";
 import { CALL_KINDS, type CallOptions } from "./client-options.js";
-import { method } from "./method.js";
 import {
   type Bytes,
   type KeyRange,
@@ -9,7 +8,7 @@ import {
   RANGE_KINDS,
   strictKeyRange,
   wrongType,
-} from "./ops.js";
+} from "./kv/ops.js";
 import {
   type AuthResponse,
   type AuthStatusResponse,
@@ -19,7 +18,8 @@ import {
   type UserGetResponse,
   type UserListResponse,
 } from "./responses.js";
-import type { Transport } from "./transport.js";
+import { method } from "./transport/method.js";
+import type { Transport } from "./transport/transport.js";
 
 const { AuthDefinition } = etcdserverpb;
 const { methods } = AuthDefinition;

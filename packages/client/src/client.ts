@@ -8,20 +8,20 @@ import {
   TLS_KINDS,
 } from "./client-options.js";
 import { Cluster } from "./cluster.js";
-import type { Election } from "./election.js";
-import { ALL_KEYS } from "./key-prefix.js";
-import { Keyspace } from "./keyspace.js";
-import type { Kv } from "./kv.js";
-import type { Lease } from "./lease.js";
-import { LeaseKeeper } from "./lease-keeper.js";
-import type { Lock } from "./lock.js";
+import type { Election } from "./concurrency/election.js";
+import type { Lock } from "./concurrency/lock.js";
+import type { SessionOptions } from "./concurrency/session.js";
+import { ALL_KEYS } from "./kv/key-prefix.js";
+import { Keyspace } from "./kv/keyspace.js";
+import type { Kv } from "./kv/kv.js";
+import type { Bytes } from "./kv/ops.js";
+import type { Lease } from "./lease/lease.js";
+import { LeaseKeeper } from "./lease/lease-keeper.js";
 import { Maintenance } from "./maintenance.js";
-import type { Bytes } from "./ops.js";
-import type { SessionOptions } from "./session.js";
-import { Transport } from "./transport.js";
-import type { WatchOptions } from "./watch.js";
-import { WatchHubs } from "./watch-hubs.js";
-import type { Watcher } from "./watcher.js";
+import { Transport } from "./transport/transport.js";
+import type { WatchOptions } from "./watch/watch.js";
+import { WatchHubs } from "./watch/watch-hubs.js";
+import type { Watcher } from "./watch/watcher.js";
 
 /**
  * A client of a Kvorum or etcd cluster, over the v3 API. Requests go to the endpoints round-robin.

@@ -3,7 +3,6 @@ import { isPeerUrl } from "@kvorum/base";
 import { checkOptions } from "@kvorum/base/node";
 import { ClientError } from "./client-error.js";
 import { CALL_KINDS, type CallOptions } from "./client-options.js";
-import { method } from "./method.js";
 import {
   type MemberAddResponse,
   type MemberListResponse,
@@ -12,7 +11,8 @@ import {
   type MemberUpdateResponse,
   received,
 } from "./responses.js";
-import type { Transport } from "./transport.js";
+import { method } from "./transport/method.js";
+import type { Transport } from "./transport/transport.js";
 
 const { ClusterDefinition } = etcdserverpb;
 const MEMBER_ADD = method(ClusterDefinition, ClusterDefinition.methods.memberAdd);

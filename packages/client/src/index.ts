@@ -1,5 +1,4 @@
 export { type Access, Auth } from "./auth.js";
-export type { Change, DeleteChange, PutChange } from "./change.js";
 export { Client } from "./client.js";
 export {
   ClientError,
@@ -16,14 +15,29 @@ export type {
   TlsOptions,
 } from "./client-options.js";
 export { Cluster } from "./cluster.js";
-export { Election, type Leadership, type Proclamation } from "./election.js";
-export { Keyspace } from "./keyspace.js";
-export { Kv, readJson } from "./kv.js";
-export { Lease } from "./lease.js";
-export { LeaseKeepAlive } from "./lease-keep-alive.js";
-export type { Lock } from "./lock.js";
+export { Election, type Leadership, type Proclamation } from "./concurrency/election.js";
+export type { Lock } from "./concurrency/lock.js";
+export type { SessionOptions } from "./concurrency/session.js";
+export { Keyspace } from "./kv/keyspace.js";
+export { Kv, readJson } from "./kv/kv.js";
+export type { Bytes, DeleteOptions, GetOptions, KeyRange, PutOptions } from "./kv/ops.js";
+export {
+  type Answers,
+  type CompareSign,
+  type Comparison,
+  compare,
+  type DeleteOp,
+  type GetOp,
+  type Op,
+  op,
+  type PutOp,
+  type Txn,
+  type TxnOp,
+  type TxnResult,
+} from "./kv/txn.js";
+export { Lease } from "./lease/lease.js";
+export { LeaseKeepAlive } from "./lease/lease-keep-alive.js";
 export { Maintenance, type SnapshotChunk } from "./maintenance.js";
-export type { Bytes, DeleteOptions, GetOptions, KeyRange, PutOptions } from "./ops.js";
 export type {
   AlarmMember,
   AlarmResponse,
@@ -61,20 +75,6 @@ export type {
   WatchEvent,
   WatchResponse,
 } from "./responses.js";
-export type { SessionOptions } from "./session.js";
-export {
-  type Answers,
-  type CompareSign,
-  type Comparison,
-  compare,
-  type DeleteOp,
-  type GetOp,
-  type Op,
-  op,
-  type PutOp,
-  type Txn,
-  type TxnOp,
-  type TxnResult,
-} from "./txn.js";
-export type { WatchOptions } from "./watch.js";
-export { Watcher } from "./watcher.js";
+export type { Change, DeleteChange, PutChange } from "./watch/change.js";
+export type { WatchOptions } from "./watch/watch.js";
+export { Watcher } from "./watch/watcher.js";

@@ -5,7 +5,6 @@ import {
   ENDPOINT_CALL_KINDS,
   type EndpointCallOptions,
 } from "./client-options.js";
-import { method } from "./method.js";
 import {
   type AlarmMember,
   type AlarmResponse,
@@ -17,7 +16,8 @@ import {
   received,
   type StatusResponse,
 } from "./responses.js";
-import type { Transport } from "./transport.js";
+import { method } from "./transport/method.js";
+import type { Transport } from "./transport/transport.js";
 
 const { MaintenanceDefinition, AlarmRequest_AlarmAction } = etcdserverpb;
 const { DowngradeRequest_DowngradeAction: DowngradeAction } = etcdserverpb;

@@ -9,11 +9,11 @@ import {
   vi,
 } from "vitest";
 import { Client } from "./client.js";
-import { credentials } from "./credentials.js";
-import { parseEndpoint } from "./endpoint.js";
+import { compare, op } from "./kv/txn.js";
 import { type FakeServer, headerAt, startFakeServer } from "./test-support.js";
-import { Transport } from "./transport.js";
-import { compare, op } from "./txn.js";
+import { credentials } from "./transport/credentials.js";
+import { parseEndpoint } from "./transport/endpoint.js";
+import { Transport } from "./transport/transport.js";
 
 /** Calls as a program without types makes them. */
 

@@ -1,18 +1,18 @@
 import type { Socket } from "node:net";
 import type { Clock } from "@kvorum/base";
-import { Connection } from "./connection.js";
-import { DeadlineWheel } from "./deadline-wheel.js";
+import { Connection } from "./connection/connection.js";
+import type { KeepaliveOptions } from "./connection/keepalive.js";
+import { ReadScheduler } from "./connection/read-scheduler.js";
+import { UploadRoom } from "./flow-control/uploads/upload-room.js";
+import { WindowGrants } from "./flow-control/uploads/window-grants.js";
 import type { Http2Error } from "./http2/http2-error.js";
 import { ChunkPool } from "./http2/output.js";
 import type { Http2Handler } from "./http2-exchange.js";
-import type { KeepaliveOptions } from "./keepalive.js";
 import { defaultLimits, type TransportLimits } from "./limits.js";
 import { MethodResolver } from "./method-resolver.js";
-import { ReadingTurns } from "./reading-turns.js";
 import type { Flushable, ServerContext, TransportCounters } from "./server-context.js";
+import { DeadlineWheel } from "./stream/deadline-wheel.js";
 import type { Method, MethodTable, Peer, TransportStat } from "./types.js";
-import { HeadStarts } from "./uploads/head-starts.js";
-import { UploadRoom } from "./uploads/upload-room.js";
 
 export interface GrpcServerOptions {
   readonly methods: MethodTable;
@@ -66,9 +66,9 @@ export class GrpcServer {
       resolver: new MethodResolver(options.methods, options.onUnknownMethod),
       wheel: new DeadlineWheel(options.clock, limits.deadlineSlotMs),
       pool: new ChunkPool(limits.outputChunkBytes),
-      turns: new ReadingTurns(options.clock, limits),
+      turns: new ReadScheduler(options.clock, limits),
       uploadRoom: new UploadRoom(options.clock, limits.uploadsBytesMax),
-      headStarts: new HeadStarts(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
+      windowGrants: new WindowGrants(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
       queued: { bytes: 0 },
       keepalive: { ...DEFAULT_KEEPALIVE, ...options.keepalive },

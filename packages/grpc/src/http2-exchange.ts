@@ -1,5 +1,5 @@
 import type { Field } from "./http2/hpack/encoder.js";
-import type { Stream } from "./stream.js";
+import type { Stream } from "./stream/stream.js";
 import type { Metadata, Peer } from "./types.js";
 
 /**

@@ -1,11 +1,12 @@
+export type { KeepaliveOptions } from "./connection/keepalive.js";
+export { type Upload, type Uploader, UploadRoom } from "./flow-control/uploads/upload-room.js";
 export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
 export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
-export type { KeepaliveOptions } from "./keepalive.js";
 export type { TransportLimits } from "./limits.js";
 export { defaultLimits as transportLimits, REPLY_BYTES_MAX } from "./limits.js";
-export { NO_REQUEST_MESSAGE } from "./message-receiver.js";
 export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
+export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
 export {
   type CallObserver,
   type ConnectionRoom,
@@ -24,4 +25,3 @@ export {
   type TransportStat,
   type UnaryCall,
 } from "./types.js";
-export { type Upload, type Uploader, UploadRoom } from "./uploads/upload-room.js";

@@ -153,7 +153,7 @@ export const REPLY_BYTES_MAX = 2 ** 31 - 1;
 export const QUEUE_CEILING_FACTOR = 4;
 
 /** Above this fraction of `heldReceiveBytesMax`, messages don't preallocate: calls would fail. */
-export const RESERVING_SHARE = 1 / 16;
+export const PREALLOCATE_FRACTION = 1 / 16;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -219,7 +219,7 @@ export const defaultLimits: TransportLimits = {
  * The window that a stream begins with. Source: about HTTP/2's initial window, which a client may use
  * before it has the server's settings.
  */
-export function firstWindowBytesOf({ streamWindowBytes }: TransportLimits): number {
+export function initialWindowBytesOf({ streamWindowBytes }: TransportLimits): number {
   return Math.min(streamWindowBytes, 64 * KIB);
 }
 
@@ -232,15 +232,15 @@ export const uploads = {
   /** An upload stops counting after this many steps without data. */
   silentStepsMax: 10,
   /** The fraction of the budget that may be arriving on one connection. */
-  connectionShare: 1 / 4,
+  connectionFraction: 1 / 4,
   /** A connection gets that fraction anew when all its uploads are silent for this many steps. */
   blockedSteps: 2,
   /**
    * Windows narrow only when waiting uploads' initial windows exceed this fraction of the budget.
    */
-  longLinesShare: 1 / 4,
+  longQueuesFraction: 1 / 4,
   /** They narrow only on connections with at least this many waiting uploads. */
-  longLineUploads: 8,
+  longQueueUploads: 8,
   /** The narrowed initial window. Source: `heldReceiveBytesMax` over `openStreamsMax`. */
   narrowWindowBytes: 4 * KIB,
   /**

@@ -1,4 +1,4 @@
-import type { Refusal } from "./grpc-status.js";
+import type { Refusal } from "./headers/grpc-status.js";
 import { type Method, type MethodTable, Status } from "./types.js";
 
 /** Finds methods by path, and builds the error for an unknown path. */

@@ -1,14 +1,14 @@
 import type { Clock } from "@kvorum/base";
-import type { DeadlineWheel } from "./deadline-wheel.js";
+import type { KeepaliveOptions } from "./connection/keepalive.js";
+import type { ReadScheduler } from "./connection/read-scheduler.js";
+import type { UploadRoom } from "./flow-control/uploads/upload-room.js";
+import type { WindowGrants } from "./flow-control/uploads/window-grants.js";
 import type { Http2Error } from "./http2/http2-error.js";
 import type { ChunkPool } from "./http2/output.js";
-import type { KeepaliveOptions } from "./keepalive.js";
 import type { TransportLimits } from "./limits.js";
 import type { MethodResolver } from "./method-resolver.js";
-import type { ReadingTurns } from "./reading-turns.js";
+import type { DeadlineWheel } from "./stream/deadline-wheel.js";
 import type { Peer } from "./types.js";
-import type { HeadStarts } from "./uploads/head-starts.js";
-import type { UploadRoom } from "./uploads/upload-room.js";
 
 /** Counters that the connections of a server share. */
 export interface TransportCounters {
@@ -23,9 +23,9 @@ export interface ServerContext {
   readonly resolver: MethodResolver;
   readonly wheel: DeadlineWheel;
   readonly pool: ChunkPool;
-  readonly turns: ReadingTurns;
+  readonly turns: ReadScheduler;
   readonly uploadRoom: UploadRoom;
-  readonly headStarts: HeadStarts;
+  readonly windowGrants: WindowGrants;
   readonly counters: TransportCounters;
   /** The bytes in the send queues of all connections. */
   readonly queued: { bytes: number };

@@ -1,14 +1,10 @@
-export { BufferedBackend } from "./buffered-backend.js";
-export type { BufferedBackendOptions, CommitPut } from "./buffered-backend-options.js";
-export type { BufferedStore } from "./buffered-store.js";
-export { checkedView } from "./checked-view.js";
-export { ArrivingIndex } from "./checkpoint/arriving-index.js";
-export { INDEX_ENDING, TOMBSTONES_ENDING } from "./checkpoint/checkpoint-place.js";
-export type { CheckpointOptions } from "./checkpoint/checkpointer.js";
-export type { Compaction } from "./compactor.js";
+export { BufferedBackend } from "./buffer/buffered-backend.js";
+export type { BufferedBackendOptions, CommitPut } from "./buffer/buffered-backend-options.js";
+export type { BufferedStore } from "./buffer/buffered-store.js";
+export type { RecordStore } from "./buffer/record-store.js";
+export type { Compaction } from "./compaction/compactor.js";
+export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
 export { isLoss, MvccError, type MvccErrorCode } from "./error.js";
-export type { GatheredRead } from "./gathered-reads.js";
-export type { HashCaller, Hashes, RevisionHash } from "./hasher.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
 export type { LeaseAttachments } from "./lease/lease-attachments.js";
 export { LeaseTime } from "./lease/lease-time.js";
@@ -21,18 +17,22 @@ export {
   type RenewRefusal,
 } from "./lease/lessor.js";
 export { limits as mvccLimits } from "./limits.js";
-export type { RangeChunk } from "./range-stream.js";
-export type { LatestRecord } from "./read-latest.js";
-export type { RecordTotal } from "./record-sizes.js";
-export type { RecordStore } from "./record-store.js";
+export type { GatheredRead } from "./read/gathered-reads.js";
+export type { RangeChunk } from "./read/range-stream.js";
+export type { LatestRecord } from "./read/read-latest.js";
+export type { RangeReader } from "./read/time-slices.js";
+export { checkedView } from "./record/checked-view.js";
+export type { RecordTotal } from "./record/record-sizes.js";
+export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./record/revision-key.js";
+export { Slab } from "./record/slab.js";
+export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.js";
+export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.js";
+export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
+export { checkpointedSizes } from "./recovery/restore.js";
 export { RecordSizes, type RemovedSizes, type SizeClass } from "./released/record-sizes.js";
-export { checkpointedSizes } from "./restore.js";
-export { encodeRevisionKey, TOMBSTONE_KEY_BYTES } from "./revision-key.js";
-export { Slab } from "./slab.js";
 export { Store, type StoreStat } from "./store.js";
 export type { StoreOptions } from "./store-options.js";
 export type { StoreCounters, StoreTimings } from "./store-state.js";
-export type { RangeReader } from "./stretches.js";
 export type {
   History,
   Revision,

@@ -25,7 +25,7 @@ export const limits = {
    * MB/s disk delays the WAL by 8 ms.
    */
   commitTrickleBytes: 1024 ** 2,
-  /** See `CommitShare`. Source: tried on a volume of 3,000 IOPS. */
+  /** See `CommitScaler`. Source: tried on a volume of 3,000 IOPS. */
   commitShare: {
     /** A WAL write is late if it takes this many times as long as a quick one, plus `lateMs`. */
     lateFactor: 2,

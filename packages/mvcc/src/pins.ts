@@ -1,9 +1,9 @@
 import type { Clock } from "@kvorum/base";
-import type { DeadRevisions } from "./dead-revisions.js";
+import type { DeadRevisions } from "./compaction/dead-revisions.js";
 import { limits } from "./limits.js";
 
 /** A revocable pin, for a reader whose speed depends on its client. */
-export interface LentPin {
+export interface RevocablePin {
   /** The pin was revoked or released: the revision may be compacted, or the store closed. */
   readonly isLost: boolean;
   /** Idempotent. */
@@ -19,7 +19,7 @@ export class Pins {
   readonly savers = new Set<(dead: DeadRevisions) => Generator<void, void, void>>();
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
-  readonly #revocable = new Map<LentPin, number>();
+  readonly #revocable = new Map<RevocablePin, number>();
   readonly #clock: Clock;
   #isClosing = false;
   #isClosed = false;
@@ -45,7 +45,7 @@ export class Pins {
   }
 
   /** Like `hold`, but the pin is revoked once somebody has waited `limits.lentPinMs` for it. */
-  lend(revision: number): LentPin {
+  lend(revision: number): RevocablePin {
     const release = this.hold(revision);
     const pin = {
       isLost: false,

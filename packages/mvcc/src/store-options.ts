@@ -1,8 +1,8 @@
 import type { Clock } from "@kvorum/base";
-import type { CheckpointOptions } from "./checkpoint/checkpointer.js";
+import type { RecordStore } from "./buffer/record-store.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
-import type { RecordStore } from "./record-store.js";
-import type { RestoreOptions } from "./restore.js";
+import type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
+import type { RestoreOptions } from "./recovery/restore.js";
 import type { StoreCounters, StoreTimings } from "./store-state.js";
 import type { WatchSink } from "./types.js";
 

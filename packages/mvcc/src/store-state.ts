@@ -1,14 +1,14 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, type Clock, type MainRevision, type TurnShare } from "@kvorum/base";
-import type { LargeReads } from "./large-reads.js";
+import type { RecordStore } from "./buffer/record-store.js";
+import type { CacheCounters, RecordReader } from "./cache/record-reader.js";
+import type { KeyRange } from "./key-index/packed/key-tree.js";
+import { keyAfter, type TreeIndex } from "./key-index/tree-index.js";
 import type { LeaseAttachments } from "./lease/lease-attachments.js";
-import type { ListedRests } from "./listed-rests.js";
-import type { KeyRange } from "./packed/key-tree.js";
 import type { Pins } from "./pins.js";
-import type { CacheCounters, RecordReader } from "./record-reader.js";
-import type { RecordStore } from "./record-store.js";
-import type { Slab } from "./slab.js";
-import { keyAfter, type TreeIndex } from "./tree-index.js";
+import type { LargeReads } from "./read/large-reads.js";
+import type { RemainingKeyCounts } from "./read/remaining-key-counts.js";
+import type { Slab } from "./record/slab.js";
 import type { StrayRecord, WatchSink } from "./types.js";
 
 /**
@@ -71,7 +71,7 @@ export interface StoreState {
   readonly watchSink: WatchSink | undefined;
   readonly clock: Clock;
   readonly pins: Pins;
-  readonly rests: ListedRests;
+  readonly rests: RemainingKeyCounts;
   readonly largeReads: LargeReads;
   /** Of all long reads. */
   readonly turnShare: TurnShare;

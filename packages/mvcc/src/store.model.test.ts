@@ -9,8 +9,8 @@ import {
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "./limits.js";
-import type { LatestRecord } from "./read-latest.js";
-import { storedBytes } from "./revision-key.js";
+import type { LatestRecord } from "./read/read-latest.js";
+import { storedBytes } from "./record/revision-key.js";
 import {
   type ModelStore as Model,
   ModelStore,

@@ -9,32 +9,32 @@ import {
   type WriteTaker,
 } from "@kvorum/api";
 import { type MainRevision, TurnShare } from "@kvorum/base";
-import { Checkpointer } from "./checkpoint/checkpointer.js";
-import { type Compaction, Compactor } from "./compactor.js";
-import { emptyRevision } from "./found-revision.js";
-import { type GatheredRead, GatheredReads, readAheadKeys } from "./gathered-reads.js";
-import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./hasher.js";
-import { HistoryReader } from "./history-reader.js";
-import { readIndexedHistory } from "./indexed-history.js";
-import { LargeReads } from "./large-reads.js";
+import { RecordReader } from "./cache/record-reader.js";
+import { type Compaction, Compactor } from "./compaction/compactor.js";
+import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.js";
+import { HistoryReader } from "./history/history-reader.js";
+import { readIndexedHistory } from "./history/indexed-history.js";
+import { emptyRevision } from "./key-index/found-revision.js";
+import type { KeyRange } from "./key-index/packed/key-tree.js";
 import { limits } from "./limits.js";
-import { ListedRests } from "./listed-rests.js";
-import type { KeyRange } from "./packed/key-tree.js";
 import { Pins } from "./pins.js";
-import { rangeInChunks } from "./range.js";
-import { type RangeChunk, rangeChunks } from "./range-stream.js";
-import { type LatestRecord, readLatest } from "./read-latest.js";
-import { RecordReader } from "./record-reader.js";
-import { type RestoredStore, restoreStore } from "./restore.js";
-import { Slab } from "./slab.js";
+import { type GatheredRead, GatheredReads, prefetchKeys } from "./read/gathered-reads.js";
+import { LargeReads } from "./read/large-reads.js";
+import { rangeInChunks } from "./read/range.js";
+import { type RangeChunk, rangeChunks } from "./read/range-stream.js";
+import { type LatestRecord, readLatest } from "./read/read-latest.js";
+import { RemainingKeyCounts } from "./read/remaining-key-counts.js";
+import { type RangeReader, readAtOnce, readInTimeSlices } from "./read/time-slices.js";
+import { UnreadRecords } from "./read/unread-records.js";
+import { Slab } from "./record/slab.js";
+import { Checkpointer } from "./recovery/checkpoint/checkpointer.js";
+import { type RestoredStore, restoreStore } from "./recovery/restore.js";
 import type { StoreOptions } from "./store-options.js";
 import { noCounts, readableRevision, type StoreCounters, type StoreState } from "./store-state.js";
-import { type RangeReader, readAtOnce, readInStretches } from "./stretches.js";
-import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn-apply.js";
-import { TxnRead } from "./txn-read.js";
+import { applyTxn, checkTxn, chooseBranches, hasManyOperations } from "./txn/txn-apply.js";
+import { TxnRead } from "./txn/txn-read.js";
+import { checkPut, WriteTransaction } from "./txn/write-transaction.js";
 import type { History, KeyAt, UnreadKeyValues, WatchSource } from "./types.js";
-import { UnreadRecords } from "./unread-records.js";
-import { checkPut, WriteTransaction } from "./write-transaction.js";
 
 export interface StoreStat extends Readonly<StoreCounters> {
   /** Keys that exist at the current revision. */
@@ -81,7 +81,7 @@ export class Store implements WatchSource {
       watchSink: options.watchSink,
       clock,
       pins: new Pins(clock),
-      rests: new ListedRests(restored.index),
+      rests: new RemainingKeyCounts(restored.index),
       turnShare: new TurnShare(clock, () => state.currentRevision + state.keyReads),
       keyReads: 0,
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare),
@@ -251,7 +251,7 @@ export class Store implements WatchSource {
   ): RawTxnResponse | Promise<RawTxnResponse> {
     const read = new TxnRead(this.#state, request, reader);
     if (reader === undefined) return readAtOnce(read);
-    return readInStretches(this.#state, read, read.oldestRevision, reader);
+    return readInTimeSlices(this.#state, read, read.oldestRevision, reader);
   }
 
   /**
@@ -328,7 +328,7 @@ export class Store implements WatchSource {
   }
 
   readAhead(wanted: readonly KeyAt[]): void {
-    readAheadKeys(this.#state, wanted);
+    prefetchKeys(this.#state, wanted);
   }
 
   /** The counts themselves, for the store that takes this one's place. */

@@ -4,8 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
 import { checkMark, removeMark, writeMark } from "./closed-mark.js";
-import { forgetUnfinished } from "./forget-unfinished.js";
 import { refusePartial } from "./refuse-partial.js";
+import { forgetUnfinished } from "./repair/forget-unfinished.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 

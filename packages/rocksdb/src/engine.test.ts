@@ -20,8 +20,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { compact } from "./compact.js";
 import { closeDatabase, openDatabase } from "./database.js";
 import { HELD_BYTES_MIN } from "./disk-pace.js";
+import { isLinux, openFilesIn, PATIENCE } from "./format/test-files.js";
 import { loadLibrary } from "./library.js";
-import { isLinux, openFilesIn, PATIENCE } from "./test-files.js";
 
 const built = fileURLToPath(new URL("../dist/engine.js", import.meta.url));
 

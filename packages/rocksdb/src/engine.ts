@@ -3,9 +3,9 @@ import { BackendError, defineEngine } from "@kvorum/backends/define";
 import { compact } from "./compact.js";
 import { closeDatabase, type Database, openDatabase } from "./database.js";
 import { DiskPace } from "./disk-pace.js";
-import { FileCheck } from "./file-check.js";
+import { FileCheck } from "./format/file-check.js";
+import { type Scan, withPrefetch } from "./format/read-ahead.js";
 import { loadLibrary } from "./library.js";
-import { type Scan, withReadAhead } from "./read-ahead.js";
 import { sizeOf } from "./size.js";
 
 const library = loadLibrary();
@@ -76,7 +76,7 @@ export const engine = defineEngine({
         const transaction = new library.Transaction(database.key.store);
         // A transaction takes its snapshot at its first read.
         transaction.getSync(Buffer.alloc(1));
-        const scan = withReadAhead(scanOf(database, transaction), directory);
+        const scan = withPrefetch(scanOf(database, transaction), directory);
         return { scan, close: () => transaction.abort() };
       },
 

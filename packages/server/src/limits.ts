@@ -17,7 +17,7 @@ export const serverLimits = {
    */
   watchedTurnBytesMax: 256 * 1024,
   /** This member's in-flight proposals (not yet applied). Further requests are queued. */
-  proposalsUnderWayMax: 4_096,
+  proposalsInFlightMax: 4_096,
   /** How often a follower sends one more proposal while those in flight stall. Five heartbeats. */
   proposalProbeMs: 500,
   /** How long into a WAL write a follower still forwards proposals. Source: etcd's slow sync. */
@@ -31,7 +31,7 @@ export const serverLimits = {
   /**
    * Budget for this member's large in-flight proposals, as a fraction of the queued bytes limit.
    */
-  proposalsUnderWayShare: 1 / 4,
+  proposalsInFlightFraction: 1 / 4,
   /** A longer request counts as large. Source: above most objects of Kubernetes. */
   smallProposalBytesMax: 64 * 1024,
   /** Uncommitted bytes above which a leader refuses proposals, in multiples of that limit. */
@@ -81,15 +81,15 @@ export const serverLimits = {
    */
   proposalSlabBytes: 256 * 1024,
   /** Chunks read back from the WAL that are cached. Each serves a follower or two. */
-  logPiecesMax: 4,
+  walChunksMax: 4,
   /** Limit on the data in one such chunk. Source: half of what may be in flight. */
-  logPieceBytesMax: 16 * 1024 * 1024,
+  walChunkBytesMax: 16 * 1024 * 1024,
   /** Limit on a chunk's entries, all decoded in one turn. Source: about 1 MiB of the shortest. */
-  logPieceEntriesMax: 30_000,
+  walChunkEntriesMax: 30_000,
   /** The chunks are dropped when none was used for this long, or at most twice as long. */
-  logPieceIdleMs: 5_000,
+  walChunkIdleMs: 5_000,
   /** A chunk grows until it holds this multiple of the entries appended while it is read. */
-  logPieceLead: 3,
+  walChunkLead: 3,
   /** Entries that no member needs are dropped from the Raft log in batches of this size. */
   logTrimEntries: 500,
   /**

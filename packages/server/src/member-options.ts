@@ -10,7 +10,7 @@ import type { Logger } from "./observe/logger.js";
 import type { Metrics } from "./observe/metrics.js";
 import type { PeerClient } from "./peer/peer-client.js";
 import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.js";
-import type { StreamTimeouts } from "./peer/stream-timeouts.js";
+import type { StreamTimeouts } from "./peer/stream/stream-timeouts.js";
 import type { DialTls } from "./tls/dial-tls.js";
 
 export interface CorruptionChecks {

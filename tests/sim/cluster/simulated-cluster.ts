@@ -1,7 +1,7 @@
 import { ApiError, type DecodableType } from "@kvorum/api";
 import type { Member } from "../../../packages/server/src/member/member.js";
 import type { MemberOptions } from "../../../packages/server/src/member-options.js";
-import type { Caller } from "../../../packages/server/src/rpc/local-client.js";
+import type { Caller } from "../../../packages/server/src/rpc/concurrency/local-client.js";
 import { Machine } from "./machine.js";
 import { Network } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";

@@ -2,18 +2,21 @@ import type { IncomingMessage } from "node:http";
 import { type Clock, type MemberId, pause, rethrowInvariant, type Timer } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
 import type { MemberTransport } from "../../../packages/server/src/member-options.js";
-import { peerLimits } from "../../../packages/server/src/peer/limits.js";
-import { decodeMessage, messageToBytes } from "../../../packages/server/src/peer/message-codec.js";
 import {
-  NumberedProposals,
-  ProposalReceipts,
-} from "../../../packages/server/src/peer/numbered-proposals.js";
-import { SnapshotBody } from "../../../packages/server/src/peer/pages/snapshot-body.js";
+  decodeMessage,
+  messageToBytes,
+} from "../../../packages/server/src/peer/codec/message-codec.js";
+import { SnapshotBody } from "../../../packages/server/src/peer/http/pages/snapshot-body.js";
+import { peerLimits } from "../../../packages/server/src/peer/limits.js";
 import { PeerError } from "../../../packages/server/src/peer/peer-error.js";
 import type { PeerHost } from "../../../packages/server/src/peer/peer-host.js";
 import type { PeerTransportOptions } from "../../../packages/server/src/peer/peer-transport.js";
-import type { SnapshotContent } from "../../../packages/server/src/peer/send-snapshot.js";
-import type { SnapshotForm } from "../../../packages/server/src/peer/snapshot-form.js";
+import type { SnapshotContent } from "../../../packages/server/src/peer/snapshot/send-snapshot.js";
+import type { SnapshotForm } from "../../../packages/server/src/peer/snapshot/snapshot-form.js";
+import {
+  NumberedProposals,
+  ProposalReceipts,
+} from "../../../packages/server/src/peer/stream/numbered-proposals.js";
 import type { Network } from "./network.js";
 import { Stream } from "./stream.js";
 import type { World } from "./world.js";

@@ -1,7 +1,7 @@
-import { packedOf } from "../common/packed-batch.js";
 import type { FastView } from "../fast-paths.js";
-import type { PackedRecords, PagesLayout } from "../packed-forms.js";
+import type { PackedRecords, PagesLayout } from "../packed-formats.js";
 import { BackendError, BUCKETS, type Bucket, type ScanBatch } from "../port.js";
+import { packedOf } from "../scan/packed-batch.js";
 import { ChunkMemory } from "./chunk-memory.js";
 import { BUCKET_HEADER_BYTES, FIRST_DATA_PAGE, FLAG_LEAF, PAGE_HEADER_BYTES } from "./format.js";
 import {

@@ -1,4 +1,4 @@
-import type { PagesMemory } from "../packed-forms.js";
+import type { PagesMemory } from "../packed-formats.js";
 import { CHUNK_BYTES_DEFAULT } from "./limits.js";
 
 /**

@@ -1,5 +1,5 @@
 import { asBuffer } from "@kvorum/base";
-import type { PackedRecords } from "../packed-forms.js";
+import type { PackedRecords } from "../packed-formats.js";
 import type { ChunkMemory } from "./chunk-memory.js";
 import {
   ELEMENT_BYTES,

@@ -1,4 +1,4 @@
-import type { PackedRecords } from "../packed-forms.js";
+import type { PackedRecords } from "../packed-formats.js";
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.js";
 import { LEAF_EMPTY_SHARE_MAX } from "./limits.js";
 

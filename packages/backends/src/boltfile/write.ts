@@ -1,5 +1,5 @@
 import type { File } from "@kvorum/base";
-import type { PagesLayout } from "../packed-forms.js";
+import type { PagesLayout } from "../packed-formats.js";
 import { BackendError } from "../port.js";
 import {
   type BoltSource,

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { CheckedBuilder } from "../common/checked-builder.js";
-import { PackedBatch } from "../common/packed-batch.js";
-import { compressSealed, unseal, unsealCopy, writeSealed } from "../common/record-checksum.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { CheckedBuilder } from "../checksum/checked-builder.js";
+import { compressSealed, unseal, unsealCopy, writeSealed } from "../checksum/record-checksum.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { COMPRESSED_VALUE_BYTES } from "../limits.js";
 import type { Bucket } from "../port.js";
+import { PackedBatch } from "../scan/packed-batch.js";
 import { textOf } from "./test-values.js";
 
 const KEY = revisionKey(7, 0);

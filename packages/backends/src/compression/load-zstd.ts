@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { messageOf, systemCode } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { toBackendError } from "../common/backend-errors.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import { BackendError } from "../port.js";
 import { DirectZstd } from "./direct-zstd.js";
 import { zlibZstd } from "./zlib-zstd.js";

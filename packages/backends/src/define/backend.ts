@@ -1,12 +1,11 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
-import { toEngineError } from "../common/backend-errors.js";
-import { checkOps } from "../common/check-ops.js";
-import { checkRoom } from "../common/check-room.js";
-import { Defragmentation } from "../common/defragmentation.js";
-import { EstimatedSize, treeBytes } from "../common/estimated-size.js";
-import { Health } from "../common/health.js";
-import { yieldToEvents } from "../common/scan-batch.js";
+import { checkOps } from "../commit/check-ops.js";
+import { toEngineError } from "../errors/backend-errors.js";
 import type { DeletedRecords, FastBackend } from "../fast-paths.js";
+import { Defragmentation } from "../lifecycle/defragmentation.js";
+import { EstimatedSize, treeBytes } from "../lifecycle/estimated-size.js";
+import { Health } from "../lifecycle/health.js";
+import { checkRoom } from "../os/check-free-space.js";
 import type {
   BackendStat,
   Bucket,
@@ -16,6 +15,7 @@ import type {
   OpenOptions,
   View,
 } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
 import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
 import type { Store } from "./definition.js";
 import { checkedValue } from "./stored-records.js";

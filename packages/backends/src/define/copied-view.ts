@@ -2,12 +2,12 @@ import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { toBackendError } from "../common/backend-errors.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import type { FastBatch, FastView } from "../fast-paths.js";
 import { FILE_NAME } from "../filestream/format.js";
 import { waitMark, writePieces } from "../filestream/write-pieces.js";
 import { WAIT_MARK_MS } from "../limits.js";
-import type { PagesMemory } from "../packed-forms.js";
+import type { PagesMemory } from "../packed-formats.js";
 import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port.js";
 import type { Store } from "./definition.js";
 

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { afterAll, describe, expect, test, vi } from "vitest";
-import { yieldToEvents } from "../common/scan-batch.js";
-import { createSortedRecords } from "../common/sorted-records.js";
 import { testEngine } from "../conformance/index.js";
 import type { FastBackend } from "../fast-paths.js";
 import { UNUSED_BYTES_MIN } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
+import { createSortedRecords } from "../scan/sorted-records.js";
 import { defineEngine } from "./define-engine.js";
 import type { Scannable, Store } from "./definition.js";
 

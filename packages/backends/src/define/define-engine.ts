@@ -1,6 +1,6 @@
-import { toEngineError } from "../common/backend-errors.js";
-import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { formatOf, VALUE_SETTINGS, type ValueForm } from "../compression/value-form.js";
+import { formatOf, VALUE_SETTINGS, type ValueEncoding } from "../compression/value-encoding.js";
+import { toEngineError } from "../errors/backend-errors.js";
+import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
@@ -75,7 +75,7 @@ function settingsOf(
 
 interface Opening extends OpenOptions {
   readonly settings: SettingValues<SettingsDeclaration>;
-  readonly values: ValueForm;
+  readonly values: ValueEncoding;
   readonly capabilities: Capabilities;
 }
 

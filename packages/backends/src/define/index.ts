@@ -1,5 +1,5 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
-export { nativeError } from "../common/native-library.js";
+export { nativeError } from "../os/native-library.js";
 export {
   type Backend,
   BackendError,

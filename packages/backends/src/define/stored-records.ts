@@ -1,8 +1,8 @@
 import { asBuffer, compareBytes } from "@kvorum/base";
-import { damagedRecord, unseal } from "../common/record-checksum.js";
-import { ScanBatchBuilder } from "../common/scan-batch.js";
+import { corruptRecord, unseal } from "../checksum/record-checksum.js";
 import { KEY_BYTES_MAX } from "../limits.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
+import { ScanBatchBuilder } from "../scan/scan-batch.js";
 import type { Scannable, StoredEntry, StoredRange } from "./definition.js";
 
 /** A record as the engine returned it. With corrupt data, `stored` can be anything. */
@@ -16,7 +16,7 @@ interface Found {
 /** The value without its checksum. @throws BackendError "CORRUPT" | "ENGINE" */
 export function checkedValue({ bucket, key, stored, file }: Found): Uint8Array {
   if (isBytes(stored)) return unseal({ bucket, key, stored, file });
-  if (!(stored instanceof Promise)) throw damagedRecord(file, bucket, key);
+  if (!(stored instanceof Promise)) throw corruptRecord(file, bucket, key);
   throw new BackendError(
     "ENGINE",
     `${file}: the engine returned a promise; get must be synchronous`,

@@ -1,6 +1,6 @@
-import type { Health } from "../common/health.js";
-import { ScanThread } from "../common/scan-thread.js";
-import { ThreadView } from "../common/thread-view.js";
+import type { Health } from "../lifecycle/health.js";
+import { ScanThread } from "../scan/scan-thread.js";
+import { ThreadView } from "../scan/thread-view.js";
 import type { WorkerData } from "./worker-data.js";
 
 export type ViewParameters = "view" | "close the store";

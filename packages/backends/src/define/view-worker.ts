@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import type { BatchMemory } from "../common/batch-memory.js";
-import { PackedBuilder } from "../common/packed-batch.js";
-import { type ServedView, serveScans } from "../common/serve-scans.js";
-import type { PackedRecords } from "../packed-forms.js";
+import type { PackedRecords } from "../packed-formats.js";
 import type { Bucket, ScanRange } from "../port.js";
+import type { BatchMemory } from "../scan/batch-memory.js";
+import { PackedBuilder } from "../scan/packed-batch.js";
+import { type ServedView, serveScans } from "../scan/serve-scans.js";
 import type { Scannable, Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";
 import { readPart, storedRange } from "./stored-records.js";

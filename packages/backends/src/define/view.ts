@@ -1,7 +1,7 @@
-import { toEngineError } from "../common/backend-errors.js";
-import type { Health } from "../common/health.js";
-import { yieldToEvents } from "../common/scan-batch.js";
+import { toEngineError } from "../errors/backend-errors.js";
+import type { Health } from "../lifecycle/health.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange, type View } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
 import type { StoredMoment, StoredRange } from "./definition.js";
 import { OldValues } from "./old-values.js";
 import { type Part, readPart, storedRange } from "./stored-records.js";

@@ -1,4 +1,4 @@
-import type { ValueForm } from "../compression/value-form.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { SettingsDeclaration, SettingValues } from "./settings.js";
 
 /** What a thread needs to open the store once more. */
@@ -8,6 +8,6 @@ export interface WorkerData {
   readonly engineName: string;
   readonly directory: string;
   readonly settings: SettingValues<SettingsDeclaration>;
-  readonly values: ValueForm;
+  readonly values: ValueEncoding;
   readonly copiesWrites: boolean;
 }

@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { toEngineError } from "../common/backend-errors.js";
-import { BUCKET_NAMES } from "../common/bucket-id.js";
-import type { CommitAnswer, CommitRequest } from "../common/commit-messages.js";
-import { unpackOps } from "../common/packed-ops.js";
+import { BUCKET_NAMES } from "../checksum/bucket-id.js";
+import type { CommitAnswer, CommitRequest } from "../commit/commit-messages.js";
+import { unpackOps } from "../commit/packed-ops.js";
 import { loadZstd } from "../compression/load-zstd.js";
+import { toEngineError } from "../errors/backend-errors.js";
 import type { BackendError, BackendStat, Op } from "../port.js";
 import type { Store } from "./definition.js";
 import { openInThread } from "./open-in-thread.js";

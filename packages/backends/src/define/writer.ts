@@ -1,10 +1,10 @@
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { CommitThread } from "../common/commit-thread.js";
-import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../common/record-checksum.js";
-import { yieldToEvents } from "../common/scan-batch.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../checksum/record-checksum.js";
+import { CommitThread } from "../commit/commit-thread.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { COMPRESSED_AT_ONCE_BYTES } from "../limits.js";
 import type { BackendStat, Op } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
 import type { Store } from "./definition.js";
 import type { WorkerData } from "./worker-data.js";
 
@@ -17,7 +17,7 @@ export interface Writer {
 }
 
 /** The writer for an engine whose `write` is asynchronous. */
-export function writerHere(store: Store, values: ValueForm): Writer {
+export function writerHere(store: Store, values: ValueEncoding): Writer {
   return {
     async write(ops) {
       await store.write(values === "zstd" ? await compressed(ops) : ops.map(sealed));

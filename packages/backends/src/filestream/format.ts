@@ -1,5 +1,5 @@
 import { crc32c } from "@kvorum/base/checksum";
-import { damagedStream } from "../recordstream/format.js";
+import { corruptStream } from "../recordstream/format.js";
 
 /**
  * The wire format in which members with the same engine send a store's files: one file after
@@ -56,7 +56,7 @@ export function sealPiece(piece: Buffer, header: PieceHeader): void {
 export function readHeader(head: Buffer): PieceHeader {
   const payloadBytes = head.readUInt32LE(0);
   if (payloadBytes > PAYLOAD_BYTES_MAX || head[16]! >= OWNERS.length) {
-    throw damagedStream(`no piece of a file begins with (hex)${head.toString("hex")}`);
+    throw corruptStream(`no piece of a file begins with (hex)${head.toString("hex")}`);
   }
   return {
     payloadBytes,

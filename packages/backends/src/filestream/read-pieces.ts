@@ -1,4 +1,4 @@
-import { damagedStream } from "../recordstream/format.js";
+import { corruptStream } from "../recordstream/format.js";
 import type { ByteSource } from "../recordstream/read-blocks.js";
 import { FILE_NAME, type FileOwner, isWhole, PIECE_HEADER_BYTES, readHeader } from "./format.js";
 
@@ -23,12 +23,12 @@ export async function* readPieces(source: ByteSource): AsyncGenerator<FilePiece,
   for (let piece = await readPiece(source); piece !== undefined; piece = await readPiece(source)) {
     if (piece === "wait") continue;
     if (!follows(piece, unfinished)) {
-      throw damagedStream(`byte ${piece.position} of ${piece.name} comes out of order`);
+      throw corruptStream(`byte ${piece.position} of ${piece.name} comes out of order`);
     }
     unfinished = piece.isLast ? undefined : piece;
     yield piece;
   }
-  if (unfinished !== undefined) throw damagedStream(`the end of ${unfinished.name} is missing`);
+  if (unfinished !== undefined) throw corruptStream(`the end of ${unfinished.name} is missing`);
   await source.end();
 }
 
@@ -38,10 +38,10 @@ async function readPiece(source: ByteSource): Promise<FilePiece | "wait" | undef
   const { payloadBytes, position, fileBytes, owner, nameBytes } = readHeader(head);
   const restBytes = nameBytes + payloadBytes;
   const rest = restBytes === 0 ? Buffer.alloc(0) : await source.read(restBytes);
-  if (!isWhole(head, rest)) throw damagedStream("a piece of a file has a wrong checksum");
+  if (!isWhole(head, rest)) throw corruptStream("a piece of a file has a wrong checksum");
   if (owner === undefined || owner === "wait") return owner;
   const name = rest.toString("latin1", 0, nameBytes);
-  if (!FILE_NAME.test(name)) throw damagedStream(`no file is called ${JSON.stringify(name)}`);
+  if (!FILE_NAME.test(name)) throw corruptStream(`no file is called ${JSON.stringify(name)}`);
   const isLast = position + payloadBytes === fileBytes;
   return { owner, name, position, payload: rest.subarray(nameBytes), isLast };
 }

@@ -1,18 +1,14 @@
 import { nodeClock } from "@kvorum/base/node";
-import { toBackendError } from "../common/backend-errors.js";
-import { checkOps } from "../common/check-ops.js";
-import { ColdReads } from "../common/cold-reads.js";
-import { commitInParts } from "../common/commit-in-parts.js";
-import { Defragmentation } from "../common/defragmentation.js";
-import type { EstimatedSize } from "../common/estimated-size.js";
-import { Health } from "../common/health.js";
-import { type AnyOps, totalsOf } from "../common/packed-ops.js";
-import { ReadAhead } from "../common/read-ahead.js";
-import { unseal } from "../common/record-checksum.js";
-import type { VerifyMessage } from "../common/serve-verification.js";
-import { ThreadView } from "../common/thread-view.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { unseal } from "../checksum/record-checksum.js";
+import { checkOps } from "../commit/check-ops.js";
+import { commitInParts } from "../commit/commit-in-parts.js";
+import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import type { CommitInParts, DeletedRecords, FastBackend } from "../fast-paths.js";
+import { Defragmentation } from "../lifecycle/defragmentation.js";
+import type { EstimatedSize } from "../lifecycle/estimated-size.js";
+import { Health } from "../lifecycle/health.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_DELETED_BYTES,
@@ -30,15 +26,19 @@ import {
   type OpenOptions,
   type View,
 } from "../port.js";
-import { BlockHints } from "./block-hints.js";
-import { BlockIndexes } from "./block-indexes.js";
+import { ColdReads } from "../prefetch/cold-reads.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import type { VerifyMessage } from "../scan/serve-verification.js";
+import { ThreadView } from "../scan/thread-view.js";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
+import { BlockHints } from "./format/block-hints.js";
+import { BlockIndexes } from "./format/block-indexes.js";
+import { UnverifiedTables } from "./format/unverified-tables.js";
 import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
+import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./repair/table-links.js";
 import { sizeOfStore } from "./store-size.js";
 import { StoreThread } from "./store-thread.js";
-import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./table-links.js";
-import { UnverifiedTables } from "./unverified-tables.js";
 
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: true, zeroCopyReads: false },
@@ -55,7 +55,7 @@ interface LeftToDo {
 
 export interface LeveldbBackendOptions extends LeftToDo {
   readonly warn: OpenOptions["warn"];
-  readonly values: ValueForm;
+  readonly values: ValueEncoding;
 }
 
 /**
@@ -66,7 +66,7 @@ export class LeveldbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #store: LeveldbStore;
-  readonly #values: ValueForm;
+  readonly #values: ValueEncoding;
   readonly #size: EstimatedSize;
   readonly #health: Health;
   readonly #scratch = new KeyScratch();

@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { revisionKey } from "../conformance/model.js";
-import { backlogOf, CommitPace } from "./backlog.js";
+import { backlogOf, CommitThrottle } from "./backlog.js";
+import type { LiveFiles } from "./format/version-edit.js";
 import { storedKey } from "./key-codec.js";
-import type { LiveFiles } from "./version-edit.js";
 
 const MIB = 2 ** 20;
 
@@ -32,7 +32,7 @@ function store({ deletions, newMiB }: { deletions: number; newMiB: number }): Li
 }
 
 function pauseAfter(bytes: number, files: LiveFiles): number {
-  const pace = new CommitPace(new SimulatedClock());
+  const pace = new CommitThrottle(new SimulatedClock());
   pace.admit(bytes, files);
   return pace.admit(bytes, files);
 }
@@ -83,7 +83,7 @@ test("no pause lets a request time out, and the time between commits counts as o
   const full = store({ deletions: 25, newMiB: 400 });
   expect(pauseAfter(500 * MIB, full)).toBe(2_000);
   const clock = new SimulatedClock();
-  const pace = new CommitPace(clock);
+  const pace = new CommitThrottle(clock);
   pace.admit(MIB, full);
   await clock.advance(400);
   expect(pace.admit(MIB, full)).toBe(100);

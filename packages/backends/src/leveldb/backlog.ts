@@ -6,8 +6,8 @@ import {
   LEVELDB_PACE_MS_OF_BYTE_MAX,
   LEVELDB_PACE_PAUSE_MS_MAX,
 } from "../limits.js";
-import { Levels } from "./levels.js";
-import type { LiveFiles } from "./version-edit.js";
+import { Levels } from "./format/levels.js";
+import type { LiveFiles } from "./format/version-edit.js";
 
 /** Source: LevelDB's kL0_CompactionTrigger. */
 const LEVEL_0_TABLES = 4;
@@ -49,7 +49,7 @@ export function backlogOf({ tables }: LiveFiles): Backlog {
  * At three times its target size a level takes priority over a full level 0, and commits stall
  * until it shrinks. So the headroom below that limit is spread over the time the rewrite takes.
  */
-export class CommitPace {
+export class CommitThrottle {
   readonly #clock: Clock;
   #msOfByte = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;

@@ -1,5 +1,5 @@
-import { unpackOps } from "../common/packed-ops.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { unpackOps } from "../commit/packed-ops.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { LEVELDB_HUGE_BATCH_COMMITS, SPARE_MEMORY_BYTES_MAX } from "../limits.js";
 import { prefixInto } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
@@ -24,12 +24,12 @@ interface NativeBatch {
  */
 export class BatchWriter {
   readonly #store: LeveldbStore;
-  readonly #values: ValueForm;
+  readonly #values: ValueEncoding;
   #batch: NativeBatch | undefined;
   /** Commits until the batch is dropped; unlimited until it has held a huge commit. */
   #commitsLeft = Number.POSITIVE_INFINITY;
 
-  constructor(store: LeveldbStore, values: ValueForm) {
+  constructor(store: LeveldbStore, values: ValueEncoding) {
     this.#values = values;
     this.#store = store;
   }

@@ -1,22 +1,22 @@
-import { checkRoom } from "../common/check-room.js";
-import type { Defragmentation } from "../common/defragmentation.js";
+import type { Defragmentation } from "../lifecycle/defragmentation.js";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_BACKLOG_WAIT_MS,
   LEVELDB_DEFRAGMENT_PART_BYTES,
-  LEVELDB_DEFRAGMENT_REST_RATIO,
-  LEVELDB_HURRIED,
+  LEVELDB_DEFRAGMENT_SLEEP_RATIO,
   LEVELDB_QUICK_LOOK,
   LEVELDB_RECLAIM_PART_BYTES,
-  STEP_ROOM_FACTOR,
+  LEVELDB_URGENT_RECLAIM,
+  STEP_FREE_SPACE_FACTOR,
   UNUSED_SHARE_MAX,
 } from "../limits.js";
+import { checkRoom } from "../os/check-free-space.js";
 import type { DefragmentProgress } from "../port.js";
 import type { Backlog } from "./backlog.js";
+import type { StoredRange } from "./format/record-cursor.js";
+import type { LiveFiles } from "./format/version-edit.js";
 import { FIRST_KEY, LAST_KEY } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
-import type { StoredRange } from "./record-cursor.js";
-import type { LiveFiles } from "./version-edit.js";
 
 export interface DefragmentHost {
   readonly store: LeveldbStore;
@@ -93,8 +93,12 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
   if (worthwhile.length === 0) return;
   const share = sampled.reduce((sum, { unused }) => sum + unused, 0) / sampled.length;
   const isHurried =
-    share >= LEVELDB_HURRIED.share && share * host.totalBytes >= LEVELDB_HURRIED.bytes;
-  const grownBytesMax = Math.max(LEVELDB_HURRIED.bytes, LEVELDB_HURRIED.share * host.totalBytes);
+    share >= LEVELDB_URGENT_RECLAIM.share &&
+    share * host.totalBytes >= LEVELDB_URGENT_RECLAIM.bytes;
+  const grownBytesMax = Math.max(
+    LEVELDB_URGENT_RECLAIM.bytes,
+    LEVELDB_URGENT_RECLAIM.share * host.totalBytes,
+  );
   const goesOn = (): boolean => isWanted() && (isHurried || host.grownBytes() < grownBytesMax);
   await spanned(host, {
     partBytes: LEVELDB_RECLAIM_PART_BYTES,
@@ -132,7 +136,7 @@ async function sampleParts(host: DefragmentHost): Promise<Sampled[]> {
 function joined(parts: readonly Sampled[]): Part[] {
   const runs: { readonly gte: Buffer; lt: Buffer; work: number }[] = [];
   for (const { gte, lt, unused } of parts) {
-    const work = Math.max(1 - unused, 1 / LEVELDB_HURRIED.partsMax);
+    const work = Math.max(1 - unused, 1 / LEVELDB_URGENT_RECLAIM.partsMax);
     const last = runs.at(-1);
     if (last?.lt.equals(gte) && last.work < 1) {
       last.lt = lt;
@@ -176,7 +180,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
   const { store, steps } = host;
   // LevelDB reports no compaction errors, and fails every commit after one. An open view keeps
   // replaced tables, so free space is checked repeatedly.
-  const roomBytes = Math.min(host.totalBytes, STEP_ROOM_FACTOR * work.partBytes);
+  const roomBytes = Math.min(host.totalBytes, STEP_FREE_SPACE_FACTOR * work.partBytes);
   await checkRoom(host.directory, roomBytes);
   await host.spanCommits(true);
   try {
@@ -191,7 +195,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
-      const restRatio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_REST_RATIO;
+      const restRatio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_SLEEP_RATIO;
       if (i + 1 < parts.length) await steps.rest(tookMs * restRatio);
     }
     await work.finish?.();

@@ -1,21 +1,23 @@
 import { REPLACE_MEMBER } from "@kvorum/base";
-import { toBackendError } from "../common/backend-errors.js";
-import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { type KnownForm, openByForm } from "../common/open-by-form.js";
-import { formatOf, type ValueForm } from "../compression/value-form.js";
+import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import type { FastEngine } from "../fast-paths.js";
+import { type KnownFormat, openWithFallback } from "../lifecycle/open-with-fallback.js";
 import { LEVELDB_FILL_BUFFER_BYTES } from "../limits.js";
+import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import { type Backend, BackendError, type OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
-import { joinVersions } from "./join-versions.js";
+import { readLiveFiles } from "./format/read-live-files.js";
+import { TableFiles } from "./format/table-files.js";
+import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
+import { verifyTables } from "./format/verify-tables.js";
+import type { LiveFiles } from "./format/version-edit.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
-import { readLiveFiles } from "./read-live-files.js";
-import { redoLogs } from "./redo-logs.js";
-import { refuseUnlisted } from "./refuse-unlisted.js";
-import { repairManifest } from "./repair-manifest.js";
-import { settingsOf } from "./settings.js";
-import { TableFiles } from "./table-files.js";
+import { joinVersions } from "./repair/join-versions.js";
+import { redoLogs } from "./repair/redo-logs.js";
+import { refuseUnlisted } from "./repair/refuse-unlisted.js";
+import { repairManifest } from "./repair/repair-manifest.js";
 import {
   type LinkedTables,
   linkReplaced,
@@ -24,17 +26,15 @@ import {
   releaseLinks,
   removeLinks,
   replacedUnchecked,
-} from "./table-links.js";
-import { type ReadLog, verifyLogs } from "./verify-logs.js";
-import { verifyTables } from "./verify-tables.js";
-import type { LiveFiles } from "./version-edit.js";
+} from "./repair/table-links.js";
+import { settingsOf } from "./settings.js";
 
 /** LevelDB: a log-structured merge tree with Snappy. The smallest files. */
 export const engine: FastEngine = engineWith({});
 
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
-  const format: KnownForm = {
+  const format: KnownFormat = {
     open: (options) => open(options, settings),
     byLibrary: () => import("./by-library.js"),
     library: "LevelDB",
@@ -47,7 +47,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
     fileForm: "1",
     takesCompressed: settings.values === "zstd",
     configure: engineWith,
-    open: (options) => openByForm(options, format),
+    open: (options) => openWithFallback(options, format),
     openToFill: (options) =>
       open(options, { ...settings, writeBufferBytes: LEVELDB_FILL_BUFFER_BYTES }),
   });
@@ -56,7 +56,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
 /** @throws BackendError "ENGINE" if the files are not in the known format */
 async function open(
   { directory, warn }: OpenOptions,
-  { values, ...settings }: StoreSettings & { readonly values: ValueForm },
+  { values, ...settings }: StoreSettings & { readonly values: ValueEncoding },
 ): Promise<Backend> {
   let unverified: LinkedTables | undefined;
   let replaced: string | undefined;

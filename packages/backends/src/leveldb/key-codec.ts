@@ -1,4 +1,4 @@
-import { BUCKET_IDS } from "../common/bucket-id.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import type { Bucket, ScanRange } from "../port.js";
 
 /** Every stored key is between the two, because buckets have numbers above 0, and few. */

@@ -1,13 +1,13 @@
-import type { SentError } from "../common/scan-messages.js";
-import type { ValueForm } from "../compression/value-form.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
+import type { SentError } from "../scan/scan-messages.js";
 import type { Backlog } from "./backlog.js";
-import type { LinkedTables } from "./table-links.js";
-import type { LiveTable } from "./version-edit.js";
+import type { LiveTable } from "./format/version-edit.js";
+import type { LinkedTables } from "./repair/table-links.js";
 
 /** What the thread is started with. */
 export interface StoreThreadData {
   readonly directory: string;
-  readonly values: ValueForm;
+  readonly values: ValueEncoding;
   /** Whose large part is to be verified, if any. */
   readonly unverified: LinkedTables | undefined;
 }

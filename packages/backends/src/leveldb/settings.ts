@@ -1,4 +1,4 @@
-import { VALUE_SETTINGS } from "../compression/value-form.js";
+import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { readSettings, type SettingValues } from "../define/settings.js";
 import { BackendError } from "../port.js";
 

@@ -1,15 +1,15 @@
 import { asBuffer } from "@kvorum/base";
-import { type AnyOps, packOps } from "../common/packed-ops.js";
-import { ScanThread } from "../common/scan-thread.js";
-import type { VerifyMessage } from "../common/serve-verification.js";
-import { SpareMemory } from "../common/spare-memory.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { type AnyOps, packOps } from "../commit/packed-ops.js";
+import { SpareMemory } from "../commit/spare-memory.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BackendError } from "../port.js";
+import { ScanThread } from "../scan/scan-thread.js";
+import type { VerifyMessage } from "../scan/serve-verification.js";
 import type { Backlog } from "./backlog.js";
+import type { StoredRange } from "./format/record-cursor.js";
+import { type LiveTable, withBuffers } from "./format/version-edit.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
-import type { StoredRange } from "./record-cursor.js";
-import type { LinkedTables } from "./table-links.js";
-import { type LiveTable, withBuffers } from "./version-edit.js";
+import type { LinkedTables } from "./repair/table-links.js";
 
 interface Waiter {
   resolve(answer: ThreadAnswer): void;
@@ -29,7 +29,7 @@ export class StoreThread {
 
   constructor(options: {
     readonly directory: string;
-    readonly values: ValueForm;
+    readonly values: ValueEncoding;
     /** The tables whose large part remains to be verified, if any. */
     readonly unverified: LinkedTables | undefined;
     readonly onVerify: (message: VerifyMessage) => void;

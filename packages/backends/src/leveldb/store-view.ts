@@ -1,16 +1,16 @@
 import { messageOf, turn } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { BatchMemory } from "../common/batch-memory.js";
-import { CheckedBuilder } from "../common/checked-builder.js";
-import type { ServedView } from "../common/serve-scans.js";
-import type { ServedVerification } from "../common/serve-verification.js";
+import { CheckedBuilder } from "../checksum/checked-builder.js";
 import type { SentFile } from "../filestream/write-pieces.js";
-import type { PackedRecords } from "../packed-forms.js";
+import type { PackedRecords } from "../packed-formats.js";
 import { BackendError, type Bucket, type ScanRange } from "../port.js";
+import type { BatchMemory } from "../scan/batch-memory.js";
+import type { ServedView } from "../scan/serve-scans.js";
+import type { ServedVerification } from "../scan/serve-verification.js";
+import { RecordMerge } from "./format/record-cursor.js";
+import type { StoreFiles } from "./format/store-files.js";
+import type { UnverifiedTables } from "./format/unverified-tables.js";
 import { storedRange } from "./key-codec.js";
-import { RecordMerge } from "./record-cursor.js";
-import type { StoreFiles } from "./store-files.js";
-import type { UnverifiedTables } from "./unverified-tables.js";
 
 const NAMES_TABLE = /\d{6}\.ldb\b/;
 

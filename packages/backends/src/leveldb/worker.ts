@@ -1,26 +1,26 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { asBuffer, assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { SentError } from "../common/scan-messages.js";
-import { sentError, serveScans } from "../common/serve-scans.js";
-import { serveVerification } from "../common/serve-verification.js";
 import { loadZstd } from "../compression/load-zstd.js";
-import { LEVELDB_VERIFY_REST_RATIO } from "../limits.js";
+import { LEVELDB_VERIFY_SLEEP_RATIO } from "../limits.js";
 import type { Bucket } from "../port.js";
-import { type Backlog, backlogOf, CommitPace } from "./backlog.js";
+import type { SentError } from "../scan/scan-messages.js";
+import { sentError, serveScans } from "../scan/serve-scans.js";
+import { serveVerification } from "../scan/serve-verification.js";
+import { type Backlog, backlogOf, CommitThrottle } from "./backlog.js";
 import { BatchWriter } from "./batch-writer.js";
 import { boundsOfParts } from "./defragment.js";
-import { holdFiles } from "./held-files.js";
+import { holdFiles } from "./format/held-files.js";
+import { Manifest } from "./format/manifest.js";
+import { StoreFiles } from "./format/store-files.js";
+import { unusedShare } from "./format/unused-share.js";
+import { UnverifiedTables } from "./format/unverified-tables.js";
+import type { LiveTable } from "./format/version-edit.js";
 import { LAST_KEY } from "./key-codec.js";
-import { Manifest } from "./manifest.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import { openStore } from "./open-store.js";
-import { StoreFiles } from "./store-files.js";
+import type { LinkedTables } from "./repair/table-links.js";
 import { StoreView, type TableVerification } from "./store-view.js";
-import type { LinkedTables } from "./table-links.js";
-import { unusedShare } from "./unused-share.js";
-import { UnverifiedTables } from "./unverified-tables.js";
-import type { LiveTable } from "./version-edit.js";
 
 /** The worker thread for commits and scans. It shares the LevelDB that the store has opened. */
 const port = parentPort;
@@ -53,7 +53,7 @@ let failure: SentError | undefined;
 let last: Promise<unknown> = Promise.resolve();
 /** Each commit changes the last key, too; `defragment` says why. */
 let isSpanning = false;
-const throttle = new CommitPace(nodeClock);
+const throttle = new CommitThrottle(nodeClock);
 const writer = new BatchWriter(store, values);
 
 /** Undefined when all tables are verified. */
@@ -77,7 +77,7 @@ function startVerification(to: MessagePort, linked: LinkedTables): TableVerifica
   const tables = new UnverifiedTables(directory, linked);
   const served = serveVerification(to, directory, {
     steps: verifySteps(tables),
-    restRatio: LEVELDB_VERIFY_REST_RATIO,
+    restRatio: LEVELDB_VERIFY_SLEEP_RATIO,
   });
   return { tables, ...served };
 }

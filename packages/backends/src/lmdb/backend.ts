@@ -1,21 +1,16 @@
-import { toBackendError } from "../common/backend-errors.js";
-import { checkOps } from "../common/check-ops.js";
-import { ColdReads } from "../common/cold-reads.js";
-import { commitInParts } from "../common/commit-in-parts.js";
-import type { CommitWarning } from "../common/commit-messages.js";
-import { Defragmentation } from "../common/defragmentation.js";
-import { Health } from "../common/health.js";
-import { IdleCheck } from "../common/idle-check.js";
-import { type AnyOps, totalsOf } from "../common/packed-ops.js";
-import { Places } from "../common/places.js";
-import { ReadAhead } from "../common/read-ahead.js";
-import { unsealCopy } from "../common/record-checksum.js";
-import { ScanThread } from "../common/scan-thread.js";
-import type { VerifyMessage } from "../common/serve-verification.js";
-import { Verification } from "../common/verification.js";
-import { explainWrite } from "../common/write-error.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { unsealCopy } from "../checksum/record-checksum.js";
+import { checkOps } from "../commit/check-ops.js";
+import { commitInParts } from "../commit/commit-in-parts.js";
+import type { CommitWarning } from "../commit/commit-messages.js";
+import { type AnyOps, totalsOf } from "../commit/packed-ops.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
+import { toBackendError } from "../errors/backend-errors.js";
+import { explainWrite } from "../errors/write-error.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
+import { Defragmentation } from "../lifecycle/defragmentation.js";
+import { Health } from "../lifecycle/health.js";
+import { IdleCheck } from "../lifecycle/idle-check.js";
+import { Places } from "../lifecycle/semaphore.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
   BackendError,
@@ -27,15 +22,20 @@ import {
   type OpenOptions,
   type View,
 } from "../port.js";
+import { ColdReads } from "../prefetch/cold-reads.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import { ScanThread } from "../scan/scan-thread.js";
+import type { VerifyMessage } from "../scan/serve-verification.js";
+import { Verification } from "../scan/verification.js";
 import { removeDataInSteps } from "./data-file.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
 import { type Environment, pinNow, statOf } from "./environment.js";
+import { prefetchRecords } from "./format/prefetch-records.js";
+import { RecordFinder } from "./format/record-finder.js";
+import { type Structure, verifyTables } from "./format/verify.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
 import type { Commits, Result } from "./messages.js";
-import { readRecordsAhead } from "./read-records-ahead.js";
-import { RecordFinder } from "./record-finder.js";
 import { awaitCommits } from "./start-commits.js";
-import { type Structure, verifyTables } from "./verify.js";
 import { LmdbView } from "./view.js";
 import type { ScanThreadData } from "./worker.js";
 
@@ -54,7 +54,7 @@ export class LmdbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
   readonly #directory: string;
   readonly #warn: OpenOptions["warn"];
-  readonly #values: ValueForm;
+  readonly #values: ValueEncoding;
   readonly #health: Health;
   readonly #coldReads: ColdReads;
   readonly #views = new Set<LmdbView>();
@@ -78,7 +78,7 @@ export class LmdbBackend implements FastBackend {
 
   /** @param structure the trees of the file that remain to be verified; undefined if none */
   constructor(
-    { directory, warn, values }: OpenOptions & { readonly values: ValueForm },
+    { directory, warn, values }: OpenOptions & { readonly values: ValueEncoding },
     environment: Environment,
     structure: Structure | undefined,
   ) {
@@ -132,7 +132,7 @@ export class LmdbBackend implements FastBackend {
     const pin = pinNow(this.#environment);
     try {
       const target = { path, purpose: "read" } as const;
-      this.#coldReads.readAhead(keys.length, (by) => readRecordsAhead(by, target, keys));
+      this.#coldReads.readAhead(keys.length, (by) => prefetchRecords(by, target, keys));
     } catch (error) {
       throw toBackendError(error, path);
     } finally {

@@ -1,19 +1,19 @@
 import { existsSync } from "node:fs";
 import { open as openFile } from "node:fs/promises";
 import { compareBytes } from "@kvorum/base";
-import { CHECKSUM_BYTES, damagedRecord, unseal, writeSealed } from "../common/record-checksum.js";
-import { yieldToEvents } from "../common/scan-batch.js";
-import { explainWrite } from "../common/write-error.js";
-import { VALUE_SETTINGS } from "../compression/value-form.js";
+import { CHECKSUM_BYTES, corruptRecord, unseal, writeSealed } from "../checksum/record-checksum.js";
+import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { defineEngine } from "../define/define-engine.js";
 import type { StoredEntry, StoredRange } from "../define/definition.js";
+import { explainWrite } from "../errors/write-error.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
 import {
   copyFile,
   currentDataFile,
   removeData,
   removeOlderData,
-  requireRoomForLock,
+  requireSpaceForLock,
 } from "./data-file.js";
 import { openCopy } from "./defragment.js";
 import {
@@ -22,9 +22,9 @@ import {
   openUnsyncedEnvironment,
   statOf,
 } from "./environment.js";
-import { storedRange } from "./file-view.js";
+import { storedRange } from "./format/file-view.js";
+import { versionOfFile } from "./format/page-format.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
-import { versionOfFile } from "./page-format.js";
 import { startCommits } from "./start-commits.js";
 
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
@@ -36,7 +36,7 @@ export const engine = defineEngine({
     const file = await currentDataFile(directory);
     if (existsSync(file)) await checkVersion(directory, file);
     await removeOlderData(directory);
-    await requireRoomForLock(file);
+    await requireSpaceForLock(file);
     let current = openEnvironment(file, { isScanned: true });
     const commits = startCommits({ file, values, isKnownForm: false });
     return {
@@ -112,7 +112,7 @@ function inOrder(group: readonly StoredEntry[], { start, end }: StoredRange): St
 function longEntry({ file }: Environment, bucket: Bucket, stored: Uint8Array): StoredEntry {
   const found = splitLong(stored)?.key ?? stored;
   const record = splitLong(unseal({ bucket, key: found, stored, file }));
-  if (record === undefined) throw damagedRecord(file, bucket, found);
+  if (record === undefined) throw corruptRecord(file, bucket, found);
   const sealed = Buffer.allocUnsafe(record.value.length + CHECKSUM_BYTES);
   writeSealed(sealed, 0, { bucket, ...record });
   return [record.key, sealed];

@@ -2,14 +2,14 @@ import { accessSync, closeSync, fdatasyncSync, openSync, writeSync } from "node:
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { deletedKeys } from "../common/packed-ops.js";
-import { ReadAhead } from "../common/read-ahead.js";
-import { type ServedStore, serveCommits, warnThrough } from "../common/serve-commits.js";
-import { sentError } from "../common/serve-scans.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { deletedKeys } from "../commit/packed-ops.js";
+import { type ServedStore, serveCommits, warnThrough } from "../commit/serve-commits.js";
 import { loadZstd } from "../compression/load-zstd.js";
-import type { ValueForm } from "../compression/value-form.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BackendError } from "../port.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import { sentError } from "../scan/serve-scans.js";
 import { copyFile } from "./data-file.js";
 import {
   type Environment,
@@ -18,9 +18,9 @@ import {
   statOf,
 } from "./environment.js";
 import { passGate } from "./exit-gate.js";
+import { prefetchRecords } from "./format/prefetch-records.js";
 import type { CommitThreadData, Result, Work } from "./messages.js";
-import { readRecordsAhead } from "./read-records-ahead.js";
-import { SparseTail } from "./sparse-tail.js";
+import { SparseTail } from "./repair/sparse-tail.js";
 import { StoreCopy } from "./store-copy.js";
 import { writeOps } from "./write-ops.js";
 
@@ -38,7 +38,7 @@ const STANDARD_ERROR = 2;
 class CommittingStore implements ServedStore<Work, Result> {
   readonly #readAhead: ReadAhead | undefined;
   readonly #open: (file: string) => Environment;
-  readonly #values: ValueForm;
+  readonly #values: ValueEncoding;
   /**
    * LMDB flushes a commit's data pages, but writes its meta page with O_DSYNC, which on macOS
    * leaves it in the drive's cache. Node's sync is F_FULLFSYNC there.
@@ -106,7 +106,7 @@ class CommittingStore implements ServedStore<Work, Result> {
    */
   #prefetchFor(keys: readonly Buffer[]): void {
     if (!this.#readAhead?.pays(keys.length)) return;
-    readRecordsAhead(this.#readAhead, { path: this.#file, purpose: "delete" }, keys);
+    prefetchRecords(this.#readAhead, { path: this.#file, purpose: "delete" }, keys);
   }
 
   #copyWork(work: Exclude<Work, { kind: "open" | "move" }>): Result["copied"] {

@@ -3,9 +3,9 @@ import { rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { removeInSteps } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { filesOf, isFull } from "../common/directory.js";
-import { missingFile } from "../common/missing-file.js";
+import { missingFile } from "../errors/missing-file.js";
 import { LMDB_NEW_FILES_BYTES } from "../limits.js";
+import { filesOf, isFull } from "../os/directory.js";
 import { BackendError } from "../port.js";
 
 /**
@@ -56,7 +56,7 @@ async function dataFiles(directory: string): Promise<string[]> {
  * A store without a lock may be a new one, of which a full disk would leave half.
  * @throws BackendError "NO_SPACE"
  */
-export async function requireRoomForLock(file: string): Promise<void> {
+export async function requireSpaceForLock(file: string): Promise<void> {
   if (existsSync(`${file}-lock`) || !(await isFull(dirname(file), LMDB_NEW_FILES_BYTES))) return;
   throw new BackendError("NO_SPACE", `${file}: no space is left; free some and start again`);
 }

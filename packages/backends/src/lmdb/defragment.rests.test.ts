@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LMDB_COPY_HURRIED_BYTES, LMDB_COPY_STEP_BYTES } from "../limits.js";
+import { LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES } from "../limits.js";
 import { copyFile, dataFile } from "./data-file.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
 import { openEnvironment } from "./environment.js";
@@ -18,7 +18,7 @@ test("a defragmentation rests after each step, unless commits have made it large
     await environment.root.close();
     rmSync(directory, { recursive: true });
   });
-  const steps = [LMDB_COPY_STEP_BYTES, LMDB_COPY_HURRIED_BYTES + 1, LMDB_COPY_STEP_BYTES, 1];
+  const steps = [LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES + 1, LMDB_COPY_STEP_BYTES, 1];
   const restsBefore: number[] = [];
   let bytes = 0;
   const ask = async ({ kind }: Work) => {

@@ -1,15 +1,15 @@
 import { type FileHandle, open, rename } from "node:fs/promises";
 import { nodeClock } from "@kvorum/base/node";
-import { toBackendError } from "../common/backend-errors.js";
-import { checkRoom } from "../common/check-room.js";
-import { syncDirectory } from "../common/directory.js";
-import { explainWrite } from "../common/write-error.js";
+import { toBackendError } from "../errors/backend-errors.js";
+import { explainWrite } from "../errors/write-error.js";
 import {
-  LMDB_COPY_HURRIED_BYTES,
   LMDB_COPY_SYNC_BYTES,
+  LMDB_COPY_URGENT_BYTES,
   LMDB_EMPTY_COPY_BYTES,
-  LMDB_REST_RATIO,
+  LMDB_SLEEP_RATIO,
 } from "../limits.js";
+import { checkRoom } from "../os/check-free-space.js";
+import { syncDirectory } from "../os/directory.js";
 import { BackendError, type DefragmentProgress } from "../port.js";
 import { copyFile, dataFile, numberOf, removeData } from "./data-file.js";
 import { type Environment, openEnvironment, statOf } from "./environment.js";
@@ -118,7 +118,7 @@ async function copyInSteps(
     const startMs = performance.now();
     const { copied } = await ask(host, { kind: "copyStep" });
     isComplete = copied!.isComplete;
-    const isHurried = host.mayHurry() || copied!.bytes - copiedBytes > LMDB_COPY_HURRIED_BYTES;
+    const isHurried = host.mayHurry() || copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
     copiedBytes = copied!.bytes;
     if (isComplete || copiedBytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
       await file.datasync();
@@ -128,7 +128,7 @@ async function copyInSteps(
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
     doneBytes = Math.min(totalBytes, copied!.pagesBytes);
     if (!isComplete && !isHurried) {
-      await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_REST_RATIO, resolve));
+      await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_SLEEP_RATIO, resolve));
     }
   }
   onProgress({ doneBytes: totalBytes, totalBytes });

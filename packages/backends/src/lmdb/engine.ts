@@ -1,17 +1,17 @@
-import { toBackendError } from "../common/backend-errors.js";
-import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { pagedEngine } from "../common/paged-engine.js";
-import { UnsyncedStore } from "../common/unsynced-store.js";
-import { explainWrite } from "../common/write-error.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { UnsyncedStore } from "../commit/unsynced-store.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
+import { toBackendError } from "../errors/backend-errors.js";
+import { explainWrite } from "../errors/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
+import { pagedEngine } from "../lifecycle/paged-engine.js";
+import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
-import { currentDataFile, dataFile, removeOlderData, requireRoomForLock } from "./data-file.js";
+import { currentDataFile, dataFile, removeOlderData, requireSpaceForLock } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
-import { settleFile } from "./settle-file.js";
+import { verifyRoots } from "./format/verify.js";
+import { recoverFile } from "./repair/recover-file.js";
 import { startCommits } from "./start-commits.js";
-import { verifyRoots } from "./verify.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
 export const engine: FastEngine = pagedEngine({
@@ -24,15 +24,15 @@ export const engine: FastEngine = pagedEngine({
 });
 
 /** @throws BackendError "ENGINE" if the file is not in the known format */
-async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Promise<Backend> {
   let file = directory;
   try {
     await prepareDirectory(directory);
     file = await currentDataFile(directory);
     const structure = verifyRoots(file);
     await removeOlderData(directory);
-    await settleFile(file);
-    await requireRoomForLock(file);
+    await recoverFile(file);
+    await requireSpaceForLock(file);
     const environment = openEnvironment(file);
     await syncDirectory(directory);
     return new LmdbBackend({ directory, warn, values }, environment, structure);
@@ -41,11 +41,14 @@ async function open({ directory, warn }: OpenOptions, values: ValueForm): Promis
   }
 }
 
-async function openToFill({ directory }: OpenOptions, values: ValueForm): Promise<FillingStore> {
+async function openToFill(
+  { directory }: OpenOptions,
+  values: ValueEncoding,
+): Promise<FillingStore> {
   const file = dataFile(directory, 1);
   try {
     await prepareDirectory(directory);
-    await requireRoomForLock(file);
+    await requireSpaceForLock(file);
   } catch (error) {
     throw toBackendError(error, directory);
   }

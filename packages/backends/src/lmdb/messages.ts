@@ -1,7 +1,7 @@
-import type { CommitThread } from "../common/commit-thread.js";
-import type { SentError } from "../common/scan-messages.js";
-import type { ValueForm } from "../compression/value-form.js";
+import type { CommitThread } from "../commit/commit-thread.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { BackendStat } from "../port.js";
+import type { SentError } from "../scan/scan-messages.js";
 
 /** The store's requests to its commit thread, other than commits. */
 export type Work =
@@ -36,7 +36,7 @@ export type Commits = CommitThread<Work, Result>;
 export interface CommitThreadData {
   readonly file: string;
   /** Default: plain. */
-  readonly values?: ValueForm;
+  readonly values?: ValueEncoding;
   /** The pages are in the format that Kvorum reads directly. */
   readonly isKnownForm: boolean;
   /** Nothing is synced; no other thread has the file open. */

@@ -1,6 +1,6 @@
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
-import { CommitThread } from "../common/commit-thread.js";
+import { CommitThread } from "../commit/commit-thread.js";
 import {
   THREAD_START_PAUSE_MS,
   THREAD_START_PAUSE_MS_MAX,

@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
 import { afterAll, expect, test } from "vitest";
-import { packOps } from "../common/packed-ops.js";
-import { SpareMemory } from "../common/spare-memory.js";
+import { packOps } from "../commit/packed-ops.js";
+import { SpareMemory } from "../commit/spare-memory.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
 import { type Environment, openEnvironment } from "./environment.js";
+import { verifyDataFile } from "./format/test-verify.js";
 import { StoreCopy } from "./store-copy.js";
-import { verifyDataFile } from "./test-verify.js";
 import { writeOps } from "./write-ops.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

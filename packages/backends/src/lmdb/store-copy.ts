@@ -1,13 +1,13 @@
 import { closeSync, openSync } from "node:fs";
-import { damagedPage } from "../common/damaged-page.js";
-import type { ReadAhead } from "../common/read-ahead.js";
+import { corruptPage } from "../errors/corrupt-page.js";
 import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../port.js";
+import type { ReadAhead } from "../prefetch/read-ahead.js";
 import { ChangedKeys } from "./changed-keys.js";
 import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "./environment.js";
-import { SparseTail } from "./sparse-tail.js";
-import { leavesBytes, TreeScan } from "./tree-scan.js";
-import { readTables } from "./verify.js";
+import { leavesBytes, TreeScan } from "./format/tree-scan.js";
+import { readTables } from "./format/verify.js";
+import { SparseTail } from "./repair/sparse-tail.js";
 
 export interface StoreCopyOptions {
   readonly stepBytes?: number;
@@ -135,7 +135,7 @@ export class StoreCopy {
     for (;;) {
       const bucket = ORDER[this.#bucketIndex]!;
       const tree = tables.find(({ name }) => name === bucket)?.tree;
-      if (tree === undefined) throw damagedPage(this.#source.file, 0, `no table "${bucket}"`);
+      if (tree === undefined) throw corruptPage(this.#source.file, 0, `no table "${bucket}"`);
       const options = {
         path: this.#source.file,
         descriptor: this.#descriptor,

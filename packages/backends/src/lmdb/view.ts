@@ -1,14 +1,14 @@
-import { toBackendError } from "../common/backend-errors.js";
-import type { Health } from "../common/health.js";
-import type { ScanThread } from "../common/scan-thread.js";
-import { ThreadView } from "../common/thread-view.js";
-import type { Verification } from "../common/verification.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import type { FastView } from "../fast-paths.js";
-import type { ExpectedRecords, PagesLayout, PagesMemory, PagesRequest } from "../packed-forms.js";
+import type { Health } from "../lifecycle/health.js";
+import type { ExpectedRecords, PagesLayout, PagesMemory, PagesRequest } from "../packed-formats.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port.js";
 import type { Coding } from "../recordstream/codings.js";
+import type { ScanThread } from "../scan/scan-thread.js";
+import { ThreadView } from "../scan/thread-view.js";
+import type { Verification } from "../scan/verification.js";
 import { type Environment, pinNow } from "./environment.js";
-import type { ViewParameters } from "./file-view.js";
+import type { ViewParameters } from "./format/file-view.js";
 
 export interface LmdbViewOptions {
   readonly environment: Environment;

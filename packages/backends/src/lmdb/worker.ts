@@ -1,11 +1,11 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { ReadAhead } from "../common/read-ahead.js";
-import { warnThrough } from "../common/serve-commits.js";
-import { serveScans } from "../common/serve-scans.js";
-import { serveVerification } from "../common/serve-verification.js";
-import { FileView, type ViewParameters } from "./file-view.js";
-import { type Structure, verifyTables } from "./verify.js";
+import { warnThrough } from "../commit/serve-commits.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import { serveScans } from "../scan/serve-scans.js";
+import { serveVerification } from "../scan/serve-verification.js";
+import { FileView, type ViewParameters } from "./format/file-view.js";
+import { type Structure, verifyTables } from "./format/verify.js";
 
 /** What the thread is started with. */
 export interface ScanThreadData {

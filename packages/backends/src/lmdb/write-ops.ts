@@ -1,7 +1,7 @@
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { unpackOps } from "../common/packed-ops.js";
-import { CHECKSUM_BYTES, writeSealed } from "../common/record-checksum.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { CHECKSUM_BYTES, writeSealed } from "../checksum/record-checksum.js";
+import { unpackOps } from "../commit/packed-ops.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Environment } from "./environment.js";
 import { isLongKey, joinLong, storedKey } from "./key-codec.js";
@@ -17,7 +17,7 @@ export interface CommitObserver {
 }
 
 export interface WriteOptions {
-  readonly values?: ValueForm;
+  readonly values?: ValueEncoding;
   /** Is notified of the commit. */
   readonly observer?: CommitObserver | undefined;
 }

@@ -1,6 +1,6 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import { checkOps } from "../common/check-ops.js";
-import { Health } from "../common/health.js";
+import { checkOps } from "../commit/check-ops.js";
+import { Health } from "../lifecycle/health.js";
 import {
   type Backend,
   BackendError,

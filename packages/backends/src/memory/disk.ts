@@ -1,5 +1,5 @@
-import { createSortedRecords, type SortedRecords } from "../common/sorted-records.js";
 import { BUCKETS, type Bucket } from "../port.js";
+import { createSortedRecords, type SortedRecords } from "../scan/sorted-records.js";
 
 /** Keys as latin1 strings, which compare as their bytes do. */
 export type Records = SortedRecords<Uint8Array>;

@@ -1,5 +1,5 @@
-import { yieldToEvents } from "../common/scan-batch.js";
 import type { Backend, Capabilities, Engine } from "../port.js";
+import { yieldToEvents } from "../scan/scan-batch.js";
 import { MemoryBackend } from "./backend.js";
 import { MemoryDisk } from "./disk.js";
 

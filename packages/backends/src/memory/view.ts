@@ -1,6 +1,6 @@
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
-import { ScanBatchBuilder } from "../common/scan-batch.js";
 import { BackendError, type Bucket, type ScanBatch, type ScanRange, type View } from "../port.js";
+import { ScanBatchBuilder } from "../scan/scan-batch.js";
 import { freeze, type Volume } from "./disk.js";
 
 /** What a view needs of its store. */

@@ -1,4 +1,4 @@
-import { BUCKET_IDS } from "../common/bucket-id.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { BackendError, type Bucket, type ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 
@@ -81,11 +81,11 @@ export function readHeader(bytes: Buffer): BlockHeader {
       ? hasRevisions
       : coding === CODING_NONE || codecWith(coding) !== undefined;
   if (Math.max(payloadBytes, contentBytes) > CONTENT_BYTES_MAX || !isKnown) {
-    throw damagedStream(`no block begins with (hex)${bytes.toString("hex")}`);
+    throw corruptStream(`no block begins with (hex)${bytes.toString("hex")}`);
   }
   return header;
 }
 
-export function damagedStream(what: string): BackendError {
+export function corruptStream(what: string): BackendError {
   return new BackendError("FORMAT", `snapshot of a member: ${what}`);
 }

@@ -1,7 +1,7 @@
 import { messageOf } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { BUCKET_NAMES } from "../common/bucket-id.js";
-import { freeMemory } from "../common/free-memory.js";
+import { BUCKET_NAMES } from "../checksum/bucket-id.js";
+import { freeMemory } from "../os/free-memory.js";
 import type { Bucket, ScanBatch } from "../port.js";
 import { codecWith } from "./codings.js";
 import {
@@ -9,7 +9,7 @@ import {
   type BlockHeader,
   CHECKED_HEADER_BYTES,
   CODING_SEALED,
-  damagedStream,
+  corruptStream,
   END_BYTES,
   END_MARK,
   LENGTHS_BYTES,
@@ -87,7 +87,7 @@ class BlockReader {
     const checked = head.subarray(0, CHECKED_HEADER_BYTES);
     this.#checksum = crc32c(payload, crc32c(checked, this.#checksum));
     if (head.readUInt32LE(CHECKED_HEADER_BYTES) !== this.#checksum) {
-      throw damagedStream(`wrong checksum behind ${this.#records} records`);
+      throw corruptStream(`wrong checksum behind ${this.#records} records`);
     }
     if (bucketId === END_MARK) {
       this.#checkEnd(payload);
@@ -97,7 +97,7 @@ class BlockReader {
       return undefined;
     }
     const bucket = BUCKET_NAMES[bucketId];
-    if (bucket === undefined) throw damagedStream(`there is no bucket ${bucketId}`);
+    if (bucket === undefined) throw corruptStream(`there is no bucket ${bucketId}`);
     this.#records += records;
     this.#bytes += contentBytes;
     return { bucket, header, payload };
@@ -109,7 +109,7 @@ class BlockReader {
       payload.length === END_BYTES
         ? `${payload.readBigUInt64LE(0)} records of ${payload.readBigUInt64LE(8)} bytes`
         : "nothing";
-    if (found !== said) throw damagedStream(`${found} have come, its end says ${said}`);
+    if (found !== said) throw corruptStream(`${found} have come, its end says ${said}`);
   }
 }
 
@@ -130,10 +130,10 @@ async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> 
   try {
     content = (await codecWith(header.coding)?.decompress(payload, contentBytes)) ?? payload;
   } catch (error) {
-    throw damagedStream(messageOf(error));
+    throw corruptStream(messageOf(error));
   }
   if (content.length === contentBytes) return content;
-  throw damagedStream(`a block has ${content.length} bytes, not ${contentBytes}`);
+  throw corruptStream(`a block has ${content.length} bytes, not ${contentBytes}`);
 }
 
 function recordsOf(content: Buffer, count: number): ScanBatch {
@@ -141,17 +141,17 @@ function recordsOf(content: Buffer, count: number): ScanBatch {
   const values = new Array<Uint8Array>(count);
   const { buffer, byteOffset } = content;
   const table = count * LENGTHS_BYTES;
-  if (table > content.length) throw damagedStream(`${count} records don't fit into a block`);
+  if (table > content.length) throw corruptStream(`${count} records don't fit into a block`);
   let at = table;
   for (let i = 0; i < count; i++) {
     const keyBytes = content.readUInt32LE(i * LENGTHS_BYTES);
     const valueBytes = content.readUInt32LE(i * LENGTHS_BYTES + 4);
     const valueAt = at + keyBytes;
-    if (valueAt + valueBytes > content.length) throw damagedStream("a record leaves its block");
+    if (valueAt + valueBytes > content.length) throw corruptStream("a record leaves its block");
     keys[i] = new Uint8Array(buffer, byteOffset + at, keyBytes);
     values[i] = new Uint8Array(buffer, byteOffset + valueAt, valueBytes);
     at = valueAt + valueBytes;
   }
-  if (at !== content.length) throw damagedStream("bytes of a block belong to no record");
+  if (at !== content.length) throw corruptStream("bytes of a block belong to no record");
   return { keys, values };
 }

@@ -1,9 +1,9 @@
-import { BatchMemory } from "../common/batch-memory.js";
-import { CheckedBuilder } from "../common/checked-builder.js";
-import { PackedBatch } from "../common/packed-batch.js";
-import { CHECKSUM_BYTES, readUint32 } from "../common/record-checksum.js";
+import { CheckedBuilder } from "../checksum/checked-builder.js";
+import { CHECKSUM_BYTES, readUint32 } from "../checksum/record-checksum.js";
 import { BackendError, type ScanBatch } from "../port.js";
-import { damagedStream, type RecordBlock } from "./format.js";
+import { BatchMemory } from "../scan/batch-memory.js";
+import { PackedBatch } from "../scan/packed-batch.js";
+import { corruptStream, type RecordBlock } from "./format.js";
 
 /**
  * Decompresses and verifies revisions that arrive in their stored encoding. The index needs the
@@ -27,14 +27,14 @@ export class Unsealer {
     try {
       for (const [i, stored] of values.entries()) {
         const end = stored.length - CHECKSUM_BYTES;
-        if (end < 0) throw damagedStream("a stored value has no checksum");
+        if (end < 0) throw corruptStream("a stored value has no checksum");
         this.#builder.addParts(keys[i]!, stored.subarray(0, end), readUint32(stored, end));
       }
       return new PackedBatch(this.#builder.take());
     } catch (error) {
       // "CORRUPT" would blame this member's store.
       const isDamage = error instanceof BackendError && error.code === "CORRUPT";
-      throw isDamage ? damagedStream("a stored value does not fit its checksum") : error;
+      throw isDamage ? corruptStream("a stored value does not fit its checksum") : error;
     }
   }
 }

@@ -2,11 +2,11 @@ import { asBuffer } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import type { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { ChunkOutput } from "../boltfile/page-writer.js";
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { freeMemory } from "../common/free-memory.js";
-import { packedOf } from "../common/packed-batch.js";
-import type { PackedRecords } from "../packed-forms.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { freeMemory } from "../os/free-memory.js";
+import type { PackedRecords } from "../packed-formats.js";
 import { BUCKETS, type View } from "../port.js";
+import { packedOf } from "../scan/packed-batch.js";
 import { type Codec, type Coding, codecOf } from "./codings.js";
 import {
   BLOCK_HEADER_BYTES,

@@ -2,20 +2,16 @@ import { closeSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { asBuffer } from "@kvorum/base";
 import { memoryLimitBytes, nodeClock } from "@kvorum/base/node";
-import { toBackendError } from "../common/backend-errors.js";
-import { checkOps } from "../common/check-ops.js";
-import { ColdReads } from "../common/cold-reads.js";
-import { commitInParts } from "../common/commit-in-parts.js";
-import { Defragmentation } from "../common/defragmentation.js";
-import { Health } from "../common/health.js";
-import { IdleCheck } from "../common/idle-check.js";
-import type { AnyOps } from "../common/packed-ops.js";
-import { Places } from "../common/places.js";
-import { ReadAhead } from "../common/read-ahead.js";
-import { damagedRecord, unseal } from "../common/record-checksum.js";
-import type { ScanThread } from "../common/scan-thread.js";
-import { ThreadView } from "../common/thread-view.js";
+import { corruptRecord, unseal } from "../checksum/record-checksum.js";
+import { checkOps } from "../commit/check-ops.js";
+import { commitInParts } from "../commit/commit-in-parts.js";
+import type { AnyOps } from "../commit/packed-ops.js";
+import { toBackendError } from "../errors/backend-errors.js";
 import type { CommitInParts, FastBackend } from "../fast-paths.js";
+import { Defragmentation } from "../lifecycle/defragmentation.js";
+import { Health } from "../lifecycle/health.js";
+import { IdleCheck } from "../lifecycle/idle-check.js";
+import { Places } from "../lifecycle/semaphore.js";
 import { VIEWS_MAX } from "../limits.js";
 import {
   type BackendStat,
@@ -27,18 +23,22 @@ import {
   type OpenOptions,
   type View,
 } from "../port.js";
+import { ColdReads } from "../prefetch/cold-reads.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import type { ScanThread } from "../scan/scan-thread.js";
+import { ThreadView } from "../scan/thread-view.js";
 import type { Connection, Statement } from "./connection.js";
 import { type DefragmentHost, defragment } from "./defragment.js";
+import { PagedTables } from "./format/paged-tables.js";
 import {
   SQLITE_CACHED_SHARE,
   SQLITE_DELETED_BYTES_MAX,
   SQLITE_MMAP_BYTES,
-  SQLITE_VACUUM_JOURNAL_BYTES_MAX,
   SQLITE_VACUUM_WAIT_MS,
-  SQLITE_VIEW_JOURNAL_BYTES_MAX,
+  SQLITE_VACUUM_WAL_BYTES_MAX,
+  SQLITE_VIEW_WAL_BYTES_MAX,
 } from "./limits.js";
 import type { Committer, ViewParameters } from "./messages.js";
-import { PagedTables } from "./paged-tables.js";
 
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
@@ -136,7 +136,7 @@ export class SqliteBackend implements FastBackend {
     this.#coldReads.after(sample);
     if (stored === undefined) return undefined;
     // A corrupt row header can turn a blob into a number, a text or null.
-    if (!Buffer.isBuffer(stored)) throw damagedRecord(this.#file, bucket, key);
+    if (!Buffer.isBuffer(stored)) throw corruptRecord(this.#file, bucket, key);
     return unseal({ bucket, key, stored, file: this.#file });
   }
 
@@ -229,7 +229,7 @@ export class SqliteBackend implements FastBackend {
   async #shortenWal(): Promise<void> {
     // Startup must not wait for the long WAL that a crash has left.
     if (!this.#hasCommitted || this.#views.size > 0) return;
-    if (this.#walBytes() > SQLITE_VIEW_JOURNAL_BYTES_MAX) await this.#checkpoint();
+    if (this.#walBytes() > SQLITE_VIEW_WAL_BYTES_MAX) await this.#checkpoint();
   }
 
   /** Runs after the commits in flight, and empties SQLite's WAL unless it has readers. */
@@ -282,7 +282,7 @@ export class SqliteBackend implements FastBackend {
     for (;;) {
       report();
       this.#defragmentation.check();
-      if (this.#views.size === 0 || this.#walBytes() <= SQLITE_VACUUM_JOURNAL_BYTES_MAX) return;
+      if (this.#views.size === 0 || this.#walBytes() <= SQLITE_VACUUM_WAL_BYTES_MAX) return;
       await new Promise<void>((resolve) => nodeClock.after(SQLITE_VACUUM_WAIT_MS, resolve));
     }
   }

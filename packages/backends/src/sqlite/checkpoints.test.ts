@@ -5,12 +5,7 @@ import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Checkpoints } from "./checkpoints.js";
 import { openConnection } from "./connection.js";
-import {
-  SQLITE_JOURNAL_PAGES,
-  SQLITE_LULL,
-  SQLITE_REST_MS,
-  SQLITE_SLOW_CHECKPOINT,
-} from "./limits.js";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT, SQLITE_WAL_PAGES } from "./limits.js";
 
 function openStore() {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
@@ -39,7 +34,7 @@ test("a lull moves the journal's pages, unless they are few", async () => {
   write(SQLITE_LULL.pagesMin / 2);
   await clock.advance(SQLITE_LULL.ms);
   expect(pagesIn("")).toBeGreaterThan(SQLITE_LULL.pagesMin);
-  await clock.advance(SQLITE_REST_MS);
+  await clock.advance(SQLITE_IDLE_MS);
   expect(pagesIn("-wal")).toBe(0);
 });
 
@@ -48,9 +43,9 @@ test("commits without a lull share one checkpoint", async () => {
   for (let i = 0; i < 4; i++) {
     expect(pagesIn("")).toBe(1);
     await clock.advance(SQLITE_LULL.ms - 1);
-    write(SQLITE_JOURNAL_PAGES / 4);
+    write(SQLITE_WAL_PAGES / 4);
   }
-  expect(pagesIn("")).toBeGreaterThan(SQLITE_JOURNAL_PAGES);
+  expect(pagesIn("")).toBeGreaterThan(SQLITE_WAL_PAGES);
 });
 
 /** Each of the next writes must end with a checkpoint. */
@@ -63,8 +58,8 @@ function slowDown(clock: SimulatedClock, took: { transactionMs: number; checkpoi
 test("checkpoints that are slow only for their syncs keep their size", () => {
   const { clock, checkpoints, write } = openStore();
   slowDown(clock, { transactionMs: 50, checkpointMs: 120 });
-  write(SQLITE_JOURNAL_PAGES);
-  expect(checkpoints.pagesMax).toBe(SQLITE_JOURNAL_PAGES);
+  write(SQLITE_WAL_PAGES);
+  expect(checkpoints.pagesMax).toBe(SQLITE_WAL_PAGES);
 });
 
 test("slow checkpoints become smaller, except under heavy load, and grow back", () => {
@@ -84,7 +79,7 @@ test("slow checkpoints become smaller, except under heavy load, and grow back", 
 });
 
 test.each([
-  ["after a commit", SQLITE_JOURNAL_PAGES, false],
+  ["after a commit", SQLITE_WAL_PAGES, false],
   ["in a lull", SQLITE_LULL.pagesMin, false],
   ["that was asked for", 1, true],
 ])("the journal outlasts a failed checkpoint %s", async (_, pages, isAsked) => {
@@ -98,7 +93,7 @@ test.each([
   });
   write(pages);
   if (isAsked) checkpoints.empty();
-  await clock.advance(2 * SQLITE_REST_MS);
+  await clock.advance(2 * SQLITE_IDLE_MS);
   expect(() => checkpoints.refuseAfterFailure()).toThrow("disk I/O error");
   connection.close();
   expect(pagesIn("-wal")).toBeGreaterThan(pages);

@@ -1,12 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
 import type { Connection } from "./connection.js";
-import { keepJournal } from "./keep-journal.js";
-import {
-  SQLITE_JOURNAL_PAGES,
-  SQLITE_LULL,
-  SQLITE_REST_MS,
-  SQLITE_SLOW_CHECKPOINT,
-} from "./limits.js";
+import { keepWal } from "./keep-wal.js";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT, SQLITE_WAL_PAGES } from "./limits.js";
 
 /**
  * Checkpoints SQLite's WAL into the file: at once if it is long, otherwise in a lull between
@@ -22,7 +17,7 @@ import {
 export class Checkpoints {
   readonly #connection: Connection;
   readonly #clock: Clock;
-  #pagesMax = SQLITE_JOURNAL_PAGES;
+  #pagesMax = SQLITE_WAL_PAGES;
   /** The quickest of the recent transactions, which is little more than its sync. */
   #syncMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
@@ -53,7 +48,7 @@ export class Checkpoints {
     this.#syncMs = Math.min(Math.max(1, tookMs), this.#syncMs * SQLITE_SLOW_CHECKPOINT.growth);
     const [{ log }] = this.#connection.pragma("wal_checkpoint(NOOP)") as [{ readonly log: number }];
     const isHeavy = commitBytes >= SQLITE_SLOW_CHECKPOINT.heavyCommitBytes;
-    if (log >= (isHeavy ? SQLITE_JOURNAL_PAGES : this.#pagesMax)) this.#move();
+    if (log >= (isHeavy ? SQLITE_WAL_PAGES : this.#pagesMax)) this.#move();
     else if (log < SQLITE_LULL.pagesMin) this.#emptyAtRest();
     else this.#timer = this.#clock.after(SQLITE_LULL.ms, () => this.#move());
   }
@@ -71,7 +66,7 @@ export class Checkpoints {
   /** No checkpoint follows, and the WAL is kept for the next start. */
   fail(error: unknown): void {
     this.#failure = { error };
-    keepJournal(this.#connection.name);
+    keepWal(this.#connection.name);
   }
 
   /** @throws SQLite's error of the checkpoint that has failed */
@@ -85,12 +80,12 @@ export class Checkpoints {
     this.#run("PASSIVE");
     const isSlow = this.#clock.nowMs() - startMs > ms + syncs * this.#syncMs;
     const pages = this.#pagesMax * (isSlow ? shrinking : growth);
-    this.#pagesMax = Math.max(pagesMin, Math.min(SQLITE_JOURNAL_PAGES, Math.round(pages)));
+    this.#pagesMax = Math.max(pagesMin, Math.min(SQLITE_WAL_PAGES, Math.round(pages)));
     this.#emptyAtRest();
   }
 
   #emptyAtRest(): void {
-    this.#timer = this.#clock.after(SQLITE_REST_MS, () => this.empty());
+    this.#timer = this.#clock.after(SQLITE_IDLE_MS, () => this.empty());
   }
 
   #run(mode: "PASSIVE" | "TRUNCATE"): void {

@@ -1,5 +1,5 @@
 import type Database from "better-sqlite3";
-import { createMappedFile } from "../common/mapped-file.js";
+import { createMappedFile } from "../os/mapped-file.js";
 import { loadSqlite } from "./library.js";
 import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "./limits.js";
 

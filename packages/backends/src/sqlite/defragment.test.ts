@@ -8,7 +8,7 @@ import type { DefragmentProgress, Op } from "../port.js";
 import { openConnection } from "./connection.js";
 import { defragment } from "./defragment.js";
 import { engine } from "./engine.js";
-import { SQLITE_JOURNAL_BYTES, SQLITE_VACUUM_JOURNAL_BYTES_MAX } from "./limits.js";
+import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.js";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-defragment-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -65,7 +65,7 @@ test("free pages before the used ones are given back, with a short journal meanw
   await store.defragment(() => journalBytes.push(sizeOf("-wal")));
   expect(before.sizeBytes).toBeGreaterThan(1.5 * before.sizeInUseBytes);
   expect(sizeOf("")).toBeLessThanOrEqual(before.sizeInUseBytes);
-  expect(Math.max(...journalBytes)).toBeLessThan(SQLITE_JOURNAL_BYTES);
+  expect(Math.max(...journalBytes)).toBeLessThan(SQLITE_WAL_BYTES);
   expect(await collectNow(store, "key")).toHaveLength(RECORDS / 2);
   await store.close();
 });
@@ -75,11 +75,11 @@ test("it waits for a view that keeps the journal from being emptied", async () =
   const before = store.stat();
   const view = await store.view();
   const defragmentation = store.defragment(() => {});
-  await expect.poll(() => sizeOf("-wal")).toBeGreaterThan(SQLITE_VACUUM_JOURNAL_BYTES_MAX);
+  await expect.poll(() => sizeOf("-wal")).toBeGreaterThan(SQLITE_VACUUM_WAL_BYTES_MAX);
   // Each lets a further step go first, if one comes.
   const op: Op = { bucket: "meta", key: Buffer.from("k"), value: Buffer.from("v") };
   for (let i = 0; i < 20; i++) await store.commit([op]);
-  expect(sizeOf("-wal")).toBeLessThan(1.2 * SQLITE_VACUUM_JOURNAL_BYTES_MAX);
+  expect(sizeOf("-wal")).toBeLessThan(1.2 * SQLITE_VACUUM_WAL_BYTES_MAX);
   await view.close();
   await defragmentation;
   expect(sizeOf("")).toBeLessThanOrEqual(before.sizeInUseBytes);

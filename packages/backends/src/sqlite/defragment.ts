@@ -1,6 +1,6 @@
 import { freeBytesAt } from "@kvorum/base/node";
-import { checkRoom } from "../common/check-room.js";
-import { STEP_ROOM_FACTOR } from "../limits.js";
+import { STEP_FREE_SPACE_FACTOR } from "../limits.js";
+import { checkRoom } from "../os/check-free-space.js";
 import type { BackendStat, DefragmentProgress } from "../port.js";
 import { SQLITE_FREE_LIST, SQLITE_VACUUM_STEP_BYTES } from "./limits.js";
 import type { Work } from "./messages.js";
@@ -37,7 +37,7 @@ export async function defragment(
   for (let doneBytes = 0; doneBytes < totalBytes; doneBytes += SQLITE_VACUUM_STEP_BYTES) {
     await host.roomInJournal(() => onProgress({ doneBytes, totalBytes }));
     const stepBytes = Math.min(SQLITE_VACUUM_STEP_BYTES, totalBytes - doneBytes);
-    await checkRoom(host.directory, STEP_ROOM_FACTOR * stepBytes);
+    await checkRoom(host.directory, STEP_FREE_SPACE_FACTOR * stepBytes);
     const { sizeBytes, sizeInUseBytes } = host.stat();
     const unusedBytes = sizeBytes - sizeInUseBytes;
     unsortedBytes = Math.min(unusedBytes, unsortedBytes + Math.abs(sizeInUseBytes - usedBytes));
@@ -60,5 +60,5 @@ async function canSort(host: DefragmentHost, unusedBytes: number): Promise<boole
   const { journalBytesMax, share } = SQLITE_FREE_LIST;
   if (host.journalBytes() > journalBytesMax) return false;
   const freeBytes = (await freeBytesAt(host.directory)) ?? Number.POSITIVE_INFINITY;
-  return freeBytes >= STEP_ROOM_FACTOR * (unusedBytes * share + SQLITE_VACUUM_STEP_BYTES);
+  return freeBytes >= STEP_FREE_SPACE_FACTOR * (unusedBytes * share + SQLITE_VACUUM_STEP_BYTES);
 }

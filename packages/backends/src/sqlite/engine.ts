@@ -1,21 +1,21 @@
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { toBackendError } from "../common/backend-errors.js";
-import type { CommitWarning } from "../common/commit-messages.js";
-import { CommitThread } from "../common/commit-thread.js";
-import { prepareDirectory, syncDirectory } from "../common/directory.js";
-import { pagedEngine } from "../common/paged-engine.js";
-import { ScanThread } from "../common/scan-thread.js";
-import { UnsyncedStore } from "../common/unsynced-store.js";
-import { explainWrite } from "../common/write-error.js";
-import type { ValueForm } from "../compression/value-form.js";
+import type { CommitWarning } from "../commit/commit-messages.js";
+import { CommitThread } from "../commit/commit-thread.js";
+import { UnsyncedStore } from "../commit/unsynced-store.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
+import { toBackendError } from "../errors/backend-errors.js";
+import { explainWrite } from "../errors/write-error.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
+import { pagedEngine } from "../lifecycle/paged-engine.js";
+import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
+import { ScanThread } from "../scan/scan-thread.js";
 import { CAPABILITIES, SqliteBackend } from "./backend.js";
-import { checkVersion } from "./check-version.js";
 import { type Connection, openReadingConnection } from "./connection.js";
+import { checkVersion } from "./format/check-version.js";
 import type { Committer, WriterData } from "./messages.js";
-import { settleFile } from "./settle-file.js";
+import { recoverFile } from "./repair/recover-file.js";
 
 /** SQLite: one file that every tool can open. */
 export const engine: FastEngine = pagedEngine({
@@ -32,7 +32,7 @@ export const engine: FastEngine = pagedEngine({
 const FILE = "data.sqlite";
 
 /** @throws BackendError "ENGINE" if the file is not in the known format */
-async function open({ directory, warn }: OpenOptions, values: ValueForm): Promise<Backend> {
+async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Promise<Backend> {
   const file = join(directory, FILE);
   let committer: Committer | undefined;
   let scans: ScanThread | undefined;
@@ -42,7 +42,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueForm): Promis
     await prepareDirectory(directory);
     const isNew = !existsSync(file);
     checkVersion(file);
-    await settleFile(file);
+    await recoverFile(file);
     committer = new CommitThread({
       // Always the built file, even when run from source: a worker can't run TypeScript.
       script: new URL("../../dist/sqlite/worker.js", import.meta.url),
@@ -70,7 +70,10 @@ async function open({ directory, warn }: OpenOptions, values: ValueForm): Promis
 }
 
 /** Opens a store for bulk loading, without a WAL, which would write each page twice. */
-async function openToFill({ directory }: OpenOptions, values: ValueForm): Promise<FillingStore> {
+async function openToFill(
+  { directory }: OpenOptions,
+  values: ValueEncoding,
+): Promise<FillingStore> {
   await prepareDirectory(directory).catch((error: unknown) => {
     throw toBackendError(error, directory);
   });

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { serveCommits } from "../common/serve-commits.js";
+import { serveCommits } from "../commit/serve-commits.js";
 import { type Connection, openConnection } from "./connection.js";
 import type { WriterData } from "./messages.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";

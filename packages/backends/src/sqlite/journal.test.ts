@@ -6,8 +6,8 @@ import { noise, revisionKey } from "../conformance/model.js";
 import type { Op, View } from "../port.js";
 import { openConnection } from "./connection.js";
 import { engine } from "./engine.js";
-import { keepJournal } from "./keep-journal.js";
-import { SQLITE_JOURNAL_BYTES, SQLITE_VIEW_JOURNAL_BYTES_MAX } from "./limits.js";
+import { keepWal } from "./keep-wal.js";
+import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));
@@ -41,21 +41,21 @@ test("a journal that grew while a view was open gives its space back under load"
     await view?.close();
     await commit(10);
     view = await store.view();
-    for (let i = 0; i < 3; i++) await commit(SQLITE_JOURNAL_BYTES / 2);
-  } while (statSync(journal).size <= SQLITE_JOURNAL_BYTES);
+    for (let i = 0; i < 3; i++) await commit(SQLITE_WAL_BYTES / 2);
+  } while (statSync(journal).size <= SQLITE_WAL_BYTES);
   const { sizeBytes, sizeInUseBytes } = store.stat();
   expect(sizeBytes).toBeLessThan(sizeInUseBytes + statSync(journal).size);
   await view.close();
   // The first of them moves the journal into the file, the second begins it anew.
   for (let i = 0; i < 2; i++) await commit(10);
-  expect(statSync(journal).size).toBeLessThanOrEqual(SQLITE_JOURNAL_BYTES);
+  expect(statSync(journal).size).toBeLessThanOrEqual(SQLITE_WAL_BYTES);
   await store.close();
 });
 
 test("views that follow one another without a gap don't let the journal grow", async () => {
   const directory = join(parent, "chained");
   const store = await engine.open({ directory });
-  const value = (fill: number) => Buffer.alloc(SQLITE_VIEW_JOURNAL_BYTES_MAX / 8, fill);
+  const value = (fill: number) => Buffer.alloc(SQLITE_VIEW_WAL_BYTES_MAX / 8, fill);
   const sizes: number[] = [];
   for (let round = 1; round <= 20; round++) {
     const view = await store.view();
@@ -67,14 +67,14 @@ test("views that follow one another without a gap don't let the journal grow", a
     await view.close();
   }
   await store.close();
-  expect(Math.max(...sizes)).toBeLessThan(1.5 * SQLITE_VIEW_JOURNAL_BYTES_MAX);
+  expect(Math.max(...sizes)).toBeLessThan(1.5 * SQLITE_VIEW_WAL_BYTES_MAX);
 });
 
 test("the first view after a crash does not wait for a long journal to be emptied", async () => {
   const [running, crashed] = [join(parent, "running"), join(parent, "crashed")];
   const store = await engine.open({ directory: running });
   await store.view();
-  const value = Buffer.alloc(SQLITE_VIEW_JOURNAL_BYTES_MAX, 1);
+  const value = Buffer.alloc(SQLITE_VIEW_WAL_BYTES_MAX, 1);
   await store.commit([{ bucket: "key", key: Buffer.of(1), value }]);
   cpSync(running, crashed, { recursive: true });
   await store.close();
@@ -88,7 +88,7 @@ test("the journal stays where it is the only whole copy", async () => {
   const file = join(parent, "kept.sqlite");
   const connection = openConnection(file);
   connection.exec("CREATE TABLE t (x)");
-  keepJournal(file);
+  keepWal(file);
   connection.close();
   expect(statSync(`${file}-wal`).size).toBeGreaterThan(0);
 });

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
 import type Database from "better-sqlite3";
-import { isDlopenError, nativeError } from "../common/native-library.js";
+import { isDlopenError, nativeError } from "../os/native-library.js";
 import { BackendError } from "../port.js";
 
 /** A version of better-sqlite3, and how to get it. */

@@ -14,7 +14,7 @@ export const SQLITE_FREE_LIST = {
 } as const;
 
 /** The WAL size above which those steps wait for views to close, and how often they poll. */
-export const SQLITE_VACUUM_JOURNAL_BYTES_MAX = 32 << 20;
+export const SQLITE_VACUUM_WAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;
 
 /**
@@ -38,16 +38,16 @@ export const SQLITE_CHAIN_PAGES_AHEAD = 384;
 export const SQLITE_NEAR_PAGES = 32;
 
 /** Time without a commit after which SQLite's WAL, some 8 MB under load, is emptied. */
-export const SQLITE_REST_MS = 1_000;
+export const SQLITE_IDLE_MS = 1_000;
 
 /** The size that SQLite's WAL is truncated to on restart. Source: twice its size under load. */
-export const SQLITE_JOURNAL_BYTES = 16 << 20;
+export const SQLITE_WAL_BYTES = 16 << 20;
 
 /** Above this WAL size, a new view first empties the WAL. Source: twice the size it keeps. */
-export const SQLITE_VIEW_JOURNAL_BYTES_MAX = 32 << 20;
+export const SQLITE_VIEW_WAL_BYTES_MAX = 32 << 20;
 
 /** Pages in SQLite's WAL that trigger a checkpoint after a commit. Source: SQLite's default. */
-export const SQLITE_JOURNAL_PAGES = 1_000;
+export const SQLITE_WAL_PAGES = 1_000;
 
 /**
  * That number shrinks with each checkpoint that takes `ms` longer than so many `syncs`, and grows

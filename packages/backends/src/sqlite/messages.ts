@@ -1,11 +1,11 @@
-import type { CommitThread } from "../common/commit-thread.js";
-import type { ValueForm } from "../compression/value-form.js";
+import type { CommitThread } from "../commit/commit-thread.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { BackendStat } from "../port.js";
 
 /** What a writing thread is started with. */
 export interface WriterData {
   readonly file: string;
-  readonly values: ValueForm;
+  readonly values: ValueEncoding;
 }
 
 /** The store's requests to its commit thread, other than commits. */

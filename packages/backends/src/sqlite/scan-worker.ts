@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { ReadAhead } from "../common/read-ahead.js";
-import { warnThrough } from "../common/serve-commits.js";
-import { serveScans } from "../common/serve-scans.js";
+import { warnThrough } from "../commit/serve-commits.js";
+import { ReadAhead } from "../prefetch/read-ahead.js";
+import { serveScans } from "../scan/serve-scans.js";
 import { type Connection, openConnection } from "./connection.js";
-import { FileView } from "./file-view.js";
+import { FileView } from "./format/file-view.js";
 import type { ViewParameters } from "./messages.js";
 
 /** The scan thread. Each view has its own connection here. */

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ColdReads } from "../common/cold-reads.js";
 import { revisionKey } from "../conformance/model.js";
 import type { FastBackend } from "../fast-paths.js";
+import { ColdReads } from "../prefetch/cold-reads.js";
 import { engine } from "./engine.js";
 
 test.each([

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import { noise, revisionKey } from "../conformance/model.js";
-import type { FileView } from "./file-view.js";
+import type { FileView } from "./format/file-view.js";
 import { type Records, recordsOf, TestStore } from "./test-store.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

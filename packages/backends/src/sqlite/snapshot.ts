@@ -1,7 +1,7 @@
-import { damagedPage } from "../common/damaged-page.js";
+import { corruptPage } from "../errors/corrupt-page.js";
 import { BackendError } from "../port.js";
 import type { Connection } from "./connection.js";
-import type { WalFrames } from "./wal-frames.js";
+import type { WalFrames } from "./format/wal-frames.js";
 
 /** The part of a connection that is needed to query the state of SQLite's WAL. */
 export interface Asker {
@@ -77,7 +77,7 @@ const TABLES =
 function rootsOf(file: string, tables: readonly [string, number][]): Map<string, number> {
   // A table that has the pages of another, empty one would seem to have lost its records.
   if (new Set(tables.map(([, root]) => root)).size !== tables.length) {
-    throw damagedPage(file, 1, "tables with the same root");
+    throw corruptPage(file, 1, "tables with the same root");
   }
   return new Map(tables);
 }

@@ -1,6 +1,6 @@
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { unpackOps } from "../common/packed-ops.js";
-import type { ValueForm } from "../compression/value-form.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { unpackOps } from "../commit/packed-ops.js";
+import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Connection, Statement } from "./connection.js";
 import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "./limits.js";
@@ -16,7 +16,7 @@ export interface TableWriter {
 /** Applies a commit in the format of `packOps`; the caller holds a transaction. */
 export type PackedWriter = (packed: Buffer) => void;
 
-export function openPackedWriter(connection: Connection, values: ValueForm): PackedWriter {
+export function openPackedWriter(connection: Connection, values: ValueEncoding): PackedWriter {
   const tables: TableWriter[] = [];
   for (const bucket of BUCKETS) tables[BUCKET_IDS[bucket]] = openTableWriter(connection, bucket);
   return (packed) =>

@@ -1,4 +1,4 @@
-import { otherFormat } from "../common/other-format.js";
+import { otherFormat } from "../errors/other-format.js";
 import { BUCKETS, type Bucket } from "../port.js";
 import type { Connection } from "./connection.js";
 

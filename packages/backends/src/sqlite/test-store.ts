@@ -1,11 +1,11 @@
 import { closeSync, openSync } from "node:fs";
 import { bytesToLatin1 } from "@kvorum/base";
-import { BatchMemory } from "../common/batch-memory.js";
-import type { ReadAhead } from "../common/read-ahead.js";
-import { CHECKSUM_BYTES, writeSealed } from "../common/record-checksum.js";
+import { CHECKSUM_BYTES, writeSealed } from "../checksum/record-checksum.js";
 import type { Bucket, ScanRange } from "../port.js";
+import type { ReadAhead } from "../prefetch/read-ahead.js";
+import { BatchMemory } from "../scan/batch-memory.js";
 import { type Connection, openConnection } from "./connection.js";
-import { FileView } from "./file-view.js";
+import { FileView } from "./format/file-view.js";
 import { openTableWriter } from "./table-writer.js";
 import { prepareTables } from "./tables.js";
 

@@ -2,28 +2,28 @@ import { statSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BUCKET_IDS } from "../common/bucket-id.js";
-import { deletedKeys } from "../common/packed-ops.js";
-import { openForHints, ReadAhead } from "../common/read-ahead.js";
-import { serveCommits, warnThrough } from "../common/serve-commits.js";
+import { BUCKET_IDS } from "../checksum/bucket-id.js";
+import { deletedKeys } from "../commit/packed-ops.js";
+import { serveCommits, warnThrough } from "../commit/serve-commits.js";
 import { loadZstd } from "../compression/load-zstd.js";
 import type { BackendStat } from "../port.js";
+import { openForHints, ReadAhead } from "../prefetch/read-ahead.js";
 import { Checkpoints } from "./checkpoints.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
-import { sortedFreeList } from "./free-list.js";
-import { JournalWriter } from "./journal-writer.js";
+import { PagedTables } from "./format/paged-tables.js";
+import { prefetchVacuum } from "./format/prefetch-vacuum.js";
 import {
   SQLITE_CACHE_KIB,
   SQLITE_FREE_LIST,
-  SQLITE_JOURNAL_BYTES,
   SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
+  SQLITE_WAL_BYTES,
 } from "./limits.js";
 import type { Work, WriterData } from "./messages.js";
-import { PagedTables } from "./paged-tables.js";
+import { sortedFreeList } from "./repair/free-list.js";
+import { JournalWriter } from "./repair/journal-writer.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
-import { readVacuumAhead } from "./vacuum-ahead.js";
 
 /** The commit thread, which has the only connection that writes. */
 const port = parentPort;
@@ -87,7 +87,7 @@ function maintain(writer: Writer, work: Work): void {
     const descriptor = readAhead.isReadingDisk() ? descriptorForHints() : undefined;
     if (descriptor !== undefined) {
       const step = { pageCount: pageCount.get() as number, stepPages };
-      readVacuumAhead(readAhead, { descriptor, pageBytes }, step);
+      prefetchVacuum(readAhead, { descriptor, pageBytes }, step);
     }
     for (let left = stepPages; left > 0; ) {
       const pages = Math.min(left, checkpoints.pagesMax);
@@ -148,7 +148,7 @@ function descriptorForHints(): number | undefined {
 function openWriter(): Writer {
   const connection = openConnection(file);
   // SQLite's WAL only grows while a view is open. This truncates it when it next restarts.
-  connection.pragma(`journal_size_limit = ${SQLITE_JOURNAL_BYTES}`);
+  connection.pragma(`journal_size_limit = ${SQLITE_WAL_BYTES}`);
   connection.pragma("wal_autocheckpoint = 0");
   prepareTables(connection);
   return {
@@ -170,7 +170,7 @@ function statOf({ pageCount, freeCount, pageBytes }: Writer): BackendStat {
   const walBytes = statSync(`${file}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   return {
     // Growth of the WAL during a long view is temporary, and must not raise the quota alarm.
-    sizeBytes: pages * pageBytes + Math.min(walBytes, SQLITE_JOURNAL_BYTES),
+    sizeBytes: pages * pageBytes + Math.min(walBytes, SQLITE_WAL_BYTES),
     sizeInUseBytes: (pages - free) * pageBytes,
   };
 }

@@ -1,5 +1,5 @@
-import type { Clock, ProcessorUse, Timer } from "../clock.js";
-import { readProcessorLimit } from "./processor-limit.js";
+import type { Clock, CpuUse, Timer } from "../clock.js";
+import { readCpuLimit } from "./cpu-limit.js";
 
 /**
  * The longest delay that Node's timers support, 24.8 days; a longer one becomes 1 ms. The clock's
@@ -37,10 +37,10 @@ const LIMIT_VALID_MS = 10_000;
 
 let limit: { readonly coresMax: number; readonly untilMs: number } | undefined;
 
-function processorUse(): ProcessorUse | undefined {
+function processorUse(): CpuUse | undefined {
   const nowMs = performance.now();
   if (limit === undefined || nowMs > limit.untilMs) {
-    limit = { coresMax: readProcessorLimit(), untilMs: nowMs + LIMIT_VALID_MS };
+    limit = { coresMax: readCpuLimit(), untilMs: nowMs + LIMIT_VALID_MS };
   }
   if (!Number.isFinite(limit.coresMax)) return undefined;
   const { user, system } = process.cpuUsage();

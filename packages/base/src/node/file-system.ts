@@ -12,7 +12,7 @@ import {
   stat,
 } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { File, FileSystem, OpenMode } from "../file-system.js";
+import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
 import { freeBytesAt } from "./free-bytes.js";
 import { isMountPoint } from "./is-mount-point.js";
 import { pinFiles } from "./pin-files.js";

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { PinnedFiles, PinRequest } from "../file-system.js";
+import type { PinnedFiles, PinRequest } from "../fs/file-system.js";
 import { nodeFileSystem } from "./file-system.js";
 import { pinFiles } from "./pin-files.js";
 

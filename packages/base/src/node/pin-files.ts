@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { File, FileSystem, PinnedFiles, PinRequest } from "../file-system.js";
+import type { File, FileSystem, PinnedFiles, PinRequest } from "../fs/file-system.js";
 
 /**
  * Closing any other kind of descriptor would drop the locks that the process holds on the file,

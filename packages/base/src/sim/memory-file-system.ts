@@ -1,5 +1,5 @@
 import type { Clock } from "../clock.js";
-import type { File, FileStat, FileSystem, OpenMode } from "../file-system.js";
+import type { File, FileStat, FileSystem, OpenMode } from "../fs/file-system.js";
 import { createPrng, type Prng } from "../prng.js";
 import { type FileHost, type FileOperation, MemoryFile } from "./memory-file.js";
 import { MemoryFileNode, type PowerLoss } from "./memory-file-node.js";

@@ -1,4 +1,4 @@
-import type { File } from "../file-system.js";
+import type { File } from "../fs/file-system.js";
 import type { MemoryFileNode } from "./memory-file-node.js";
 import { systemError } from "./memory-tree.js";
 

@@ -6,8 +6,8 @@ import { type Clock, messageOf } from "@kvorum/base";
 import { checkServerName, warnOfMisuse } from "@kvorum/base/node";
 import { ClientError } from "../client-error.js";
 import type { TlsOptions } from "../client-options.js";
-import { parseEndpoint } from "../endpoint.js";
-import { prepareTls, reloadTls } from "../prepare-tls.js";
+import { parseEndpoint } from "../transport/endpoint.js";
+import { prepareTls, reloadTls } from "../transport/prepare-tls.js";
 
 /** Ten times the size of a typical /metrics response. */
 const RESPONSE_BYTES_MAX = 8 * 1024 ** 2;

@@ -2,9 +2,9 @@ import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { asBuffer } from "@kvorum/base";
 import { asClientError, type ClientError } from "../client-error.js";
 import type { ClientOptions } from "../client-options.js";
-import type { Method } from "../method.js";
-import type { Safety } from "../retries.js";
-import { Transport } from "../transport.js";
+import type { Safety } from "../retry/retries.js";
+import type { Method } from "../transport/method.js";
+import { Transport } from "../transport/transport.js";
 import { readMetrics } from "./read-metrics.js";
 
 /** A call that is forwarded for another client. */

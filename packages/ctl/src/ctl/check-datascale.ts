@@ -12,7 +12,7 @@ import {
   tidyUp,
 } from "./check-keys.js";
 import { type CtlContext, ctlVerb } from "./context.js";
-import { CountedTurns, errorLines, runLoad } from "./load.js";
+import { CountedPermits, errorLines, runLoad } from "./load.js";
 import { residentMemory } from "./resident-memory.js";
 
 /** etcdctl's: pairs to put, and clients that put them. */
@@ -76,7 +76,7 @@ export async function measureMemory(context: CtlContext, options: DatascaleOptio
   const { errors } = await runLoad({
     clients,
     clock: nodeClock,
-    turns: new CountedTurns(pairs),
+    turns: new CountedPermits(pairs),
     nextKey: randomKeys(prefix, KEY_BYTES),
     value: Buffer.alloc(VALUE_BYTES),
     onDone: () => bar.update(++done, pairs),

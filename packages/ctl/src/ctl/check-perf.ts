@@ -11,7 +11,7 @@ import {
   tidyUp,
 } from "./check-keys.js";
 import { ctlVerb } from "./context.js";
-import { errorLines, type LoadFigures, PacedTurns, runLoad } from "./load.js";
+import { errorLines, type LoadStats, PacedPermits, runLoad } from "./load.js";
 
 /** etcdctl's. */
 const MODELS = {
@@ -61,7 +61,7 @@ export const checkPerf = ctlVerb({
     const figures = await runLoad({
       clients,
       clock: nodeClock,
-      turns: new PacedTurns({
+      turns: new PacedPermits({
         clock: nodeClock,
         perSecond: model.perSecond,
         durationMs: DURATION_MS,
@@ -81,7 +81,7 @@ export const checkPerf = ctlVerb({
 
 /** Judges the results against a target of `perSecond` puts, in etcdctl's words. */
 export function verdict(
-  { perSecond, slowest, deviation, errors }: LoadFigures,
+  { perSecond, slowest, deviation, errors }: LoadStats,
   expected: number,
 ): { readonly lines: readonly string[]; readonly isGood: boolean } {
   const writes = Math.trunc(perSecond) + 1;

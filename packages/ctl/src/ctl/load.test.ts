@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { verdict } from "./check-perf.js";
-import { PacedTurns } from "./load.js";
+import { PacedPermits } from "./load.js";
 
 const calm = { perSecond: 149.5, slowest: 0.02, deviation: 0.004, errors: new Map() };
 
@@ -37,7 +37,7 @@ test("turns come at their rate, whatever the number of takers, and end", async (
     durationMs: 1_000,
     signal: new AbortController().signal,
   };
-  const turns = new PacedTurns(options);
+  const turns = new PacedPermits(options);
   let taken = 0;
   const work = async () => {
     while (await turns.take()) taken++;

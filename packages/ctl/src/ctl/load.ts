@@ -8,7 +8,7 @@ export interface Turns {
 }
 
 /** A fixed number of permits, without a rate limit. */
-export class CountedTurns implements Turns {
+export class CountedPermits implements Turns {
   #left: number;
 
   constructor(count: number) {
@@ -21,7 +21,7 @@ export class CountedTurns implements Turns {
 }
 
 /** Permits at a steady rate for a fixed time. A permit that nobody takes in time is lost. */
-export class PacedTurns implements Turns {
+export class PacedPermits implements Turns {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #spacingMs: number;
@@ -65,7 +65,7 @@ export interface Load {
 }
 
 /** The results of a load; times are in seconds. */
-export interface LoadFigures {
+export interface LoadStats {
   readonly perSecond: number;
   readonly slowest: number;
   /** The standard deviation of the latencies. */
@@ -75,7 +75,7 @@ export interface LoadFigures {
 }
 
 /** Runs puts on all clients, each with one request in flight, until the permits run out. */
-export async function runLoad({ clients, turns, clock, ...put }: Load): Promise<LoadFigures> {
+export async function runLoad({ clients, turns, clock, ...put }: Load): Promise<LoadStats> {
   const latencies: number[] = [];
   const errors = new Map<string, number>();
   const startMs = clock.nowMs();
@@ -98,13 +98,13 @@ export async function runLoad({ clients, turns, clock, ...put }: Load): Promise<
 }
 
 /** What the checks say of failed puts; nothing without any. */
-export function errorLines(errors: LoadFigures["errors"]): string[] {
+export function errorLines(errors: LoadStats["errors"]): string[] {
   if (errors.size === 0) return [];
   const counts = [...errors].map(([text, count]) => `FAIL: ERROR(${text}) -> ${count}`);
   return ["FAIL: too many errors", ...counts];
 }
 
-function figuresOf(latencies: readonly number[]): Pick<LoadFigures, "slowest" | "deviation"> {
+function figuresOf(latencies: readonly number[]): Pick<LoadStats, "slowest" | "deviation"> {
   let slowest = 0;
   let sum = 0;
   let squares = 0;

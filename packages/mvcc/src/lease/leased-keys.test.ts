@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { TreeIndex } from "../tree-index.js";
+import { TreeIndex } from "../key-index/tree-index.js";
 import { KeysByLease } from "./keys-by-lease.js";
 import { LeasedKeys } from "./leased-keys.js";
 

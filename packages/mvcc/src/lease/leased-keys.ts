@@ -1,7 +1,7 @@
 import { bigintToBytes, bytesToLatin1, type LeaseId } from "@kvorum/base";
-import { type KeyRange, KeyTree } from "../packed/key-tree.js";
-import { TreeFiller } from "../packed/tree-filler.js";
-import { keyAfter } from "../tree-index.js";
+import { type KeyRange, KeyTree } from "../key-index/packed/key-tree.js";
+import { TreeFiller } from "../key-index/packed/tree-filler.js";
+import { keyAfter } from "../key-index/tree-index.js";
 import type { KeysByLease } from "./keys-by-lease.js";
 import { leaseLimits } from "./limits.js";
 

@@ -1,6 +1,6 @@
 import { apiError, leasepb, limits } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LeaseId } from "@kvorum/base";
-import type { BufferedStore } from "../buffered-store.js";
+import type { BufferedStore } from "../buffer/buffered-store.js";
 import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
 import { ExpiryQueue } from "./expiry-queue.js";
 import type { KeysByLease } from "./keys-by-lease.js";

@@ -16,7 +16,7 @@ export interface RemovedSizes {
 /**
  * Counts records by classes of their size.
  * @deprecated Exported for programs written against the first release. The store counts with the
- *   class in `../record-sizes.ts`.
+ *   class in `../record/record-sizes.ts`.
  */
 export class RecordSizes {
   readonly #putCounts = new Float64Array(CLASSES);

@@ -1,4 +1,4 @@
-import { DELETED, type FoundRevision } from "../found-revision.js";
+import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
 
 /** The revisions of one key as plain lists, one for each life, the way etcd's keyIndex has them. */
 export class ModelKey {

@@ -1,8 +1,8 @@
 import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BufferedBackend } from "../buffered-backend.js";
-import type { BufferedBackendOptions } from "../buffered-backend-options.js";
+import { BufferedBackend } from "../buffer/buffered-backend.js";
+import type { BufferedBackendOptions } from "../buffer/buffered-backend-options.js";
 import type { KeysByLease } from "../lease/keys-by-lease.js";
 import type { LeaseAttachments } from "../lease/lease-attachments.js";
 import { LeasedKeys } from "../lease/leased-keys.js";

@@ -16,7 +16,7 @@ export const watchLimits = {
   /** A catch-up response ends at the first revision past this, so that one reply stays bounded. */
   catchUpResponseBytesMax: 1 << 20,
   /** The same on a congested connection, where each of thousands of streams may hold one. */
-  crowdedResponseBytesMax: 32 * 1024,
+  congestedResponseBytesMax: 32 * 1024,
   /**
    * Events, and bytes of them, after which a turn of the catch-up builds no further response.
    * The bytes also bound the old values that are read when a long revision is applied.

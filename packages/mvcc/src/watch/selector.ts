@@ -1,5 +1,5 @@
-import type { KeyRange } from "../packed/key-tree.js";
-import { keyAfter } from "../tree-index.js";
+import type { KeyRange } from "../key-index/packed/key-tree.js";
+import { keyAfter } from "../key-index/tree-index.js";
 import type { ResponseKind, Selector } from "./watcher.js";
 
 /** Whether `key` is one of those that the selector asks for. */

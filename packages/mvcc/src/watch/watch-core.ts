@@ -1,7 +1,7 @@
 import type { Clock, MainRevision } from "@kvorum/base";
 import type { WatchSource } from "../types.js";
-import type { EventLog } from "./event-log.js";
-import type { FrameWriter } from "./frame-writer.js";
+import type { EventLog } from "./catch-up/event-log.js";
+import type { FrameWriter } from "./delivery/frame-writer.js";
 import type { FutureWatchers } from "./future-watchers.js";
 import type { WatchCounters } from "./output.js";
 import type { SelectorIndex } from "./selector-index.js";

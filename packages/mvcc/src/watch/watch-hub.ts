@@ -1,11 +1,12 @@
 import type { Clock, MainRevision } from "@kvorum/base";
 import type { KeyAt, RevisionEvents, WatchSink, WatchSource } from "../types.js";
-import { Batch } from "./batch.js";
-import { CatchUp } from "./catch-up.js";
+import { CatchUp } from "./catch-up/catch-up.js";
+import { EventLog, LoggedEvent } from "./catch-up/event-log.js";
+import { Batch } from "./delivery/batch.js";
+import { encodeEvents } from "./delivery/encoded-events.js";
+import { FrameWriter } from "./delivery/frame-writer.js";
+import { encodeHead } from "./delivery/wire.js";
 import { DirtyStreams } from "./dirty-streams.js";
-import { encodeEvents } from "./encoded-events.js";
-import { EventLog, LoggedEvent } from "./event-log.js";
-import { FrameWriter } from "./frame-writer.js";
 import { FutureWatchers } from "./future-watchers.js";
 import { watchLimits } from "./limits.js";
 import type { WatchCounters } from "./output.js";
@@ -13,7 +14,6 @@ import { SelectorIndex } from "./selector-index.js";
 import type { WatchCore } from "./watch-core.js";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
 import type { Cohort, HubStream, Selector } from "./watcher.js";
-import { encodeHead } from "./wire.js";
 
 export interface WatchHubOptions {
   readonly source: WatchSource;

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { Batch } from "./batch.js";
+import { Batch } from "./delivery/batch.js";
 import { watchLimits } from "./limits.js";
 import { FakeOutput } from "./testing/fake-output.js";
 import { createRequest } from "./testing/requests.js";

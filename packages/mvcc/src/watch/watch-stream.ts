@@ -1,16 +1,16 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { MainRevision, Timer } from "@kvorum/base";
-import type { Batch } from "./batch.js";
 import { CohortSet } from "./cohort-set.js";
 import { readCreateRequest, type WatchedRange } from "./create-request.js";
-import { DeliveryQueue } from "./delivery-queue.js";
+import type { Batch } from "./delivery/batch.js";
+import { DeliveryQueue } from "./delivery/delivery-queue.js";
+import { recipientsOf, singleRecipient } from "./delivery/recipients.js";
+import { type ControlResponse, encodeControlResponse, encodeIdField } from "./delivery/wire.js";
 import { watchLimits } from "./limits.js";
 import type { WatchOutput } from "./output.js";
-import { recipientsOf, singleRecipient } from "./recipients.js";
 import { responseKind } from "./selector.js";
 import type { WatchCore } from "./watch-core.js";
 import type { Cohort, HubStream, Watcher } from "./watcher.js";
-import { type ControlResponse, encodeControlResponse, encodeIdField } from "./wire.js";
 
 /** The id of responses that belong to no watcher: refusals and progress of the whole stream. */
 const INVALID_ID_FIELD = encodeIdField(-1n);

@@ -1,6 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
-import type { Batch } from "./batch.js";
-import type { LoggedEvent } from "./event-log.js";
+import type { LoggedEvent } from "./catch-up/event-log.js";
+import type { Batch } from "./delivery/batch.js";
 
 /**
  * What the hub knows of its watchers. The records name one another:

@@ -1,7 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
-import { type Waiter, WaitingRoom } from "../waiting-room.js";
+import { JobSemaphore, type Waiter } from "../admission/job-semaphore.js";
 import { bcrypt } from "./bcrypt.js";
 import { authLimits } from "./limits.js";
 import { type PasswordJob, PasswordThread } from "./password-thread.js";
@@ -17,7 +17,7 @@ import { type PasswordJob, PasswordThread } from "./password-thread.js";
  */
 export class Passwords {
   readonly #cost: number;
-  readonly #room = new WaitingRoom(authLimits.passwordsAtOnceMax);
+  readonly #room = new JobSemaphore(authLimits.passwordsAtOnceMax);
   /** Begun when they are first needed, kept until `close`. */
   readonly #idle: PasswordThread[] = [];
   readonly #busy = new Set<PasswordThread>();

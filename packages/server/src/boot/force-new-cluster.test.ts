@@ -8,8 +8,8 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { LogWrites } from "../consensus/log-writes.js";
-import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
+import type { LogWrites } from "../consensus/log/log-writes.js";
+import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { newFileSystem, openWal, START, WAL_DIRECTORY } from "../storage/wal/test-support.js";
 import { Wal } from "../storage/wal/wal.js";

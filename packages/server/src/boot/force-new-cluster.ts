@@ -9,7 +9,7 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import { memberToJson } from "../cluster/cluster-member.js";
-import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
+import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import { promotionOf } from "../membership/promotion.js";
 import type { Logger } from "../observe/logger.js";
 import { StorageError } from "../storage/storage-error.js";

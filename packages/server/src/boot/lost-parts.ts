@@ -2,7 +2,7 @@
 import { type Backend, type Bucket, REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, hexId, type MemberId, utf8 } from "@kvorum/base";
 import { decodeConfChange, EntryType } from "@kvorum/raft";
-import type { OpenedRaftLog } from "../consensus/open-raft-log.js";
+import type { OpenedRaftLog } from "../consensus/log/open-raft-log.js";
 import type { MemberOptions } from "../member-options.js";
 import { type DataDirPaths, dataDirPaths } from "../storage/data-dir-paths.js";
 import type { Position } from "../storage/position.js";

@@ -6,9 +6,9 @@ import {
   type LogOptions,
   type OpenedRaftLog,
   openRaftLog,
-} from "../consensus/open-raft-log.js";
+} from "../consensus/log/open-raft-log.js";
 import type { MemberOptions } from "../member-options.js";
-import { installPlace, removeDatabases, removeReceived } from "../state/install-snapshot.js";
+import { installContext, removeDatabases, removeReceived } from "../state/install-snapshot.js";
 import { type DataDir, openDataDir } from "../storage/data-dir.js";
 import { storedEngineOf } from "../storage/engine-file.js";
 import { type Position, readPosition } from "../storage/position.js";
@@ -163,7 +163,7 @@ async function refuseLostStore(options: DiskOptions, dataDir: DataDir): Promise<
   const position = { index: 0, term: 0 };
   const snapshots = await readValidSnapshots(fs, dataDir.walDirectory, position.index);
   try {
-    await receivedToTakeUp(installPlace(options, dataDir), { snapshots, position });
+    await receivedToTakeUp(installContext(options, dataDir), { snapshots, position });
   } catch (error) {
     await refuseUnnamedStore(fs, dataDir);
     throw error;
@@ -181,7 +181,7 @@ async function openParts(options: OpeningOptions, dataDir: DataDir): Promise<Ope
   let backend: Backend | undefined;
   let found: OpenedRaftLog | undefined;
   try {
-    const place = installPlace(options, dataDir);
+    const place = installContext(options, dataDir);
     backend = await engine.open({ directory: path, warn: place.warn });
     if (dataDir.hasWal) await checkBuckets(backend);
     await defragmentAtStart(backend, options);

@@ -5,7 +5,7 @@ import {
   type BuiltStore,
   buildFromReceived,
   hasReceived,
-  type InstallPlace,
+  type InstallContext,
   missingDatabase,
   receivedDatabasePath,
 } from "../state/install-snapshot.js";
@@ -36,7 +36,7 @@ interface Found {
  * @throws StorageError "NOT_FOUND" when neither the engine, nor the log, nor a snapshot has the data
  */
 export async function receivedToTakeUp(
-  place: InstallPlace,
+  place: InstallContext,
   found: Found,
 ): Promise<LogIndex | undefined> {
   const { fs, dataDir } = place;
@@ -62,7 +62,7 @@ export async function receivedToTakeUp(
 
 /** Not always that with the highest index: after a crash another leader may have sent an older one. */
 async function newestReceived(
-  place: InstallPlace,
+  place: InstallContext,
   { snapshots, position }: Found,
 ): Promise<WalSnapshot | undefined> {
   for (const snapshot of snapshots.toSorted((left, right) => right.index - left.index)) {
@@ -78,7 +78,7 @@ async function newestReceived(
  * @throws what `buildFromReceived` and `adopt` throw; nothing stays open then
  */
 export async function takeUpReceived(
-  place: InstallPlace,
+  place: InstallContext,
   index: LogIndex,
   signal?: AbortSignal,
 ): Promise<BuiltStore> {

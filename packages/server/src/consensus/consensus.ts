@@ -2,18 +2,18 @@ import type { Clock, LogIndex, MemberId, Timer } from "@kvorum/base";
 import type { Entry, Message, RawNode, SoftState } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import { requestTimeoutMsOf } from "../timing.js";
-import { AppliedReports } from "./applied-reports.js";
-import { EarlyAppends } from "./early-appends.js";
-import { FirstElection } from "./first-election.js";
-import { HeartbeatWatch } from "./heartbeat-watch.js";
-import { HeldProposals } from "./held-proposals.js";
-import { findLostEntries } from "./lost-entries.js";
-import type { ProposalIds } from "./proposal-ids.js";
-import { Proposer } from "./proposer.js";
+import { AppliedReports } from "./leadership/applied-reports.js";
+import { FirstElection } from "./leadership/first-election.js";
+import { HeartbeatWatch } from "./leadership/heartbeat-watch.js";
+import { Succession } from "./leadership/succession.js";
+import { EarlyAppends } from "./log/early-appends.js";
+import { findLostEntries } from "./log/lost-entries.js";
+import { HeldProposals } from "./proposals/held-proposals.js";
+import type { ProposalIds } from "./proposals/proposal-ids.js";
+import { Proposer } from "./proposals/proposer.js";
+import { TimeoutCause } from "./proposals/timeout-cause.js";
 import { ReadIndexQueue } from "./read-index.js";
 import { type LogWriter, ReadyLoop, type SnapshotSink } from "./ready-loop.js";
-import { Succession } from "./succession.js";
-import { TimeoutCause } from "./timeout-cause.js";
 
 export interface ConsensusOptions {
   readonly node: RawNode;
@@ -169,7 +169,7 @@ export class Consensus {
     this.node.applied(index);
     this.reads.applied(index);
     // Applying may unblock queued proposals or more entries, but usually there is nothing to do.
-    if (this.proposer.waitsForRoom || this.node.hasReady()) this.#loop.wake();
+    if (this.proposer.hasQueuedRequests || this.node.hasReady()) this.#loop.wake();
   }
 
   /** A member that is its cluster's only voter needs no election time-out to lead. */

@@ -4,7 +4,7 @@ import { createPrng } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import type { MemberOptions } from "../member-options.js";
-import type { OpenedRaftLog } from "./open-raft-log.js";
+import type { OpenedRaftLog } from "./log/open-raft-log.js";
 import { confStateOf, openRaftNode } from "./open-raft-node.js";
 
 const COUNT = 5;

@@ -10,7 +10,7 @@ import {
 import { serverLimits } from "../limits.js";
 import type { MemberOptions } from "../member-options.js";
 import { electionTicksOf } from "../timing.js";
-import type { OpenedRaftLog } from "./open-raft-log.js";
+import type { OpenedRaftLog } from "./log/open-raft-log.js";
 
 /** Creates the Raft core from the opened log, with etcd's parameters. */
 export function openRaftNode(options: {

@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { ProposalIds } from "./proposal-ids.js";
+import { ProposalIds } from "./proposals/proposal-ids.js";
 import { ReadIndexQueue } from "./read-index.js";
 import { FakeNode } from "./testing/fake-node.js";
 

@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Entry, EntryType, type Message, MessageType, type Ready } from "@kvorum/raft";
 import { beforeEach, expect, test } from "vitest";
-import { ProposalIds } from "./proposal-ids.js";
-import { Proposer } from "./proposer.js";
+import { ProposalIds } from "./proposals/proposal-ids.js";
+import { Proposer } from "./proposals/proposer.js";
 import { ReadIndexQueue } from "./read-index.js";
 import { ReadyLoop } from "./ready-loop.js";
 import { FakeNode, readyWith } from "./testing/fake-node.js";

@@ -12,7 +12,7 @@ import {
   type SoftState,
 } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
-import type { Proposer } from "./proposer.js";
+import type { Proposer } from "./proposals/proposer.js";
 import type { ReadIndexQueue } from "./read-index.js";
 
 /** The log on disk; `Wal` implements it. */

@@ -15,7 +15,7 @@ import {
 } from "@kvorum/backends/recordstream";
 import { messageOf } from "@kvorum/base";
 import { checkedView, checkpointedSizes, INDEX_ENDING } from "@kvorum/mvcc";
-import { buildStore, type InstallPlace, installPlace } from "../state/install-snapshot.js";
+import { buildStore, type InstallContext, installContext } from "../state/install-snapshot.js";
 import { openerOfRecords } from "../state/received-stores.js";
 import { removeStore } from "../state/remove-store.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
@@ -60,7 +60,7 @@ interface Conversion {
   readonly options: ConvertOptions;
   readonly source: SourceStore;
   /** The data directory, with the new engine. */
-  readonly target: InstallPlace;
+  readonly target: InstallContext;
   /** Of the new store's directory. */
   readonly name: string;
   readonly progress: ConversionProgress;
@@ -80,7 +80,7 @@ export async function convertDataDir(options: ConvertOptions): Promise<Conversio
   try {
     const source = await openSource({ ...options, engine: from });
     try {
-      const target = installPlace({ ...options, engine: to }, source.dataDir);
+      const target = installContext({ ...options, engine: to }, source.dataDir);
       return await convert({ options, source, target, name: newStoreName(source), progress });
     } finally {
       await source.backend.close().finally(() => source.release());

@@ -1,9 +1,9 @@
 import type { ClusterId, MemberId } from "@kvorum/base";
+import { waiterOf } from "../admission/job-semaphore.js";
 import type { Cluster } from "../cluster/cluster.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { requestTimeoutMsOf } from "../timing.js";
-import { waiterOf } from "../waiting-room.js";
 import { checkInitially } from "./initial-check.js";
 import { askPeerHashes } from "./peer-hashes.js";
 

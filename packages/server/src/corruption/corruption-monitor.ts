@@ -1,11 +1,11 @@
 import { setMaxListeners } from "node:events";
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import { goDuration, hexId, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
+import { waiterOf } from "../admission/job-semaphore.js";
 import type { Consensus } from "../consensus/consensus.js";
-import { proposeOnce } from "../consensus/propose-once.js";
+import { proposeOnce } from "../consensus/proposals/propose-once.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { waiterOf } from "../waiting-room.js";
 import { CompactHashChecker } from "./compact-hash-checker.js";
 import type { AskPeerHashes } from "./peer-hashes.js";
 import { checkPeriodically } from "./periodic-check.js";

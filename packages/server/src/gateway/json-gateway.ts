@@ -2,8 +2,8 @@ import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
 import { type Clock, messageOf, waitForSign } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadRoom } from "@kvorum/grpc";
+import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
-import { type Waiter, WorkTurns } from "../work-turns.js";
 import type { CallContext, Traffic } from "./call-context.js";
 import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
 import { type GatewayLimits, gatewayLimits } from "./limits.js";
@@ -45,9 +45,9 @@ export class JsonGateway {
   readonly #limits: GatewayLimits;
   readonly #held: HeldBodies = { bytes: 0 };
   readonly #traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
-  readonly #turns: WorkTurns;
+  readonly #turns: WorkQueue;
   /** Separate from `#turns`, so that short requests don't wait behind long bodies. */
-  readonly #bodyTurns: WorkTurns;
+  readonly #bodyTurns: WorkQueue;
   readonly #uploadBudget: UploadRoom;
   readonly #longAnswers: LongJson;
   /** A separate queue: streams ignore its backpressure, and would starve the reads. */
@@ -67,9 +67,9 @@ export class JsonGateway {
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options;
-    this.#turns = new WorkTurns(options.clock);
+    this.#turns = new WorkQueue(options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
-    this.#bodyTurns = new WorkTurns(options.clock);
+    this.#bodyTurns = new WorkQueue(options.clock);
     this.#uploadBudget = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);

@@ -1,14 +1,14 @@
 import type { Clock } from "@kvorum/base";
 import type { Upload, Uploader, UploadRoom } from "@kvorum/grpc";
+import type { Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest } from "../http/page.js";
-import type { Waiter, WorkTurns } from "../work-turns.js";
 import type { GatewayLimits } from "./limits.js";
 
 /** What a body waits for. All requests of a gateway share the work queue and the upload budget. */
 export interface BodyPace {
   readonly clock: Clock;
   readonly call: Waiter;
-  readonly turns: WorkTurns;
+  readonly turns: WorkQueue;
   /** Absent for a stream of messages, whose body may never end. */
   readonly room: UploadRoom | undefined;
   readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;

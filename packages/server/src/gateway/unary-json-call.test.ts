@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { WorkTurns } from "../work-turns.js";
+import { WorkQueue } from "../admission/work-queue.js";
 import {
   ask,
   begin,
@@ -228,7 +228,7 @@ describe("a unary call", () => {
 
 it("answers at a drain the complete requests that wait for their turn", async () => {
   const gateway = await serve({ [RANGE]: { unary: echoes } });
-  const spy = vi.spyOn(WorkTurns.prototype, "run");
+  const spy = vi.spyOn(WorkQueue.prototype, "run");
   onTestFinished(() => spy.mockRestore());
   spy.mockImplementationOnce((_call, work) => {
     void gateway.drain();

@@ -1,11 +1,11 @@
 import { type ApiError, apiError } from "@kvorum/api";
 import type { Clock, LeaseId } from "@kvorum/base";
+import type { Waiter } from "../admission/work-queue.js";
 import type { Cluster } from "../cluster/cluster.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
-import type { Waiter } from "../work-turns.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 import { PrimaryLeases } from "./primary-leases.js";
 

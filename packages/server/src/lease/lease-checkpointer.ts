@@ -1,6 +1,6 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
-import type { Proposer } from "../consensus/proposer.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 

@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
-import { ProposalIds } from "../consensus/proposal-ids.js";
-import { Proposer } from "../consensus/proposer.js";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { Proposer } from "../consensus/proposals/proposer.js";
 import { FakeNode } from "../consensus/testing/fake-node.js";
 import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
@@ -10,7 +10,7 @@ import { LeaseExpirer } from "./lease-expirer.js";
 
 test.each([
   ["for a hand-over", 0],
-  ["for room", serverLimits.proposalsUnderWayMax],
+  ["for room", serverLimits.proposalsInFlightMax],
 ])("a revocation that waited %s ends with the leadership, and is made anew", (_why, underWay) => {
   const [node, clock] = [new FakeNode(), new SimulatedClock()];
   const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });

@@ -2,7 +2,7 @@ import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { Clock, LeaseId, LogIndex, Term, Timer } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
-import type { Proposer } from "../consensus/proposer.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import { serverLimits } from "../limits.js";
 import type { OpenedStore } from "../state/open-store.js";
 

@@ -4,8 +4,8 @@ import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test } from "vitest";
 import { serverLimits } from "../limits.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
+import { RENEWALS_PATH } from "../peer/codec/renewals-codec.js";
 import { PeerClient } from "../peer/peer-client.js";
-import { RENEWALS_PATH } from "../peer/renewals-codec.js";
 import { TestCluster } from "../peer/testing/test-cluster.js";
 import { LeaseForwarder } from "./lease-forwarder.js";
 

@@ -1,11 +1,11 @@
 import { type Clock, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
+import { JobSemaphore, type Waiter } from "../admission/job-semaphore.js";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
-import { KeptConnections } from "../peer/dialer.js";
+import { KeptConnections } from "../peer/http/dialer.js";
+import { UrlPicker } from "../peer/http/url-picker.js";
 import type { PeerClient, Target } from "../peer/peer-client.js";
 import type { LeaseKeepAliveAnswer, LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
-import { UrlPicker } from "../peer/url-picker.js";
-import { type Waiter, WaitingRoom } from "../waiting-room.js";
 import { RenewalBatches } from "./renewal-batches.js";
 
 export interface LeaseForwarderOptions {
@@ -37,7 +37,7 @@ export class LeaseForwarder {
   readonly #kept = new KeptConnections();
   readonly #picker = new UrlPicker([]);
   /** For questions about single leases. Bounded by clients' calls and `keepAlivesOpenMax`. */
-  readonly #room = new WaitingRoom(serverLimits.leaseQuestionsMax);
+  readonly #room = new JobSemaphore(serverLimits.leaseQuestionsMax);
   readonly #batches: RenewalBatches;
   /** Assumed of each new leader, until it answers that it doesn't accept batches. */
   #takesBatches = true;

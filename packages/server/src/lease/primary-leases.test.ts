@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ProposalIds } from "../consensus/proposal-ids.js";
-import { Proposer } from "../consensus/proposer.js";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { Proposer } from "../consensus/proposals/proposer.js";
 import { ReadIndexQueue } from "../consensus/read-index.js";
 import { FakeNode } from "../consensus/testing/fake-node.js";
 import type { OpenedStore } from "../state/open-store.js";

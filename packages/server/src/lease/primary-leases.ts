@@ -1,10 +1,10 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import { type Clock, type LeaseId, latin1ToBytes } from "@kvorum/base";
 import type { RenewCallback } from "@kvorum/mvcc";
+import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { LeaseTimeToLiveAnswer } from "../peer/peer-host.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { type Waiter, WorkTurns } from "../work-turns.js";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 
@@ -19,13 +19,13 @@ export interface PrimaryLeasesOptions {
 /** This member's leases while it is their primary, that is, the leader. */
 export class PrimaryLeases {
   readonly #options: PrimaryLeasesOptions;
-  readonly #turns: WorkTurns;
+  readonly #turns: WorkQueue;
   /** The count of process pauses when this member was last confirmed as leader. */
   #pausesOutlived = 0;
 
   constructor(options: PrimaryLeasesOptions) {
     this.#options = options;
-    this.#turns = new WorkTurns(options.clock);
+    this.#turns = new WorkQueue(options.clock);
   }
 
   /** Gives a lease its full time again. */

@@ -1,8 +1,8 @@
 import type { RequestListener } from "node:http";
 import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
-import { ApplyFigures } from "../apply/apply-figures.js";
 import { ApplyLoop } from "../apply/apply-loop.js";
+import { ApplyMetrics } from "../apply/apply-metrics.js";
 import { applyPauses } from "../apply/apply-pauses.js";
 import { writtenKeys } from "../apply/written-keys.js";
 import { authLimits } from "../auth/limits.js";
@@ -10,8 +10,8 @@ import { Passwords } from "../auth/passwords.js";
 import { closeMember, type MemberParts, openMember } from "../boot/open-member.js";
 import type { Cluster } from "../cluster/cluster.js";
 import { Consensus } from "../consensus/consensus.js";
-import { LeaderTransfer } from "../consensus/leader-transfer.js";
-import { ProposalIds } from "../consensus/proposal-ids.js";
+import { LeaderTransfer } from "../consensus/leadership/leader-transfer.js";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import type { JsonGateway } from "../gateway/json-gateway.js";
 import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
@@ -19,11 +19,11 @@ import { applyConfChange } from "../membership/apply-conf-change.js";
 import { PeerLink } from "../membership/peer-link.js";
 import { type MembershipParts, wireMembership } from "../membership/wire-membership.js";
 import { Quota } from "../quota.js";
-import type { LocalClient } from "../rpc/local-client.js";
+import { OpenStreams } from "../rpc/call/open-streams.js";
+import type { LocalClient } from "../rpc/concurrency/local-client.js";
 import type { StatusFacts } from "../rpc/maintenance.js";
-import { OpenStreams } from "../rpc/open-streams.js";
 import { type WiredServices, wireServices } from "../rpc/services.js";
-import { installPlace } from "../state/install-snapshot.js";
+import { installContext } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { ReceivedStores } from "../state/received-stores.js";
 import { RemovalWatch } from "../storage/removal-watch.js";
@@ -72,7 +72,7 @@ export class Member {
   readonly #snapshots: SnapshotParts;
   readonly #openStreams: OpenStreams;
   readonly #transfer: LeaderTransfer;
-  readonly #applyFigures: ApplyFigures;
+  readonly #applyFigures: ApplyMetrics;
   readonly #leadership: Leadership;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
@@ -119,7 +119,7 @@ export class Member {
       opened,
       snapDirectory: disk.dataDir.snapDirectory,
     });
-    this.#received = new ReceivedStores(installPlace(options, disk.dataDir), disk.position.index);
+    this.#received = new ReceivedStores(installContext(options, disk.dataDir), disk.position.index);
     this.#peers = this.#wirePeers();
     this.#leadership = new Leadership({
       opened,
@@ -132,7 +132,7 @@ export class Member {
     this.consensus = this.#wireConsensus();
     this.#leases = new LeaseAuthority(parts, this.consensus);
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
-    this.#applyFigures = new ApplyFigures(options, this.#log);
+    this.#applyFigures = new ApplyMetrics(options, this.#log);
     this.applyLoop = this.#wireApplyLoop();
     this.#membership = wireMembership({
       member: options,
@@ -275,7 +275,7 @@ export class Member {
       id: this.id,
       cluster,
       opened,
-      place: installPlace(options, disk.dataDir),
+      place: installContext(options, disk.dataDir),
       received: this.#received,
       consensus: () => this.consensus,
       membership: () => this.#membership.membership,

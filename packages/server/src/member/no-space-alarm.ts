@@ -1,7 +1,7 @@
 import { type ApiError, apiErrorName, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
-import type { Proposer } from "../consensus/proposer.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import type { Alarms } from "../state/alarms.js";
 
 const { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } = etcdserverpb;

@@ -1,8 +1,8 @@
 import type { RawNode } from "@kvorum/raft";
 import type { MemberParts } from "../boot/open-member.js";
-import { ApplyBacklog } from "../consensus/apply-backlog.js";
+import { ApplyBacklog } from "../consensus/log/apply-backlog.js";
+import { UnloadedEntries } from "../consensus/log/unloaded-entries.js";
 import { confStateOf, openRaftNode, snapshotAt } from "../consensus/open-raft-node.js";
-import { UnloadedEntries } from "../consensus/unloaded-entries.js";
 import { EntryReader } from "../storage/wal/entry-reader.js";
 
 export interface RaftParts {

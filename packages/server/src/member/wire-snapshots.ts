@@ -1,11 +1,11 @@
 import type { ApplyLoop } from "../apply/apply-loop.js";
 import type { MemberParts } from "../boot/open-member.js";
 import type { Consensus } from "../consensus/consensus.js";
-import { LaggingFollowers } from "../consensus/lagging-followers.js";
-import { LogCompactor } from "../consensus/log-compactor.js";
+import { LaggingFollowers } from "../consensus/log/lagging-followers.js";
+import { LogCompactor } from "../consensus/log/log-compactor.js";
+import { SnapshotInstaller } from "../consensus/log/snapshot-installer.js";
 import type { Peers } from "../consensus/peers.js";
-import { SnapshotTaker } from "../consensus/snapshot-taker.js";
-import { installPlace } from "../state/install-snapshot.js";
+import { installContext } from "../state/install-snapshot.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { SEGMENT_BYTES } from "../storage/limits.js";
 import { timedSnapStore } from "../storage/snap-files/timed-snap-store.js";
@@ -21,7 +21,7 @@ export interface SnapshotsWiring {
 /** Both uses of snapshots: compacting the log, and installing the leader's snapshot. */
 export interface SnapshotParts {
   readonly compactor: LogCompactor;
-  readonly taker: SnapshotTaker;
+  readonly taker: SnapshotInstaller;
 }
 
 /** Creates both parts. The compactor starts its purge timer. */
@@ -60,8 +60,8 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     },
     log.compacted.index,
   );
-  const taker = new SnapshotTaker({
-    place: installPlace(options, dataDir),
+  const taker = new SnapshotInstaller({
+    place: installContext(options, dataDir),
     received,
     opened,
     opening,

@@ -7,7 +7,7 @@ import {
   type ProposalResult,
 } from "@kvorum/raft";
 import { beforeEach, expect, test } from "vitest";
-import { ProposalIds } from "../consensus/proposal-ids.js";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { FakeNode } from "../consensus/testing/fake-node.js";
 import { serverLimits } from "../limits.js";
 import { ConfChanges } from "./conf-changes.js";

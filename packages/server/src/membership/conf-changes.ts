@@ -1,7 +1,7 @@
 import { type ApiErrorName, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import { type ConfChange, ConfChangeType, type RawNode } from "@kvorum/raft";
-import type { ProposalIds } from "../consensus/proposal-ids.js";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { serverLimits } from "../limits.js";
 import type { ConfChangeOutcome } from "./change-members.js";
 

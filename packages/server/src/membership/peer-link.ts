@@ -9,11 +9,11 @@ import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { Peers } from "../consensus/peers.js";
 import type { MemberOptions, MemberTransport } from "../member-options.js";
-import { KeptConnections } from "../peer/dialer.js";
+import { KeptConnections } from "../peer/http/dialer.js";
 import type { Target } from "../peer/peer-client.js";
 import { PeerTransport } from "../peer/peer-transport.js";
-import type { TakenForms } from "../peer/snapshot-form.js";
-import type { InstallPlace } from "../state/install-snapshot.js";
+import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
+import type { InstallContext } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { PeerAnswers, type PeerAnswersOptions } from "./peer-answers.js";
@@ -24,7 +24,7 @@ export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | 
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly opened: OpenedStore;
-  readonly place: InstallPlace;
+  readonly place: InstallContext;
   readonly received: ReceivedStores;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
@@ -191,7 +191,7 @@ export class PeerLink implements Peers {
   }
 }
 
-function takenForms(engine: FastEngine, place: InstallPlace): TakenForms {
+function takenForms(engine: FastEngine, place: InstallContext): TakenForms {
   return {
     // A non-persistent engine is rebuilt from the received db file at each start.
     takesRecords: engine.capabilities.persistent,
@@ -201,7 +201,7 @@ function takenForms(engine: FastEngine, place: InstallPlace): TakenForms {
 }
 
 /** Files that may hold compressed values go only to a directory whose version allows for them. */
-function fileFormOf({ name, fileForm }: FastEngine, place: InstallPlace): string | undefined {
+function fileFormOf({ name, fileForm }: FastEngine, place: InstallContext): string | undefined {
   if (fileForm === undefined) return undefined;
   const mayBeCompressed = place.dataDir.formatVersion >= COMPRESSED_FORMAT_VERSION;
   return encodeURIComponent(`${name}-${fileForm}${mayBeCompressed ? "-zstd" : ""}`);

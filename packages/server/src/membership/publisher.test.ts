@@ -2,8 +2,8 @@ import { apiError, decodeProposal } from "@kvorum/api";
 import { InvariantError, SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
 import type { ProposalOwner } from "../apply/pending-proposals.js";
-import { ProposalIds } from "../consensus/proposal-ids.js";
-import { Proposer } from "../consensus/proposer.js";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { Proposer } from "../consensus/proposals/proposer.js";
 import { FakeNode } from "../consensus/testing/fake-node.js";
 import { Publisher } from "./publisher.js";
 

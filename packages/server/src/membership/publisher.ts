@@ -1,7 +1,7 @@
 import { ApiError, apiError, apiErrorText, raftinternalpb } from "@kvorum/api";
 import type { Clock, MemberId } from "@kvorum/base";
-import type { ProposalIds } from "../consensus/proposal-ids.js";
-import type { Proposer } from "../consensus/proposer.js";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 
 const { InternalRaftRequest } = raftinternalpb;
 

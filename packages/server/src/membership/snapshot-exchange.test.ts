@@ -9,9 +9,9 @@ import { expect, test } from "vitest";
 import type { Consensus } from "../consensus/consensus.js";
 import type { MemberOptions } from "../member-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { SnapshotContent } from "../peer/send-snapshot.js";
+import type { SnapshotContent } from "../peer/snapshot/send-snapshot.js";
 import { messageOf } from "../peer/testing/messages.js";
-import type { InstallPlace } from "../state/install-snapshot.js";
+import type { InstallContext } from "../state/install-snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { writePosition } from "../storage/position.js";
@@ -69,7 +69,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     place: {
       fs,
       dataDir: { snapDirectory: "/snap", memberDirectory: "/" },
-    } as unknown as InstallPlace,
+    } as unknown as InstallContext,
     received: {
       async receive(_index: number, { source }: ArrivingStore) {
         while ((await source.read(MIB)).length === MIB);

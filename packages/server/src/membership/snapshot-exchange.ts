@@ -8,12 +8,12 @@ import {
 } from "@kvorum/base";
 import { checkedView } from "@kvorum/mvcc";
 import type { Message } from "@kvorum/raft";
-import { completeSnapshot } from "../consensus/complete-snapshot.js";
 import type { Consensus } from "../consensus/consensus.js";
+import { completeSnapshot } from "../consensus/log/complete-snapshot.js";
 import type { MemberOptions } from "../member-options.js";
 import type { PeerTransport } from "../peer/peer-transport.js";
-import type { SnapshotForm } from "../peer/snapshot-form.js";
-import { type InstallPlace, saveReceivedDatabase } from "../state/install-snapshot.js";
+import type { SnapshotForm } from "../peer/snapshot/snapshot-form.js";
+import { type InstallContext, saveReceivedDatabase } from "../state/install-snapshot.js";
 import { isDamage } from "../state/is-damage.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
@@ -29,7 +29,7 @@ import { SnapshotRetries } from "./snapshot-retries.js";
 export interface SnapshotExchangeOptions {
   readonly member: MemberOptions;
   readonly opened: OpenedStore;
-  readonly place: InstallPlace;
+  readonly place: InstallContext;
   readonly received: ReceivedStores;
   readonly transport: Pick<
     PeerTransport,

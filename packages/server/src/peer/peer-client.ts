@@ -11,20 +11,20 @@ import {
 } from "@kvorum/base";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { DialTls } from "../tls/dial-tls.js";
-import { Dialer, type KeptConnections } from "./dialer.js";
+import { parseMembers } from "./codec/members-json.js";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./codec/renewals-codec.js";
 import { firstAnswer } from "./first-answer.js";
-import { callPeer, type HttpAnswer } from "./http-call.js";
+import { Dialer, type KeptConnections } from "./http/dialer.js";
+import { callPeer, type HttpAnswer } from "./http/http-call.js";
+import { headerOf, parseHexId, TIMEOUT_HEADER } from "./http/peer-headers.js";
 import { peerLimits } from "./limits.js";
-import { parseMembers } from "./members-json.js";
 import { PeerError } from "./peer-error.js";
-import { headerOf, parseHexId, TIMEOUT_HEADER } from "./peer-headers.js";
 import type {
   HashKvAnswer,
   LeaseKeepAliveAnswer,
   LeaseTimeToLiveAnswer,
   PromoteAnswer,
 } from "./peer-host.js";
-import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./renewals-codec.js";
 
 export interface PeerClientOptions {
   readonly clock: Clock;

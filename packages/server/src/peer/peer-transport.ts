@@ -4,17 +4,21 @@ import { type Clock, type ClusterId, hexId, type MemberId, type Timer } from "@k
 import { isLocalType, type Message } from "@kvorum/raft";
 import type { Logger } from "../observe/logger.js";
 import type { DialTls } from "../tls/dial-tls.js";
-import { Dialer } from "./dialer.js";
-import { EntriesEncoder } from "./entries-encoder.js";
+import { EntriesEncoder } from "./codec/entries-encoder.js";
+import { Dialer } from "./http/dialer.js";
+import { createPeerHandler } from "./http/peer-handler.js";
+import type { LocalIdentity } from "./http/peer-headers.js";
 import { peerLimits } from "./limits.js";
 import { Peer, type PeerContext } from "./peer.js";
-import { createPeerHandler } from "./peer-handler.js";
-import type { LocalIdentity } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
 import { cellsOf, createUnreadMetrics, type PeerMetrics } from "./peer-metrics.js";
-import type { SnapshotContent } from "./send-snapshot.js";
-import type { SnapshotForm } from "./snapshot-form.js";
-import { defaultStreamTimeouts, linkHeartbeatMs, type StreamTimeouts } from "./stream-timeouts.js";
+import type { SnapshotContent } from "./snapshot/send-snapshot.js";
+import type { SnapshotForm } from "./snapshot/snapshot-form.js";
+import {
+  defaultStreamTimeouts,
+  linkHeartbeatMs,
+  type StreamTimeouts,
+} from "./stream/stream-timeouts.js";
 
 export interface PeerTransportOptions {
   readonly memberId: MemberId;

@@ -4,23 +4,27 @@ import type { Coding } from "@kvorum/backends/recordstream";
 import { type Clock, hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
 import type { Logger } from "../observe/logger.js";
-import type { Dialer } from "./dialer.js";
-import type { EntriesEncoder } from "./entries-encoder.js";
+import type { EntriesEncoder } from "./codec/entries-encoder.js";
+import type { StreamKind } from "./codec/stream-codec.js";
+import type { Dialer } from "./http/dialer.js";
+import { headerOf, type LocalIdentity } from "./http/peer-headers.js";
+import { UrlPicker } from "./http/url-picker.js";
 import { peerLimits } from "./limits.js";
-import { NumberedProposals, ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.js";
-import { headerOf, type LocalIdentity } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
 import type { PeerCells } from "./peer-metrics.js";
 import { PeerStatus } from "./peer-status.js";
 import { Pipeline } from "./pipeline.js";
 import { Prober } from "./prober.js";
-import { type SnapshotContent, sendSnapshot } from "./send-snapshot.js";
-import type { SnapshotForm } from "./snapshot-form.js";
-import type { StreamKind } from "./stream-codec.js";
-import { StreamReader } from "./stream-reader.js";
-import type { StreamTimeouts } from "./stream-timeouts.js";
-import { StreamWriter } from "./stream-writer.js";
-import { UrlPicker } from "./url-picker.js";
+import { type SnapshotContent, sendSnapshot } from "./snapshot/send-snapshot.js";
+import type { SnapshotForm } from "./snapshot/snapshot-form.js";
+import {
+  NumberedProposals,
+  ProposalReceipts,
+  RECEIPT_HEADER,
+} from "./stream/numbered-proposals.js";
+import { StreamReader } from "./stream/stream-reader.js";
+import type { StreamTimeouts } from "./stream/stream-timeouts.js";
+import { StreamWriter } from "./stream/stream-writer.js";
 
 /** What all peers of a transport share. */
 export interface PeerContext {

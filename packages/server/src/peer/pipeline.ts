@@ -1,14 +1,14 @@
 import { hexId, type MemberId, messageOf } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import type { Logger } from "../observe/logger.js";
-import { KeptConnections } from "./dialer.js";
-import { callPeer, type HttpAnswer } from "./http-call.js";
+import { messageToBytes, sizeMessage } from "./codec/message-codec.js";
+import { KeptConnections } from "./http/dialer.js";
+import { callPeer, type HttpAnswer } from "./http/http-call.js";
+import { headerOf, type LocalIdentity, requestHeaders } from "./http/peer-headers.js";
+import type { PeerRoute } from "./http/peer-route.js";
 import { peerLimits } from "./limits.js";
-import { messageToBytes, sizeMessage } from "./message-codec.js";
 import { PeerError } from "./peer-error.js";
-import { headerOf, type LocalIdentity, requestHeaders } from "./peer-headers.js";
 import type { PeerHost } from "./peer-host.js";
-import type { PeerRoute } from "./peer-route.js";
 
 export interface PipelineOptions extends PeerRoute {
   readonly host: PeerHost;

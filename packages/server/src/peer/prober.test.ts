@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { Dialer } from "./dialer.js";
+import { Dialer } from "./http/dialer.js";
 import { peerLimits } from "./limits.js";
 import { Prober, type ProberOptions } from "./prober.js";
 

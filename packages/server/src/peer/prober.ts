@@ -1,7 +1,7 @@
 import { type Clock, goDuration, hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
-import { type Dialer, KeptConnections } from "./dialer.js";
-import { callPeer } from "./http-call.js";
+import { type Dialer, KeptConnections } from "./http/dialer.js";
+import { callPeer } from "./http/http-call.js";
 import { peerLimits } from "./limits.js";
 import { PeerError } from "./peer-error.js";
 import type { PeerCells } from "./peer-metrics.js";

@@ -4,7 +4,7 @@ import { reserveUrl } from "@kvorum/base/testing";
 import { type Message, MessageType } from "@kvorum/raft";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { findEtcd } from "../testing/find-etcd.js";
-import { frameMessage } from "./message-stream-codec.js";
+import { frameMessage } from "./codec/message-stream-codec.js";
 import { PeerClient, type RemoteCluster } from "./peer-client.js";
 import { ask } from "./testing/ask.js";
 import { messageOf } from "./testing/messages.js";

@@ -13,15 +13,15 @@ import type { AuthInfo } from "../auth/auth-info.js";
 import { fitsAsKey } from "../auth/auth-records.js";
 import type { AuthStore } from "../auth/auth-store.js";
 import type { Passwords } from "../auth/passwords.js";
-import type { ProposalIds } from "../consensus/proposal-ids.js";
-import { proposeRequest } from "../consensus/propose-once.js";
-import type { Proposer } from "../consensus/proposer.js";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { proposeRequest } from "../consensus/proposals/propose-once.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import type { ReadIndexQueue } from "../consensus/read-index.js";
 import type { Logger } from "../observe/logger.js";
-import { failWith } from "./guard.js";
-import type { Identities } from "./identities.js";
-import { ownerOfCall } from "./owner-of-call.js";
-import { fail, type Replier } from "./reply.js";
+import { failWith } from "./call/guard.js";
+import type { Identities } from "./call/identities.js";
+import { ownerOfCall } from "./call/owner-of-call.js";
+import { fail, type Replier } from "./response/reply.js";
 
 const {
   AuthenticateRequest,

@@ -5,10 +5,10 @@ import type { AuthStore } from "../auth/auth-store.js";
 import type { ClusterMember } from "../cluster/cluster-member.js";
 import type { ReadIndexQueue } from "../consensus/read-index.js";
 import type { Membership } from "../membership/membership.js";
-import { failWith } from "./guard.js";
-import type { Identities } from "./identities.js";
-import { fail, type Replier } from "./reply.js";
-import { unary } from "./unary.js";
+import { failWith } from "./call/guard.js";
+import type { Identities } from "./call/identities.js";
+import { unary } from "./call/unary.js";
+import { fail, type Replier } from "./response/reply.js";
 
 const {
   MemberAddRequest,

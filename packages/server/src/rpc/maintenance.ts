@@ -3,15 +3,15 @@ import { BackendError } from "@kvorum/backends";
 import { assert, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { isLoss } from "@kvorum/mvcc";
-import type { Proposer } from "../consensus/proposer.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import type { Downgrades } from "../membership/downgrades.js";
 import type { Logger } from "../observe/logger.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { onRequest } from "./on-request.js";
-import { ownerOfCall } from "./owner-of-call.js";
-import { fail, type Replier } from "./reply.js";
+import { onRequest } from "./call/on-request.js";
+import { ownerOfCall } from "./call/owner-of-call.js";
+import { unary } from "./call/unary.js";
+import { fail, type Replier } from "./response/reply.js";
 import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
-import { unary } from "./unary.js";
 
 const {
   AlarmRequest,

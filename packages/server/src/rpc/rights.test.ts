@@ -2,6 +2,7 @@ import { apiError, etcdserverpb } from "@kvorum/api";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { WorkQueue } from "../admission/work-queue.js";
 import { authLimits } from "../auth/limits.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
 import type { ReadOwner } from "../consensus/read-index.js";
@@ -9,12 +10,11 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { enableUsers } from "../testing/enable-users.js";
 import { openContent } from "../testing/open-content.js";
-import { WorkTurns } from "../work-turns.js";
-import { applyCallRules } from "./call-rules.js";
-import { Identities } from "./identities.js";
-import { KvService, type KvServiceOptions } from "./kv.js";
-import { LeaseService, type LeaseServiceOptions } from "./lease.js";
-import { WatchService } from "./watch.js";
+import { applyCallRules } from "./call/call-rules.js";
+import { Identities } from "./call/identities.js";
+import { KvService, type KvServiceOptions } from "./kv/kv.js";
+import { LeaseService, type LeaseServiceOptions } from "./lease/lease.js";
+import { WatchService } from "./watch/watch.js";
 
 /** What a user who may read some keys, and write none, gets from the services. */
 
@@ -64,7 +64,7 @@ describe("a range", () => {
   /** Asks for it. @returns gives it its turn */
   function queue(token: string, whileReading = () => {}, name = "Range"): () => void {
     let begin = () => {};
-    const readTurns = {
+    const readQueue = {
       runShortFirst(_call: unknown, work: () => void) {
         begin = work;
         return new Promise(() => {});
@@ -72,7 +72,7 @@ describe("a range", () => {
     };
     const store = { range: whileReading, rangeChunks: whileReading };
     const service = new KvService({
-      ...{ opened: { auth: opened.auth, store }, identities, readTurns },
+      ...{ opened: { auth: opened.auth, store }, identities, readQueue },
       refusals: new RequestRefusals(opened.auth, () => opened.lessor),
       replier: { respond: () => heard.push("answered") },
     } as unknown as KvServiceOptions);
@@ -204,8 +204,8 @@ describe("a lease", () => {
       timeToLive: async () => atLeader ?? new Promise(() => heard.push("listed")),
     };
     const replier = { currentRevision: () => 1 };
-    const checkTurns = new WorkTurns(new SimulatedClock());
-    const options = { opened, identities, refusals, authority, replier, checkTurns };
+    const permissionCheckQueue = new WorkQueue(new SimulatedClock());
+    const options = { opened, identities, refusals, authority, replier, permissionCheckQueue };
     const service = new LeaseService(options as unknown as LeaseServiceOptions);
     return new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;
   }

@@ -1,10 +1,11 @@
 import { type HeaderEncoder, limits } from "@kvorum/api";
 import type { MemberId, Term } from "@kvorum/base";
 import { GrpcServer, type Method, transportLimits } from "@kvorum/grpc";
+import { WorkQueue } from "../admission/work-queue.js";
 import type { Passwords } from "../auth/passwords.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { ProposalIds } from "../consensus/proposal-ids.js";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import { JsonGateway } from "../gateway/json-gateway.js";
 import type { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
@@ -12,24 +13,23 @@ import type { Downgrades } from "../membership/downgrades.js";
 import type { Membership } from "../membership/membership.js";
 import type { Quota } from "../quota.js";
 import type { OpenedStore } from "../state/open-store.js";
-import { WorkTurns } from "../work-turns.js";
 import { AuthService } from "./auth.js";
-import { CallFigures } from "./call-figures.js";
-import { applyCallRules } from "./call-rules.js";
+import { CallMetrics } from "./call/call-metrics.js";
+import { applyCallRules } from "./call/call-rules.js";
+import { guardMethods } from "./call/guard.js";
+import { Identities } from "./call/identities.js";
+import type { OpenStreams } from "./call/open-streams.js";
 import { ClusterService } from "./cluster.js";
-import { ElectionService } from "./election.js";
-import { guardMethods } from "./guard.js";
+import { ElectionService } from "./concurrency/election.js";
+import { LocalClient } from "./concurrency/local-client.js";
+import { LockService } from "./concurrency/lock.js";
 import { healthMethods } from "./health.js";
-import { Identities } from "./identities.js";
-import { KvService, type KvServiceOptions } from "./kv.js";
-import { LeaseService } from "./lease.js";
-import { LocalClient } from "./local-client.js";
-import { LockService } from "./lock.js";
+import { KvService, type KvServiceOptions } from "./kv/kv.js";
+import { LeaseService } from "./lease/lease.js";
 import { MaintenanceService, type StatusFacts } from "./maintenance.js";
-import type { OpenStreams } from "./open-streams.js";
-import { Replier } from "./reply.js";
+import { Replier } from "./response/reply.js";
 import type { SnapshotSource } from "./snapshot.js";
-import { WatchService } from "./watch.js";
+import { WatchService } from "./watch/watch.js";
 
 export interface ServicesOptions {
   readonly member: MemberOptions;
@@ -64,11 +64,11 @@ export interface WiredServices {
 export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids } = options;
   const { proposer, reads } = consensus;
-  const readTurns = new WorkTurns(member.clock);
+  const readQueue = new WorkQueue(member.clock);
   const replier = new Replier({
     clock: member.clock,
     turnShare: { soon: (callback) => opened.store.turnShare.soon(callback) },
-    readTurns,
+    readQueue,
     header: options.header,
     term: options.term,
     revision: () => opened.store.currentRevision,
@@ -80,7 +80,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
     takesCommonNames: member.auth?.takesCommonNames ?? false,
   });
   const services = [
-    ...keyServices(options, { identities, replier, readTurns }),
+    ...keyServices(options, { identities, replier, readQueue }),
     new WatchService({
       auth,
       identities,
@@ -129,15 +129,15 @@ function keyServices(
   {
     identities,
     replier,
-    readTurns,
-  }: Pick<KvServiceOptions, "identities" | "replier" | "readTurns">,
+    readQueue,
+  }: Pick<KvServiceOptions, "identities" | "replier" | "readQueue">,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
   const refusals = new RequestRefusals(opened.auth, () => opened.lessor);
   const kv = new KvService({
     clock: member.clock,
-    readTurns,
+    readQueue,
     identities,
     refusals,
     opened,
@@ -150,8 +150,8 @@ function keyServices(
     requestBytesMax: member.requestBytesMax,
   });
   const lease = new LeaseService({
-    readTurns,
-    checkTurns: new WorkTurns(member.clock),
+    readQueue,
+    permissionCheckQueue: new WorkQueue(member.clock),
     opened,
     identities,
     refusals,
@@ -173,7 +173,7 @@ function serve(
   const { clock, logger, metrics, slowRequestMs } = member;
   const guarded = guardMethods(methods, {
     clock,
-    calls: new CallFigures({ metrics, logger, clock, slowRequestMs }),
+    calls: new CallMetrics({ metrics, logger, clock, slowRequestMs }),
     standing: {
       isLearner: () => consensus.node.isLearner,
       hasLeader: () => consensus.node.leader !== 0n,

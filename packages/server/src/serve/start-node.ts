@@ -17,7 +17,7 @@ import type { Member } from "../member/member.js";
 import type { MemberOptions } from "../member-options.js";
 import type { Logger } from "../observe/logger.js";
 import { createMetrics, type Metrics } from "../observe/metrics.js";
-import { StartingHandler } from "../peer/starting-handler.js";
+import { StartingHandler } from "../peer/http/starting-handler.js";
 import { StartError } from "../start-error.js";
 import { settleAutoTls } from "../tls/auto-tls.js";
 import type { V2Api } from "../v2/v2-api.js";

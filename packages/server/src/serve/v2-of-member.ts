@@ -5,8 +5,8 @@ import type { Config } from "../config/config.js";
 import { createInnerPeer } from "../http/inner-peer.js";
 import type { Member } from "../member/member.js";
 import type { Logger } from "../observe/logger.js";
-import type { Caller } from "../rpc/local-client.js";
-import { watchKeys } from "../rpc/watch-keys.js";
+import type { Caller } from "../rpc/concurrency/local-client.js";
+import { watchKeys } from "../rpc/concurrency/watch-keys.js";
 import type { V2Access } from "../v2/access.js";
 import type { V2Api } from "../v2/v2-api.js";
 

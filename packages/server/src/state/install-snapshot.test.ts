@@ -11,9 +11,9 @@ import {
 import { type ConfState, type Entry, EntryType, type RawNode } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import { type OpenedDisk, openDisk } from "../boot/open-disk.js";
-import { LogCompactor } from "../consensus/log-compactor.js";
+import { LogCompactor } from "../consensus/log/log-compactor.js";
 import { openRaftNode } from "../consensus/open-raft-node.js";
-import type { Proposer } from "../consensus/proposer.js";
+import type { Proposer } from "../consensus/proposals/proposer.js";
 import type { ReadIndexQueue } from "../consensus/read-index.js";
 import { ReadyLoop } from "../consensus/ready-loop.js";
 import { FakeNode, readyWith } from "../consensus/testing/fake-node.js";
@@ -28,8 +28,8 @@ import { saveDatabase } from "../storage/snapshot/save-snapshot.js";
 import {
   adopt,
   buildFromReceived,
-  type InstallPlace,
-  installPlace,
+  type InstallContext,
+  installContext,
   receivedDatabasePath,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
@@ -146,7 +146,7 @@ async function leaderView(): Promise<View> {
   return source.view();
 }
 
-async function receiveDatabase(place: InstallPlace): Promise<void> {
+async function receiveDatabase(place: InstallContext): Promise<void> {
   const spool = { fs: new MemoryFileSystem(), path: "/spool" };
   const { chunks } = await saveDatabase(await leaderView(), spool);
   await saveReceivedDatabase(place, { index: NEW_INDEX, arrival: 1 }, chunks);
@@ -160,7 +160,7 @@ async function install(
 ): Promise<void> {
   const member = world.options();
   const { fs, clock } = member;
-  const place = installPlace(member, dataDir);
+  const place = installContext(member, dataDir);
   const received = new ReceivedStores(place, 0);
   if (form === "database") await receiveDatabase(place);
   else await received.receive(NEW_INDEX, recordsOf(await leaderView()));
@@ -264,9 +264,9 @@ test.each(["database", "records"] as const)(
 test("a database that was received is there after a power loss", async () => {
   const world = new World(createPrng(seed));
   const { dataDir } = await oldMember(world);
-  await world.waitFor(receiveDatabase(installPlace(world.options(), dataDir)));
+  await world.waitFor(receiveDatabase(installContext(world.options(), dataDir)));
   world.crash("drop");
-  const place = installPlace(world.options(), dataDir);
+  const place = installContext(world.options(), dataDir);
   const { backend } = await world.waitFor(buildFromReceived(place, NEW_INDEX));
   expect(readPosition((bucket, key) => backend.get(bucket, key)).index).toBe(NEW_INDEX);
 });
@@ -276,7 +276,7 @@ test.each([OLD_INDEX, NEW_INDEX])(
   async (index) => {
     const world = new World(createPrng(seed));
     const { dataDir } = await oldMember(world);
-    const place = installPlace(world.options(), dataDir);
+    const place = installContext(world.options(), dataDir);
     const path = receivedDatabasePath(dataDir, index);
     await world.waitFor(place.fs.writeFile(path, utf8("came late")));
     world.crash("keep");
@@ -288,7 +288,7 @@ test.each([OLD_INDEX, NEW_INDEX])(
 test("an engine that forgets keeps the one database that it is built from", async () => {
   const world = new World(createPrng(seed));
   const { dataDir } = await oldMember(world);
-  const place = { ...installPlace(world.options(), dataDir), engine: createMemoryEngine() };
+  const place = { ...installContext(world.options(), dataDir), engine: createMemoryEngine() };
   for (const index of [0x10, 0x20, 0x30]) {
     await world.waitFor(place.fs.writeFile(receivedDatabasePath(dataDir, index), utf8("db")));
   }
@@ -302,7 +302,7 @@ test("an engine that forgets keeps the one database that it is built from", asyn
 
 test("a received store whose directory is gone is missing, not empty", async () => {
   const world = new World(createPrng(seed));
-  const place = installPlace(world.options(), (await oldMember(world)).dataDir);
+  const place = installContext(world.options(), (await oldMember(world)).dataDir);
   await world.waitFor(markReceived(place, `db-${NEW_INDEX.toString(16).padStart(16, "0")}1`));
   const building = world.waitFor(buildFromReceived(place, NEW_INDEX));
   await expect(building).rejects.toMatchObject({ code: "NOT_FOUND" });
@@ -328,7 +328,7 @@ test("a snapshot that was given up in a crash does not hide a later one of lower
   const confState = confStateOf(log.memberId);
   const entries = [1, 2, 3].map((step) => entry(NEW_INDEX + step, 3));
   await world.waitFor(log.wal.saveSnapshot({ index: NEW_INDEX + 2, term: 2, confState }));
-  await world.waitFor(receiveDatabase(installPlace(world.options(), dataDir)));
+  await world.waitFor(receiveDatabase(installContext(world.options(), dataDir)));
   await world.waitFor(log.wal.saveSnapshot({ index: NEW_INDEX, term: 3, confState }));
   const hardState = { term: 3, vote: 0n, commit: NEW_INDEX + 3 };
   await world.waitFor(log.wal.append(hardState, entries, { sync: true }));

@@ -27,7 +27,7 @@ import { removeStore } from "./remove-store.js";
  * hard state that commits it, before the new engine is used. Otherwise a crash could leave the
  * engine ahead of its WAL.
  */
-export interface InstallPlace {
+export interface InstallContext {
   readonly fs: FileSystem;
   readonly engine: Engine;
   readonly dataDir: DataDir;
@@ -35,11 +35,11 @@ export interface InstallPlace {
   readonly warn: (message: string) => void;
 }
 
-/** A member's `InstallPlace`, with the engine's warnings going to the server log. */
-export function installPlace(
-  { fs, engine, logger }: Pick<InstallPlace, "fs" | "engine"> & { readonly logger: Logger },
+/** A member's `InstallContext`, with the engine's warnings going to the server log. */
+export function installContext(
+  { fs, engine, logger }: Pick<InstallContext, "fs" | "engine"> & { readonly logger: Logger },
   dataDir: DataDir,
-): InstallPlace {
+): InstallContext {
   return { fs, engine, dataDir, warn: (message) => logger.warn(message) };
 }
 
@@ -64,7 +64,7 @@ export function indexOfDatabase(name: string): LogIndex | undefined {
  * @param sync for a caller that times the sync
  */
 export async function saveReceivedDatabase(
-  { fs, dataDir }: Pick<InstallPlace, "fs" | "dataDir">,
+  { fs, dataDir }: Pick<InstallContext, "fs" | "dataDir">,
   { index, arrival }: { readonly index: LogIndex; readonly arrival: number },
   bytes: AsyncIterable<Buffer>,
   sync: (file: GrowingFile) => Promise<void> = (file) => file.sync(),
@@ -106,7 +106,7 @@ export interface BuiltStore {
 }
 
 /** Whether a completely received snapshot exists for `index`. */
-export async function hasReceived(place: InstallPlace, index: LogIndex): Promise<boolean> {
+export async function hasReceived(place: InstallContext, index: LogIndex): Promise<boolean> {
   if ((await place.fs.stat(receivedDatabasePath(place.dataDir, index))) !== undefined) return true;
   return (await readReceivedMarks(place)).some((mark) => mark.index === index);
 }
@@ -118,7 +118,7 @@ export async function hasReceived(place: InstallPlace, index: LogIndex): Promise
  *   "CORRUPT" when the database is corrupt
  */
 export async function buildFromReceived(
-  place: InstallPlace,
+  place: InstallContext,
   index: LogIndex,
   stop?: AbortSignal,
 ): Promise<BuiltStore> {
@@ -163,7 +163,7 @@ export interface StoreContent {
 
 /** Builds a store in a new directory called `name`. Leaves nothing behind if it fails. */
 export async function buildStore(
-  { fs, dataDir }: InstallPlace,
+  { fs, dataDir }: InstallContext,
   name: string,
   { index, open }: StoreContent,
 ): Promise<BuiltStore> {
@@ -205,7 +205,7 @@ export function missingDatabase(path: string, cause?: unknown): StorageError {
  * received stores are left to `ReceivedStores`, which may still have them open.
  */
 export async function adopt(
-  place: InstallPlace,
+  place: InstallContext,
   index: LogIndex,
   directory: string,
 ): Promise<void> {
@@ -220,7 +220,7 @@ export async function adopt(
  * index `inUse`, from which it is rebuilt at each start.
  */
 export async function removeDatabases(
-  { fs, engine, dataDir }: InstallPlace,
+  { fs, engine, dataDir }: InstallContext,
   { upTo, inUse }: { readonly upTo: LogIndex; readonly inUse: LogIndex },
 ): Promise<void> {
   const kept = engine.capabilities.persistent ? undefined : receivedDatabasePath(dataDir, inUse);
@@ -238,7 +238,7 @@ export async function removeDatabases(
 }
 
 /** At a start: removes the stores that were received but never used. */
-export async function removeReceived(place: InstallPlace, inUse: string): Promise<void> {
+export async function removeReceived(place: InstallContext, inUse: string): Promise<void> {
   for (const { name } of await readReceivedMarks(place)) {
     await removeMark(place, name);
     const directory = join(place.dataDir.memberDirectory, name);

@@ -22,7 +22,7 @@ import {
   adopt,
   buildFromReceived,
   hasReceived,
-  type InstallPlace,
+  type InstallContext,
   saveReceivedDatabase,
 } from "./install-snapshot.js";
 import { ReceivedStores } from "./received-stores.js";
@@ -33,7 +33,7 @@ const KEY = Buffer.concat([bigintToBytes(2n), utf8("_"), bigintToBytes(0n)]);
 
 let path: string;
 let dataDir: DataDir;
-let place: InstallPlace;
+let place: InstallContext;
 let leader: Backend;
 const open: ReceivedStores[] = [];
 

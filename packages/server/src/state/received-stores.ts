@@ -12,7 +12,7 @@ import { StorageError } from "../storage/storage-error.js";
 import {
   type BuiltStore,
   buildStore,
-  type InstallPlace,
+  type InstallContext,
   receivedDatabasePath,
   type StoreContent,
 } from "./install-snapshot.js";
@@ -28,7 +28,7 @@ import { removeStore } from "./remove-store.js";
  * ```
  */
 export class ReceivedStores {
-  readonly #place: InstallPlace;
+  readonly #place: InstallContext;
   readonly #complete = new Map<LogIndex, BuiltStore>();
   readonly #arriving = new Map<Promise<void>, StoppableSource>();
   #arrivals = 0;
@@ -44,7 +44,7 @@ export class ReceivedStores {
   #adoptedIndex: LogIndex;
 
   /** @param startIndex the index of the store that the member has started with */
-  constructor(place: InstallPlace, startIndex: LogIndex) {
+  constructor(place: InstallContext, startIndex: LogIndex) {
     this.#place = place;
     this.#adoptedIndex = startIndex;
   }
@@ -182,7 +182,7 @@ type OpenContent = StoreContent["open"];
 /** Fills a new store from a record stream, and writes its index checkpoint if it is large. */
 export function openerOfRecords(
   source: ByteSource,
-  { fs, engine, warn }: InstallPlace,
+  { fs, engine, warn }: InstallContext,
   onBlock?: (block: RecordBlock) => void,
 ): OpenContent {
   const { takesCompressed }: FastEngine = engine;
@@ -201,7 +201,7 @@ export function openerOfRecords(
 }
 
 /** Opens a store from received files, which include the leader's index checkpoint. */
-function openerOfFiles(source: ByteSource, { fs, engine, warn }: InstallPlace): OpenContent {
+function openerOfFiles(source: ByteSource, { fs, engine, warn }: InstallContext): OpenContent {
   return async (directory) => {
     await saveFiles(source, { fs, directory });
     return engine.open({ directory, warn });

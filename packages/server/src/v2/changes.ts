@@ -1,7 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
+import { JobSemaphore, waiterOf } from "../admission/job-semaphore.js";
 import type { Logger } from "../observe/logger.js";
-import { WaitingRoom, waiterOf } from "../waiting-room.js";
 import type { V2Access } from "./access.js";
 import { charactersOf, type V2Event } from "./event.js";
 import { Fairness } from "./fairness.js";
@@ -31,7 +31,7 @@ export class Changes {
   readonly #options: ChangesOptions;
   readonly #expiry: Timer;
   readonly #fairness: Fairness;
-  readonly #turns = new WaitingRoom(1);
+  readonly #turns = new JobSemaphore(1);
   #expired = 0;
   #isExpiring = false;
   /** Why the last removal failed, as it was logged. */

@@ -1,7 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
 import { type Clock, lastingCopy, utf8 } from "@kvorum/base";
+import { WorkQueue } from "../admission/work-queue.js";
 import { writeApart } from "../http/write-apart.js";
-import { WorkTurns } from "../work-turns.js";
 import type { V2Access } from "./access.js";
 import type { Changes } from "./changes.js";
 import type { V2Event } from "./event.js";
@@ -29,14 +29,14 @@ const FORM = /^\s*application\/x-www-form-urlencoded\s*(;|$)/i;
 /** Serves /v2/keys: reads from the replica, changes by transactions, watches of the replica. */
 export class KeysPage {
   readonly #options: KeysPageOptions;
-  readonly #turns: WorkTurns;
+  readonly #turns: WorkQueue;
   /** Ends each watch that is open. */
   readonly #watching = new Set<() => void>();
   #told: { readonly event: V2Event; readonly line: Buffer } | undefined;
 
   constructor(options: KeysPageOptions) {
     this.#options = options;
-    this.#turns = new WorkTurns(options.clock);
+    this.#turns = new WorkQueue(options.clock);
   }
 
   stop(): void {

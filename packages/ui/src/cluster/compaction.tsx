@@ -4,7 +4,7 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { RangeResponse } from "../api/messages.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/figures.js";
+import { integerText } from "../parts/number-text.js";
 import { TextField } from "../parts/text-field.js";
 import { useShell } from "../shell.js";
 

@@ -1,7 +1,7 @@
 import type { DefragmentAnswer, MemberAnswer, MemberStatus } from "../host-api.js";
 import { ConfirmButton } from "../parts/confirm-button.js";
 import { Failure } from "../parts/failure.js";
-import { bytesText, integerText } from "../parts/figures.js";
+import { bytesText, integerText } from "../parts/number-text.js";
 import type { MemberTask } from "./member-tasks.js";
 
 export interface MemberCardProps {

@@ -4,7 +4,7 @@ import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { Gateway } from "../api/gateway.js";
 import { saveFile } from "../browser/save-file.js";
 import type { AlarmAnswer } from "../host-api.js";
-import { bytesText, secondsText } from "../parts/figures.js";
+import { bytesText, secondsText } from "../parts/number-text.js";
 import { readSnapshot, type SnapshotChunk } from "./read-snapshot.js";
 
 /** A maintenance task on a member: running, done or refused. */

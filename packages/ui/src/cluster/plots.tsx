@@ -1,6 +1,6 @@
 import { useMemo } from "preact/hooks";
 import type { Durations, Sample } from "../host-api.js";
-import { bytesText, durationText, rateText } from "../parts/figures.js";
+import { bytesText, durationText, rateText } from "../parts/number-text.js";
 import { type MemberCurve, plotRows } from "./member-curves.js";
 import { Plot } from "./plot.js";
 

@@ -1,7 +1,7 @@
 import { useEffect, useMemo } from "preact/hooks";
 import type { KeyValue } from "../api/store.js";
 import { Failure } from "../parts/failure.js";
-import { bytesText, integerText } from "../parts/figures.js";
+import { bytesText, integerText } from "../parts/number-text.js";
 import { useShell } from "../shell.js";
 import { Difference } from "../values/difference.js";
 import { ValueView } from "../values/value-view.js";

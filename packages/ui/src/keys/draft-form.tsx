@@ -3,7 +3,7 @@ import { Failure } from "../parts/failure.js";
 import { TextField } from "../parts/text-field.js";
 import { Editor } from "../values/editor.js";
 import { jsonPieces } from "../values/json-pieces.js";
-import { formsOf } from "../values/value-form.js";
+import { formsOf } from "../values/value-format.js";
 import { Conflict } from "./conflict.js";
 import type { Draft } from "./draft.js";
 import { keepFocusInPane } from "./keep-focus-in-pane.js";

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
 import type { LeaseTimeToLiveResponse } from "../api/messages.js";
 import type { KeyValue } from "../api/store.js";
-import { bytesText, integerText, secondsText } from "../parts/figures.js";
+import { bytesText, integerText, secondsText } from "../parts/number-text.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { useShell } from "../shell.js";
 

@@ -7,7 +7,7 @@ import type { KeyValue } from "../api/store.js";
 import { VersionList } from "../history/version-list.js";
 import { Choice } from "../parts/choice.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/figures.js";
+import { integerText } from "../parts/number-text.js";
 import { useAnswer } from "../parts/use-answer.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";

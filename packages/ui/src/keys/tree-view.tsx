@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/figures.js";
+import { integerText } from "../parts/number-text.js";
 import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.js";
 import { rowAfterKey } from "./tree-keyboard.js";
 

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { keyText } from "../api/key-text.js";
 import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/figures.js";
+import { integerText } from "../parts/number-text.js";
 import { TextField } from "../parts/text-field.js";
 import { fragmentOfPlace } from "../place.js";
 import { useShell } from "../shell.js";

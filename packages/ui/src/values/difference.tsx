@@ -1,7 +1,7 @@
 import { useMemo } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
 import { lineChanges } from "./line-changes.js";
-import { comparableText } from "./value-form.js";
+import { comparableText } from "./value-format.js";
 
 const SIGNS = { same: " ", added: "+", removed: "−", skipped: "⋯" } as const;
 const SAID = { same: "", added: "added: ", removed: "removed: ", skipped: "" } as const;

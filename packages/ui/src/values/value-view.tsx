@@ -5,7 +5,7 @@ import { Choice } from "../parts/choice.js";
 import { hexDump } from "./hex-dump.js";
 import { hexOfBytes } from "./hex-text.js";
 import type { KubernetesObject } from "./kubernetes-object.js";
-import { FORM_LABELS, type FormName, formsOf, type ValueForms } from "./value-form.js";
+import { FORM_LABELS, formsOf, type ValueFormatName, type ValueFormats } from "./value-format.js";
 import { yamlOf } from "./yaml-text.js";
 
 /** What is drawn at first; a browser takes long for lines without an end. */
@@ -14,7 +14,7 @@ const SHOWN_CHARACTERS_MAX = 200_000;
 /** Shows a value in its most informative format, with the others a click away. */
 export function ValueView({ value }: { readonly value: Bytes }) {
   const forms = useMemo(() => formsOf(value), [value]);
-  const wanted = useSignal<FormName | undefined>(undefined);
+  const wanted = useSignal<ValueFormatName | undefined>(undefined);
   const name = forms.names.find((known) => known === wanted.value) ?? forms.names[0]!;
   return (
     <div class="value">
@@ -50,7 +50,7 @@ function CopyButton({ text }: { readonly text: string }) {
   );
 }
 
-function ValueBody(props: { value: Bytes; forms: ValueForms; name: FormName }) {
+function ValueBody(props: { value: Bytes; forms: ValueFormats; name: ValueFormatName }) {
   const { value, forms, name } = props;
   if (value === "") return <p class="empty">The value is empty.</p>;
   if (name === "object" && forms.object !== undefined) {
@@ -61,7 +61,7 @@ function ValueBody(props: { value: Bytes; forms: ValueForms; name: FormName }) {
   return <LongText text={name === "hex" ? hexDump(value) : (forms.text ?? "")} />;
 }
 
-function ObjectView({ object, forms }: { object: KubernetesObject; forms: ValueForms }) {
+function ObjectView({ object, forms }: { object: KubernetesObject; forms: ValueFormats }) {
   const labels = Object.entries(object.labels);
   return (
     <>
@@ -95,7 +95,7 @@ function ObjectView({ object, forms }: { object: KubernetesObject; forms: ValueF
   );
 }
 
-function JsonText({ forms }: { forms: ValueForms }) {
+function JsonText({ forms }: { forms: ValueFormats }) {
   const pieces = forms.json ?? [];
   if (pieces.length > 20_000) return <LongText text={pieces.map(({ text }) => text).join("")} />;
   return (
@@ -114,7 +114,7 @@ function JsonText({ forms }: { forms: ValueForms }) {
 }
 
 /** The library that writes YAML is loaded when somebody asks for it. */
-function YamlText({ forms }: { forms: ValueForms }) {
+function YamlText({ forms }: { forms: ValueFormats }) {
   const text = useSignal(forms.json === undefined ? (forms.text ?? "") : "");
   useEffect(() => {
     if (forms.json === undefined || forms.text === undefined) return;

@@ -1,6 +1,6 @@
 import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
-import type { KeyRange } from "../../packed/key-tree.js";
+import type { KeyRange } from "../../key-index/packed/key-tree.js";
 import type {
   History,
   KeyAt,

@@ -14,13 +14,13 @@ import {
   SPOOL_FREE_BYTES_MIN,
   SPOOL_STEP_BYTES,
 } from "./limits.js";
-import { createAnew, type SpoolPlace } from "./spool-place.js";
+import { createAnew, type SpoolLocation } from "./spool-location.js";
 
 /** A chunk that waits for the receiver: itself, or where it stands in the spool. */
 type Waiting = Buffer | { readonly position: number; readonly bytes: number };
 
 export interface RunAheadOptions {
-  readonly spool: SpoolPlace;
+  readonly spool: SpoolLocation;
   readonly clock: Clock;
   /** How long the source waits for a receiver that takes nothing. Default `SNAPSHOT_PATIENCE_MS`. */
   readonly patienceMs?: number;
@@ -46,7 +46,7 @@ export function runAhead(source: BoltStream, options: RunAheadOptions): BoltStre
 
 class RunAhead {
   readonly #source: BoltStream;
-  readonly #spool: SpoolPlace;
+  readonly #spool: SpoolLocation;
   readonly #clock: Clock;
   readonly #reading: Promise<void>;
   #waiting: Waiting[] = [];

@@ -15,7 +15,7 @@ import { asStorageError } from "./as-storage-error.js";
 import { endWith } from "./end-with.js";
 import { SPOOL_FREE_BYTES_MIN } from "./limits.js";
 import { runAhead } from "./run-ahead.js";
-import { createAnew, type SpoolPlace } from "./spool-place.js";
+import { createAnew, type SpoolLocation } from "./spool-location.js";
 
 /** What is known in advance of a view's largest bucket. */
 export interface Bounded {
@@ -52,7 +52,7 @@ export type SnapshotProgress = (progress: {
  */
 export async function saveSnapshot(
   view: View,
-  spool?: SpoolPlace,
+  spool?: SpoolLocation,
   bounded?: Bounded,
 ): Promise<BoltStream> {
   if (spool !== undefined) return saveThrough(view, spool, bounded);
@@ -68,7 +68,7 @@ export async function saveSnapshot(
 /** The same without the hash, as members send it to each other: the bolt database alone. */
 export async function saveDatabase(
   view: View,
-  spool: SpoolPlace,
+  spool: SpoolLocation,
   bounded?: Bounded,
 ): Promise<BoltStream> {
   const { totalBytes, chunks, memory } = await saveSnapshot(view, spool, bounded);
@@ -95,7 +95,7 @@ async function* firstBytes(
 
 async function saveThrough(
   view: View,
-  spool: SpoolPlace,
+  spool: SpoolLocation,
   bounded: Bounded | undefined,
 ): Promise<BoltStream> {
   if (bounded === undefined) return spoolSnapshot(view, spool);
@@ -115,7 +115,7 @@ async function saveThrough(
   return runAhead(stream, { spool, ...pace, ended: () => view.close() });
 }
 
-async function spoolSnapshot(view: View, { fs, path }: SpoolPlace): Promise<BoltStream> {
+async function spoolSnapshot(view: View, { fs, path }: SpoolLocation): Promise<BoltStream> {
   let file: File | undefined;
   const discard = async (): Promise<void> => {
     if (file === undefined) return;

@@ -5,7 +5,7 @@ import type { Clock } from "@kvorum/base";
 import type { HeldStore } from "./hold-store.js";
 import { MEMBER_PATIENCE_MS } from "./limits.js";
 import { runAhead } from "./run-ahead.js";
-import type { SpoolPlace } from "./spool-place.js";
+import type { SpoolLocation } from "./spool-location.js";
 
 /** What `sendStore` has sent, at the other end. */
 export interface ArrivingStore {
@@ -18,7 +18,7 @@ export interface SendStoreOptions {
   readonly form: ArrivingStore["form"];
   /** Of records. Default: the one that every member reads. */
   readonly coding?: Coding;
-  readonly spool: SpoolPlace;
+  readonly spool: SpoolLocation;
   readonly clock: Clock;
   /** Of the store, for the log. */
   readonly sizeBytes: number;

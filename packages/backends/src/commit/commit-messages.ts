@@ -1,0 +1,24 @@
+import type { SentError } from "../scan/scan-messages.js";
+
+/** A store's requests to its commit thread, which answers them in order. */
+export type CommitRequest<Work> =
+  /** The first `length` bytes of `packed` are the operations; the answer returns the buffer. */
+  | {
+      readonly id: number;
+      readonly kind: "commit";
+      readonly packed: ArrayBuffer;
+      readonly length: number;
+    }
+  /** An engine-specific request. */
+  | { readonly id: number; readonly kind: "work"; readonly work: Work }
+  | { readonly id: number; readonly kind: "close" };
+
+export type CommitAnswer<Result> =
+  | { readonly id: number; readonly result: Result; readonly packed?: ArrayBuffer }
+  | { readonly id: number; readonly error: SentError }
+  | { readonly id: number; readonly closed: true };
+
+/** An unsolicited warning for the server log. */
+export interface CommitWarning {
+  readonly warning: string;
+}

@@ -1,0 +1,9 @@
+import { REPLACE_MEMBER } from "@kvorum/base";
+import { BackendError } from "../port.js";
+
+export function corruptPage(path: string, page: number, what: string): BackendError {
+  return new BackendError(
+    "CORRUPT",
+    `${path}: damaged at page ${page}: ${what}; ${REPLACE_MEMBER}`,
+  );
+}

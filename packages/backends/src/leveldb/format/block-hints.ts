@@ -1,0 +1,100 @@
+import type { Clock } from "@kvorum/base";
+import { IdleCheck } from "../../lifecycle/idle-check.js";
+import { LEVELDB_HINT_TABLES_MS } from "../../limits.js";
+import type { ReadAhead } from "../../prefetch/read-ahead.js";
+import { rangeOfKey } from "../key-codec.js";
+import type { BlockIndexes } from "./block-indexes.js";
+import { Levels } from "./levels.js";
+import type { StoredRange } from "./record-cursor.js";
+import { TableFiles } from "./table-files.js";
+import { endOf } from "./table-format.js";
+import type { LiveTable } from "./version-edit.js";
+
+export interface BlockHintsOptions {
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly indexes: BlockIndexes;
+  /** The current tables, possibly a little stale. */
+  readonly liveTables: () => Promise<readonly LiveTable[]>;
+}
+
+/**
+ * Has the OS prefetch the blocks that LevelDB is about to read for many keys. LevelDB memory-maps
+ * its tables, so on its own it waits for one block after another, and Linux reads a lot of unneeded
+ * data around each.
+ *
+ * The list of tables may be a few seconds old. Tables missing from it were written recently, so
+ * they are in memory.
+ */
+export class BlockHints {
+  readonly #options: BlockHintsOptions;
+  readonly #files: TableFiles;
+  readonly #idleCheck = new IdleCheck(() => this.#release());
+  #levels = new Levels([]);
+  #askAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: BlockHintsOptions) {
+    this.#options = options;
+    this.#files = new TableFiles(options.directory);
+  }
+
+  /** @param keys of bucket "key". @throws BackendError "CORRUPT" naming a table */
+  give(readAhead: Pick<ReadAhead, "advise">, keys: readonly Buffer[]): void {
+    this.#idleCheck.used();
+    this.#renewTables();
+    // In order, so that a table is opened once, and neighbours share the hint of their block.
+    const hinted = new Map<number, number>();
+    for (const key of keys.toSorted(Buffer.compare)) {
+      const range = rangeOfKey("key", key);
+      for (const { number } of this.#levels.runs(range).flat()) {
+        this.#hint(readAhead, { number, range, hinted });
+      }
+    }
+  }
+
+  close(): void {
+    this.#idleCheck.end();
+    this.#release();
+  }
+
+  #hint(readAhead: Pick<ReadAhead, "advise">, { number, range, hinted }: Hint): void {
+    const table = this.#files.table(number);
+    try {
+      const [block] = this.#options.indexes.blocksIn(table, range);
+      if (block === undefined || hinted.get(number) === block.offset) return;
+      hinted.set(number, block.offset);
+      readAhead.advise(table.descriptor, block.offset, endOf(block) - block.offset);
+    } catch (error) {
+      if (!NO_HINT.has((error as NodeJS.ErrnoException).code)) throw error;
+    }
+  }
+
+  #renewTables(): void {
+    const { clock, liveTables } = this.#options;
+    if (clock.nowMs() < this.#askAtMs) return;
+    this.#askAtMs = Number.POSITIVE_INFINITY;
+    const take = (tables: readonly LiveTable[]): void => {
+      this.#levels = new Levels(tables);
+      this.#askAtMs = clock.nowMs() + LEVELDB_HINT_TABLES_MS;
+      // An open table that was replaced would keep its space.
+      this.#files.close();
+    };
+    // The store has failed or is closed then, which its next call tells.
+    liveTables().then(take, () => {});
+  }
+
+  #release(): void {
+    this.#files.close();
+    this.#options.indexes.clear();
+  }
+}
+
+interface Hint {
+  readonly number: number;
+  readonly range: StoredRange;
+  /** The offset of the last block that was hinted at, by the number of its table. */
+  readonly hinted: Map<number, number>;
+}
+
+/** LevelDB has replaced the table, or clients have taken all descriptors. */
+const NO_HINT: ReadonlySet<string | undefined> = new Set(["ENOENT", "EMFILE", "ENFILE"]);

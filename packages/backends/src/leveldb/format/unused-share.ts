@@ -1,0 +1,73 @@
+import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
+import type { LeveldbStore } from "../open-store.js";
+import { Levels } from "./levels.js";
+import type { StoredRange } from "./record-cursor.js";
+import { blocksIn, TableCursor } from "./table-cursor.js";
+import { TableFiles } from "./table-files.js";
+import type { IndexEntry, OpenTable } from "./table-format.js";
+import type { LiveTable } from "./version-edit.js";
+
+/** Blocks of each table that are looked at: some 32 in the tables of 32 MiB. */
+const BLOCKS_LOOKED_AT = 8;
+/** Records of each such block. Source: about as many of a cluster's changes fill one. */
+const RECORDS_LOOKED_AT = 12;
+
+/**
+ * Estimates what fraction of the tables in a range is taken by deleted records, by looking up the
+ * first records of some blocks. Sampling works at any time, even after a restart. It also weighs
+ * records by their size on disk, which is known nowhere else.
+ */
+export function unusedShare(
+  store: LeveldbStore,
+  { directory, tables }: { readonly directory: string; readonly tables: Iterable<LiveTable> },
+  range: StoredRange,
+): number {
+  const files = new TableFiles(directory);
+  let bytes = 0;
+  let unusedBytes = 0;
+  try {
+    for (const { number } of new Levels(tables).runs(range).flat()) {
+      const table = files.table(number);
+      for (const entry of someOf(blocksOf(table, range))) {
+        bytes += entry.block.length;
+        unusedBytes += entry.block.length * unusedShareOf(store, table, entry);
+      }
+    }
+  } finally {
+    files.close();
+  }
+  return bytes === 0 ? 0 : unusedBytes / bytes;
+}
+
+/** None of a table that LevelDB has replaced meanwhile. */
+function blocksOf(table: OpenTable, range: StoredRange): readonly IndexEntry[] {
+  try {
+    return blocksIn(table.parts!.data, range);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
+}
+
+function someOf(blocks: readonly IndexEntry[]): readonly IndexEntry[] {
+  const step = Math.max(1, blocks.length / BLOCKS_LOOKED_AT);
+  const some: IndexEntry[] = [];
+  for (let at = step / 2; at < blocks.length; at += step) some.push(blocks[Math.floor(at)]!);
+  return some;
+}
+
+/** By bytes: small records die sooner than the large ones between them. */
+function unusedShareOf(store: LeveldbStore, table: OpenTable, entry: IndexEntry): number {
+  const { file, descriptor } = table;
+  const parts = { meta: [], data: [entry] };
+  const record = new TableCursor([{ file, descriptor, parts }], { gte: FIRST_KEY, lt: LAST_KEY });
+  let bytes = 0;
+  let unusedBytes = 0;
+  for (let i = 0; i < RECORDS_LOOKED_AT && record.advance(); i++) {
+    const key = Buffer.from(record.key.subarray(0, record.keyLength));
+    const recordBytes = key.length + record.valueEnd - record.valueStart;
+    bytes += recordBytes;
+    if (store.getSync(key) === undefined) unusedBytes += recordBytes;
+  }
+  return bytes === 0 ? 0 : unusedBytes / bytes;
+}

@@ -1,0 +1,151 @@
+import { linkSync } from "node:fs";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { fileNumber } from "../format/manifest.js";
+import { readLiveFiles } from "../format/read-live-files.js";
+import { tableName } from "../format/table-files.js";
+import type { LiveFiles, LiveTable } from "../format/version-edit.js";
+
+/** Tables that are held by hard links in a directory of their own. */
+export interface LinkedTables {
+  /** In the store's directory, where LevelDB leaves names alone that it does not know. */
+  readonly links: string;
+  readonly tables: readonly LiveTable[];
+}
+
+/**
+ * How directories of links begin; each has another end, so that no process takes those of another.
+ */
+const LINKS = "unverified-";
+/** The prefix of those that hold tables which were live, and so must be verified. */
+const LINKS_TO_CHECK = `${LINKS}live-`;
+
+/**
+ * Hard-links the tables for `UnverifiedTables`, before LevelDB opens the store. Undefined if the
+ * file system has no hard links.
+ */
+export async function linkTables(
+  directory: string,
+  tables: readonly LiveTable[],
+  link = linkSync,
+): Promise<LinkedTables | undefined> {
+  const names = tables.map(({ number }) => tableName(number));
+  const links = await linkFiles({ directory, prefix: LINKS_TO_CHECK }, names, link);
+  return links === undefined ? undefined : { links, tables };
+}
+
+/**
+ * Hard-links obsolete tables before LevelDB removes them, so that its unlinks are instant. LevelDB
+ * removes them under the lock that every read takes, and freeing one takes milliseconds. A view
+ * that was open for minutes leaves so many that the event loop would stall for seconds.
+ * @returns the directory for `removeLinks`; undefined if LevelDB is left to free them
+ */
+export async function linkReplaced(
+  directory: string,
+  { tables }: LiveFiles,
+): Promise<string | undefined> {
+  const isReplaced = (name: string): boolean =>
+    name.endsWith(".ldb") && !tables.has(fileNumber(name));
+  try {
+    const names = (await readdir(directory)).filter(isReplaced);
+    if (names.length === 0) return undefined;
+    return await linkFiles({ directory, prefix: LINKS }, names, linkIfThere);
+  } catch {
+    // Above all on a full disk, whose space must come back all the same.
+    return undefined;
+  }
+}
+
+/** Removes them one at a time: in parallel they would starve the WAL of pool threads. */
+export async function removeLinks(links: string): Promise<void> {
+  // The last line tells what is wrong with the directory, unless it is gone.
+  const names = await readdir(links).catch(() => []);
+  for (const name of names) await rm(join(links, name), { force: true });
+  await rm(links, { recursive: true, force: true });
+}
+
+/**
+ * The directories of links but `own`, such as of processes that ended without closing the store.
+ * They may go only when LevelDB has opened it, so that no other process has.
+ */
+export async function oldLinks(directory: string, own: string | undefined): Promise<string[]> {
+  const names = (await readdir(directory)).filter((name) => name.startsWith(LINKS));
+  return names.map((name) => join(directory, name)).filter((path) => path !== own);
+}
+
+/**
+ * Tables that LevelDB replaced before they were verified, in a run that ended early or found
+ * corruption. Nothing else would reveal that their successors lack a key.
+ */
+export async function* replacedUnchecked(
+  directory: string,
+  live: LiveFiles,
+): AsyncGenerator<{ readonly links: string; readonly numbers: readonly number[] }> {
+  for (const name of await readdir(directory)) {
+    if (!name.startsWith(LINKS_TO_CHECK)) continue;
+    const links = join(directory, name);
+    const numbers = (await namesIn(links)).map(fileNumber);
+    yield { links, numbers: numbers.filter((number) => !live.tables.has(number)) };
+  }
+}
+
+/**
+ * When LevelDB has closed the store: removes the links to live tables, which the next start checks
+ * anyway, and leaves the others for `replacedUnchecked`.
+ */
+export async function releaseLinks(directory: string, links: string): Promise<void> {
+  try {
+    const names = await namesIn(links);
+    const live = names.length === 0 ? undefined : await readLiveFiles(directory);
+    const released = names.filter((name) => live?.tables.has(fileNumber(name)));
+    if (released.length === names.length) await removeLinks(links);
+    else for (const name of released) await rm(join(links, name), { force: true });
+  } catch {
+    // A leftover only takes space until the next start. A store whose directory is gone must close.
+  }
+}
+
+async function namesIn(links: string): Promise<string[]> {
+  try {
+    return await readdir(links);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
+}
+
+async function linkFiles(
+  { directory, prefix }: { readonly directory: string; readonly prefix: string },
+  names: readonly string[],
+  link: (from: string, to: string) => void,
+): Promise<string | undefined> {
+  const links = await mkdtemp(join(directory, prefix));
+  try {
+    for (const name of names) link(join(directory, name), join(links, name));
+    return links;
+  } catch (error) {
+    await removeLinks(links);
+    if (NO_LINKS.has((error as NodeJS.ErrnoException).code)) return undefined;
+    throw error;
+  }
+}
+
+function linkIfThere(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  }
+}
+
+/** Error codes for: no hard links at all, none across directories, or too many for one file. */
+const NO_LINKS: ReadonlySet<string | undefined> = new Set([
+  "EPERM",
+  "EACCES",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+  "ENOSYS",
+  "EINVAL",
+  "EMLINK",
+  "EXDEV",
+]);

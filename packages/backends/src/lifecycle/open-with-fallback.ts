@@ -1,0 +1,39 @@
+import { type Backend, BackendError, type Engine, type OpenOptions } from "../port.js";
+
+export interface KnownFormat {
+  /** @throws BackendError "ENGINE" if the files are not in the known format */
+  open(options: OpenOptions): Promise<Backend>;
+  /** Lazily loads the fallback engine, which opens the same stores through the library's API. */
+  byLibrary(): Promise<{ readonly engine: Engine }>;
+  /** The library's name, for the warning. */
+  readonly library: string;
+  /** The engine's settings, which the fallback gets too. */
+  readonly settings?: Readonly<Record<string, string>>;
+}
+
+/**
+ * Opens a store whose files are written by a library but read directly by Kvorum, which takes a
+ * fraction of the time. Another version of the library may write a different format. Then the
+ * library does the reading, and this is logged.
+ * @throws BackendError "ENGINE" with the remedy, when the library can't read them either
+ */
+export async function openWithFallback(
+  options: OpenOptions,
+  format: KnownFormat,
+): Promise<Backend> {
+  const { directory, warn } = options;
+  try {
+    return await format.open(options);
+  } catch (error) {
+    if (!(error instanceof BackendError && error.code === "ENGINE")) throw error;
+    const { engine } = await format.byLibrary();
+    const configured = engine.configure?.(format.settings ?? {}) ?? engine;
+    const store = await configured.open(options).catch(() => undefined);
+    if (store === undefined) throw error;
+    warn?.(
+      `${directory} is not in the form that Kvorum reads by itself, so ${format.library} does it, ` +
+        "which takes longer; a member that takes its place, in a new directory, may have that form",
+    );
+    return store;
+  }
+}

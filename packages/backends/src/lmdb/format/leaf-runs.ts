@@ -1,0 +1,88 @@
+import { readSync } from "node:fs";
+import {
+  LMDB_RUN_PAGES_MAX,
+  LMDB_SCATTERED_RUN_PAGES,
+  LMDB_VALUES_AHEAD_PAGES,
+  READ_AHEAD_PAGES_MAX,
+} from "../../limits.js";
+import { type HintedFile, pagesFrom, type ReadAhead } from "../../prefetch/read-ahead.js";
+import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
+
+export interface LeafFile extends HintedFile {
+  /** Without it each page that is not in memory is waited for by itself. */
+  readonly readAhead?: ReadAhead | undefined;
+}
+
+interface Leaf {
+  readonly number: number;
+}
+
+/**
+ * Yields the leaves below a branch, in runs that are contiguous in the file and read in one go.
+ *
+ * LMDB writes each changed page to any free page. After a few compactions file order no longer
+ * matches key order, and the OS's own read-ahead is useless. This function then prefetches the next
+ * pages, if reads are going to the disk.
+ * @param wanted what the caller reads: the leaves alone, or their large values as well
+ * @throws errors of reading the file; never for corruption, which the caller must detect
+ */
+export function* leafRuns<Of extends Leaf>(
+  file: LeafFile,
+  leaves: readonly Of[],
+  wanted: "leaves" | "values",
+): Generator<readonly Of[], void> {
+  const runs = runsOf(leaves);
+  const { readAhead } = file;
+  const isScattered = leaves.length < runs.length * LMDB_SCATTERED_RUN_PAGES;
+  if (!isScattered || !readAhead?.isReadingDisk()) return yield* runs;
+  readAhead.advisePages(
+    file,
+    leaves.map(({ number }) => number),
+  );
+  if (wanted === "leaves") return yield* runs;
+  const page = Buffer.allocUnsafe(file.pageBytes);
+  let before: { readonly runs: readonly Of[][]; readonly lastPage: number } | undefined;
+  for (let from = 0, to = 0; from < runs.length; from = to) {
+    const pages: number[] = [];
+    while (to < runs.length && pages.length < LMDB_VALUES_AHEAD_PAGES) {
+      for (const leaf of runs[to++]!) if (isRead(file, leaf, page)) addLargeValues(page, pages);
+    }
+    // These come while the caller works on those before, which have left the disk's queue by then.
+    if (before !== undefined) isRead(file, { number: before.lastPage }, page);
+    readAhead.advisePages(file, pages);
+    yield* before?.runs ?? [];
+    before = { runs: runs.slice(from, to), lastPage: pages.at(-1) ?? 0 };
+  }
+  yield* before?.runs ?? [];
+}
+
+function runsOf<Of extends Leaf>(leaves: readonly Of[]): Of[][] {
+  const runs: Of[][] = [];
+  for (const leaf of leaves) {
+    const run = runs.at(-1) ?? [];
+    const follows = run.at(-1)?.number === leaf.number - 1 && run.length < LMDB_RUN_PAGES_MAX;
+    if (follows) run.push(leaf);
+    else runs.push([leaf]);
+  }
+  return runs;
+}
+
+function isRead({ descriptor, pageBytes }: HintedFile, { number }: Leaf, into: Buffer): boolean {
+  const position = number * pageBytes;
+  if (!Number.isSafeInteger(position)) return false;
+  return readSync(descriptor, into, 0, pageBytes, position) === pageBytes;
+}
+
+/** The leaf is not checked yet, and may hold any bytes. */
+function addLargeValues(leaf: Buffer, pages: number[]): void {
+  const offsetsEnd = Math.min(HEADER_BYTES + leaf.readUInt16LE(20), leaf.length - 1);
+  for (let at = HEADER_BYTES; at < offsetsEnd && pages.length < READ_AHEAD_PAGES_MAX; at += 2) {
+    const node = HEADER_BYTES + leaf.readUInt16LE(at);
+    if (node + NODE_BYTES > leaf.length || leaf.readUInt16LE(node + 4) !== BIG_DATA) continue;
+    const keyEnd = node + NODE_BYTES + leaf.readUInt16LE(node + 6);
+    if (keyEnd + 8 > leaf.length) continue;
+    const count = Math.ceil((HEADER_BYTES + leaf.readUInt32LE(node)) / leaf.length);
+    const room = READ_AHEAD_PAGES_MAX - pages.length;
+    pages.push(...pagesFrom(leaf.readUIntLE(keyEnd, 6), Math.min(count, room)));
+  }
+}

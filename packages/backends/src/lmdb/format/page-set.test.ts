@@ -1,0 +1,27 @@
+import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { engine } from "../engine.js";
+import { PageSet } from "./page-set.js";
+import { readTables } from "./verify.js";
+
+test("each page is new once", () => {
+  const set = new PageSet();
+  const pages = [0, 1, 7, 8, 2 ** 15 - 1, 2 ** 15, 2 ** 32, 2 ** 32 + 1, 2 ** 40];
+  expect(pages.filter((page) => set.add(page))).toEqual(pages);
+  expect(pages.filter((page) => set.add(page))).toEqual([]);
+});
+
+test("reading the tables takes no memory by the size of the file", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  await (await engine.open({ directory })).close();
+  const file = join(directory, "data.000001.mdb");
+  const descriptor = openSync(file, "r+");
+  onTestFinished(() => closeSync(descriptor));
+  ftruncateSync(descriptor, 100 * 1024 ** 3);
+  const before = process.memoryUsage().arrayBuffers;
+  expect(readTables(file, descriptor).tables).not.toEqual([]);
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(4 * 1024 ** 2);
+});

@@ -1,0 +1,102 @@
+import { closeSync, fstatSync, openSync } from "node:fs";
+import type { ReadAhead } from "../../prefetch/read-ahead.js";
+import type { KeyRange } from "./branch-children.js";
+import { type Meta, newestMeta, type Tree } from "./page-format.js";
+import type { TreeScanOptions } from "./tree-scan.js";
+import { type Table, TreeWalk } from "./tree-walk.js";
+
+/** The trees of a data file at one moment. */
+export interface Structure {
+  readonly meta: Meta;
+  /** One a bucket. */
+  readonly tables: readonly Table[];
+}
+
+/**
+ * Walks the trees of a data file before LMDB reads them. LMDB trusts its pages: a corrupt one makes
+ * it read outside the file and crash, or miss a record. So every reachable page must be the one its
+ * parent refers to, lie within the file, hold its keys in order and within its parent's bounds, and
+ * be reached only once. Each tree's counts must add up. The contents of records are checked when
+ * they are read.
+ *
+ * This function checks the free tree and the main tree, which LMDB uses when it opens a file. It
+ * also checks all small tables, since that is faster than asking a thread. Returns the tables left
+ * for `verifyTables`; undefined if there are none.
+ * @throws BackendError "CORRUPT"
+ */
+export function verifyRoots(path: string): Structure | undefined {
+  return withFile(path, (descriptor, meta) => {
+    const walk = new TreeWalk({ path, descriptor, ...meta });
+    walk.tree(meta.free, { hasIntegerKeys: true });
+    const tables = [...walk.tree(meta.main)];
+    const large = tables.filter(({ tree }) => tree.leafPages > SMALL_TABLE_PAGES);
+    for (const { tree } of tables) if (tree.leafPages <= SMALL_TABLE_PAGES) walk.tree(tree);
+    return large.length === 0 ? undefined : { meta, tables: large };
+  });
+}
+
+/**
+ * The trees at this moment, for a reader whose transaction pins them or older ones. Checks of the
+ * main tree what reading it needs.
+ * @throws BackendError "CORRUPT"
+ */
+export function readTables(path: string, descriptor: number): Structure {
+  const meta = newestMeta(path, descriptor);
+  const tables = new TreeWalk({ path, descriptor, ...meta }).tree(meta.main);
+  return { meta, tables };
+}
+
+/**
+ * Walks the trees of `tables`, which nobody may change meanwhile; yields after each hundred pages
+ * or so and hands over the name of a table when it is whole.
+ * @throws BackendError "CORRUPT"
+ */
+export function* verifyTables(
+  path: string,
+  { meta, tables }: Structure,
+  readAhead?: ReadAhead,
+): Generator<string | undefined, void> {
+  const descriptor = openSync(path, "r");
+  try {
+    const walk = new TreeWalk({ path, descriptor, readAhead, ...meta });
+    for (const { name, tree } of tables) {
+      for (const _ of walk.steps(tree)) yield undefined;
+      yield name;
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/**
+ * Verifies that corruption hides no record of a range. So a start that reads only the newest
+ * records need not wait for the full tree walk.
+ * @throws BackendError "CORRUPT"
+ */
+export function verifyRange(source: TreeScanOptions, tree: Tree, range: KeyRange): void {
+  const options = { ...source, ...newestMeta(source.path, source.descriptor) };
+  new TreeWalk(options).range(tree, range);
+}
+
+/** Tables of so many leaf pages are checked within a millisecond. */
+const SMALL_TABLE_PAGES = 64;
+
+function withFile<T>(path: string, use: (descriptor: number, meta: Meta) => T): T | undefined {
+  const descriptor = openIfPresent(path);
+  if (descriptor === undefined) return undefined;
+  try {
+    if (fstatSync(descriptor).size === 0) return undefined;
+    return use(descriptor, newestMeta(path, descriptor));
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function openIfPresent(path: string): number | undefined {
+  try {
+    return openSync(path, "r");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}

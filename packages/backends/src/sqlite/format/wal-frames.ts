@@ -1,0 +1,106 @@
+import { closeSync, openSync, readSync } from "node:fs";
+import { REPLACE_MEMBER } from "@kvorum/base";
+import { BackendError } from "../../port.js";
+import { FrameIndex } from "./frame-index.js";
+import { RunningSum } from "./running-sum.js";
+import {
+  FRAME_HEADER_BYTES,
+  FRAME_SALTS_AT,
+  FRAME_SUM_AT,
+  WAL_HEADER_BYTES,
+  WAL_SALTS_AT,
+  WAL_SALTS_BYTES,
+  WAL_SUM_AT,
+} from "./wal-format.js";
+
+/** A view's pages in SQLite's WAL: for each page, the newest frame that the view sees. */
+export class WalFrames {
+  readonly #path: string;
+  readonly #descriptor: number;
+  #index: FrameIndex | undefined;
+  #frameCount = 0;
+  #pageBytes = 0;
+
+  /** @param path of the WAL; SQLite keeps the file as long as a connection is open */
+  constructor(path: string) {
+    this.#path = path;
+    this.#descriptor = openSync(path, "r");
+  }
+
+  get empty(): boolean {
+    return this.#frameCount === 0;
+  }
+
+  /** The WAL's header, which changes at each restart. */
+  header(): Buffer {
+    const header = Buffer.alloc(WAL_HEADER_BYTES);
+    readSync(this.#descriptor, header, 0, WAL_HEADER_BYTES, 0);
+    return header;
+  }
+
+  /**
+   * Finds the pages; the caller holds a read transaction that keeps the WAL from restarting.
+   * @param header as it was when the transaction began
+   * @throws BackendError "CORRUPT"
+   */
+  find(header: Buffer, frameCount: number, pageBytes: number): void {
+    this.#pageBytes = pageBytes;
+    this.#frameCount = frameCount;
+    if (frameCount === 0) return;
+    const index = FrameIndex.of(this.#path, header);
+    this.#index = index;
+    const frame = Buffer.alloc(FRAME_HEADER_BYTES);
+    const salts = header.subarray(WAL_SALTS_AT, WAL_SALTS_AT + WAL_SALTS_BYTES);
+    const frameSalts = frame.subarray(FRAME_SALTS_AT, FRAME_SALTS_AT + WAL_SALTS_BYTES);
+    while (index.frameCount < frameCount) {
+      const at = this.#startOf(index.frameCount);
+      const length = readSync(this.#descriptor, frame, 0, FRAME_HEADER_BYTES, at);
+      if (length < FRAME_HEADER_BYTES || !frameSalts.equals(salts)) throw this.#damaged(at);
+      index.add(frame.readUInt32BE(0));
+    }
+  }
+
+  /** Reads a page to `offset` of `target`; false when the WAL does not have it. */
+  read(target: Buffer, offset: number, page: number): boolean {
+    const frame = this.#index?.find(page, this.#frameCount);
+    if (frame === undefined) return false;
+    const position = this.#startOf(frame) + FRAME_HEADER_BYTES;
+    const length = readSync(this.#descriptor, target, offset, this.#pageBytes, position);
+    if (length < this.#pageBytes) throw this.#damaged(position);
+    return true;
+  }
+
+  /**
+   * Compares the checksums of the header and of all frames that were found.
+   * @returns the last frame
+   * @throws BackendError "CORRUPT"
+   */
+  checkedLast(header: Buffer): Buffer {
+    const sum = RunningSum.of(header);
+    sum.add(header, 0, WAL_SUM_AT);
+    if (!sum.equals(header, WAL_SUM_AT)) throw this.#damaged(0);
+    const frame = Buffer.alloc(FRAME_HEADER_BYTES + this.#pageBytes);
+    for (let i = 0; i < this.#frameCount; i++) {
+      const at = this.#startOf(i);
+      const length = readSync(this.#descriptor, frame, 0, frame.length, at);
+      sum.addFrame(frame, 0, this.#pageBytes);
+      if (length < frame.length || !sum.equals(frame, FRAME_SUM_AT)) throw this.#damaged(at);
+    }
+    return frame;
+  }
+
+  close(): void {
+    closeSync(this.#descriptor);
+  }
+
+  #startOf(frame: number): number {
+    return WAL_HEADER_BYTES + frame * (FRAME_HEADER_BYTES + this.#pageBytes);
+  }
+
+  #damaged(at: number): BackendError {
+    return new BackendError(
+      "CORRUPT",
+      `${this.#path}: the journal is damaged at byte ${at}; ${REPLACE_MEMBER}`,
+    );
+  }
+}

@@ -1,0 +1,64 @@
+import { expect, test } from "vitest";
+import { SimulatedClock } from "../sim/simulated-clock.js";
+import { TurnShare } from "./turn-share.js";
+
+/** `play` runs long works of 40 pieces each, while others take `othersMs` in every turn. */
+function loop() {
+  const clock = new SimulatedClock();
+  const share = new TurnShare(clock);
+  const play = ({ othersMs = 0, works = 1, areOthersPieces = false }) => {
+    let turns = 0;
+    let running = works;
+    const others = () => {
+      const startMs = clock.nowMs();
+      turns++;
+      clock.stall(othersMs);
+      if (areOthersPieces) share.notePiece(startMs);
+      if (running > 0) clock.soon(others);
+    };
+    const piece = (left: number) => {
+      const startMs = clock.nowMs();
+      clock.stall(share.ms + 0.01);
+      share.notePiece(startMs);
+      if (left > 1) share.soon(() => piece(left - 1));
+      else running--;
+    };
+    clock.soon(others);
+    for (let i = 0; i < works; i++) piece(40);
+    clock.advance(0);
+    return { ms: Number(share.ms.toFixed(1)), turnsPerPiece: Math.round(turns / 40) };
+  };
+  return play;
+}
+
+test("on a quiet loop pieces are short, with free turns between them", () => {
+  expect(loop()({ othersMs: 0.05 })).toEqual({ ms: 0.4, turnsPerPiece: 3 });
+});
+
+test.each([1, 4])("on a busy loop %i works get half of each turn in all", (works) => {
+  expect(loop()({ othersMs: 8, works })).toEqual({ ms: 8 / works, turnsPerPiece: 1 });
+});
+
+test("pieces shrink again when the load is gone", () => {
+  const play = loop();
+  play({ othersMs: 8 });
+  expect(play({}).ms).toBe(0.4);
+});
+
+test("very short pieces count as other work", () => {
+  expect(loop()({ othersMs: 0.3, areOthersPieces: true }).ms).toBeGreaterThan(0.6);
+});
+
+test("work that keeps to its share does not starve beside long pieces", () => {
+  expect(loop()({ othersMs: 8, areOthersPieces: true }).ms).toBeGreaterThan(2);
+});
+
+test("one stall does not make the next pieces long", () => {
+  const clock = new SimulatedClock();
+  const share = new TurnShare(clock);
+  clock.stall(1);
+  share.notePiece(0);
+  clock.stall(200);
+  clock.advance(0);
+  expect(share.ms).toBeLessThan(2);
+});

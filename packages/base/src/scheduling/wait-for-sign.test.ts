@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import { SimulatedClock } from "../sim/simulated-clock.js";
+import { waitForSign } from "./wait-for-sign.js";
+
+function waiting(delayMs: number) {
+  const clock = new SimulatedClock();
+  const silences: number[] = [];
+  const timer = waitForSign(clock, delayMs, () => silences.push(clock.nowMs()));
+  return { clock, silences, timer };
+}
+
+test("silence is told once, when its time is over", () => {
+  const { clock, silences } = waiting(20_000);
+  clock.advance(19_999);
+  expect(silences).toEqual([]);
+  clock.advance(60_000);
+  expect(silences).toEqual([20_000]);
+});
+
+test("a pause uses up one part of the time, and no more", () => {
+  const { clock, silences } = waiting(20_000);
+  clock.advance(1_000);
+  clock.stall(3_600_000);
+  clock.advance(14_999);
+  expect(silences).toEqual([]);
+  clock.advance(1);
+  expect(silences).toHaveLength(1);
+});
+
+test("a sign ends the wait", () => {
+  const { clock, silences, timer } = waiting(20_000);
+  clock.advance(19_999);
+  timer.clear();
+  clock.advance(60_000);
+  expect(silences).toEqual([]);
+});

@@ -1,0 +1,172 @@
+import { apiErrorText, mvccpb } from "@kvorum/api";
+import { asClientError, ClientError } from "../client-error.js";
+import type { CallOptions } from "../client-options.js";
+import type { Bytes } from "../kv/ops.js";
+import { compare, op } from "../kv/txn.js";
+import type { KeyValue, ResponseHeader } from "../responses.js";
+import { retryOnOverload } from "../retry/retry-on-overload.js";
+import { abortable, FIRST, isCompacted, KeyQueue, patiently } from "./key-queue.js";
+import { type RecipeClient, Session, type SessionOptions } from "./session.js";
+
+const { DELETE } = mvccpb.Event_EventType;
+
+/** What a leader proclaims: the value of its key. */
+export interface Proclamation {
+  readonly header: ResponseHeader;
+  readonly kv: KeyValue;
+}
+
+/**
+ * A named election. Candidates form a queue, and the first in the queue leads. The queue includes
+ * candidates from `etcdctl elect` and the v3electionpb.Election service. The counterpart of
+ * concurrency.Election. Calls fail with ClientError.
+ */
+export class Election {
+  readonly #client: RecipeClient;
+  readonly #queue: KeyQueue;
+
+  constructor(client: RecipeClient, name: Bytes) {
+    this.#client = client;
+    this.#queue = new KeyQueue(client, name);
+  }
+
+  /**
+   * Stands for election and resolves once this candidate leads.
+   * @param value what it proclaims
+   * @throws ClientError "CANCELLED" when the signal ends the wait. Its key is removed, unless
+   *   the cluster does not answer for a whole TTL; it then expires.
+   */
+  campaign(value: Bytes, options: SessionOptions = {}): Promise<Leadership> {
+    return Session.use(this.#client, options, async (session, signal) => {
+      const { lease } = session;
+      const key = this.#queue.keyOf(lease);
+      // The lease is new, so the key can't be there yet.
+      const join = () => this.#client.kv.put(key, value, { lease, signal });
+      const { header } = await retryOnOverload(join);
+      await this.#queue.waitUntilFirst(header.revision, signal);
+      await this.#queue.requireKey(key, header.revision, signal);
+      return new Leadership(this.#client, session, { key, createRevision: header.revision });
+    });
+  }
+
+  /** Who leads now; undefined when nobody does. */
+  async leader(options: CallOptions = {}): Promise<Proclamation | undefined> {
+    const { header, kvs } = await this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...options });
+    return kvs[0] === undefined ? undefined : { header, kv: kvs[0] };
+  }
+
+  /**
+   * Yields the current leader's proclamation, then each new one, and continues with the next leader
+   * when this one is gone. Ends when the signal aborts or the loop exits. A leader that came and
+   * went between two reads may be skipped; the newest never is.
+   *
+   *     read the first candidate --none--> watch the queue for a put
+   *        ^            |                            |
+   *        |            v                            v
+   *        |         yield it <----------------------+
+   *        |            |
+   *        +--deleted-- watch its key, yield each put
+   */
+  async *observe(
+    options: { readonly signal?: AbortSignal | undefined } = {},
+  ): AsyncGenerator<Proclamation, void, undefined> {
+    const { signal } = options;
+    // The first read fails at once on a wrong endpoint; later reads wait, as the watches do.
+    for (let read: CallOptions = { signal }; ; read = patiently(signal)) {
+      try {
+        yield* this.#observeOne(read);
+      } catch (error) {
+        if (signal?.aborted) return;
+        // After a compaction the missed events are gone, so read the queue again.
+        if (!isCompacted(error)) throw asClientError(error);
+      }
+    }
+  }
+
+  /** The proclamations of one leader. */
+  async *#observeOne(read: CallOptions): AsyncGenerator<Proclamation> {
+    const { signal } = read;
+    const first = () => this.#client.kv.get(this.#queue.prefix, { ...FIRST, ...read });
+    const { header, kvs } = await retryOnOverload(first);
+    const leader = kvs[0] ?? (await this.#nextPut(header.revision, signal));
+    const seen = Math.max(header.revision, leader.modRevision);
+    yield { header: { ...header, revision: seen }, kv: leader };
+    const watcher = this.#client.watch(leader.key, { startRevision: seen + 1 });
+    for await (const response of abortable(watcher, signal)) {
+      for (const { type, kv } of response.events) {
+        if (type === DELETE) return;
+        yield { header: response.header, kv: kv! };
+      }
+    }
+  }
+
+  /** The first key that is put into an empty queue. */
+  async #nextPut(afterRevision: number, signal: AbortSignal | undefined): Promise<KeyValue> {
+    const options = { prefix: true, startRevision: afterRevision + 1 } as const;
+    const watcher = this.#client.watch(this.#queue.prefix, { ...options, without: ["delete"] });
+    for await (const { events } of abortable(watcher, signal)) {
+      if (events[0]?.kv !== undefined) return events[0].kv;
+    }
+    // A watcher that is not cancelled never ends without an error.
+    throw new ClientError("INTERNAL", "the watch of an election has ended");
+  }
+}
+
+/**
+ * An election that this client has won. The leader's key is attached to its own lease, which is
+ * kept alive; losing the lease ends the leadership.
+ */
+export class Leadership {
+  readonly key: Buffer;
+  /** The revision that created the key. It grows from leader to leader. */
+  readonly createRevision: number;
+  readonly #client: RecipeClient;
+  readonly #session: Session;
+
+  constructor(
+    client: RecipeClient,
+    session: Session,
+    { key, createRevision }: { readonly key: Buffer; readonly createRevision: number },
+  ) {
+    this.#client = client;
+    this.#session = session;
+    this.key = key;
+    this.createRevision = createRevision;
+  }
+
+  /** The id of the lease that the key is attached to. */
+  get lease(): bigint {
+    return this.#session.lease;
+  }
+
+  /** True until the leader resigns or is known to have lost its lease. */
+  get isLeader(): boolean {
+    return this.#session.isAlive;
+  }
+
+  /** See `Lock.lost`. */
+  get lost(): AbortSignal {
+    return this.#session.lost;
+  }
+
+  /**
+   * Proclaims another value, without a new election.
+   * @throws ClientError "UNKNOWN" with "election: not leader" when the key is gone or was made anew
+   */
+  async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
+    const { lease } = this.#session;
+    const isLeader = compare.createRevision(this.key, "=", this.createRevision);
+    const txn = { compare: [isLeader], success: [op.put(this.key, value, { lease })] };
+    const { succeeded } = await this.#client.kv.txn(txn, options);
+    if (!succeeded) throw new ClientError("UNKNOWN", apiErrorText("electionNotLeader"));
+  }
+
+  /** Hands the leadership to the next candidate. Fails in the same way as Lock.unlock. */
+  resign(): Promise<void> {
+    return this.#session.end();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.resign();
+  }
+}

@@ -1,0 +1,111 @@
+import type { Bytes } from "../kv/ops.js";
+import { type Comparison, compare, op } from "../kv/txn.js";
+import type { ResponseHeader } from "../responses.js";
+import { retryOnOverload } from "../retry/retry-on-overload.js";
+import { FIRST, KeyQueue } from "./key-queue.js";
+import { type RecipeClient, Session, type SessionOptions } from "./session.js";
+
+/**
+ * A lock that this client has acquired. It is held as long as its key exists. The key is attached
+ * to its own lease, which is kept alive. The counterpart of concurrency.Mutex.
+ *
+ * A client that was cut off may learn of the loss only after the next holder has the lock. If a
+ * write must happen only under the lock, use a transaction with `owner` among its conditions.
+ */
+export class Lock {
+  readonly key: Buffer;
+  /** The revision that created the key. It grows from holder to holder. */
+  readonly createRevision: number;
+  /** The header of the response with which the lock was acquired. */
+  readonly header: ResponseHeader;
+  readonly #session: Session;
+
+  constructor(
+    session: Session,
+    { key, createRevision, header }: Pick<Lock, "key" | "createRevision" | "header">,
+  ) {
+    this.key = key;
+    this.createRevision = createRevision;
+    this.header = header;
+    this.#session = session;
+  }
+
+  /** The id of the lease that the key is attached to. */
+  get lease(): bigint {
+    return this.#session.lease;
+  }
+
+  /** True until the lock is released or is known to be lost. */
+  get isHeld(): boolean {
+    return this.#session.isAlive;
+  }
+
+  /**
+   * Aborted when the lease expires, is revoked or can no longer be kept alive, with a ClientError
+   * as the reason. Not aborted by `unlock`, or when somebody else deletes the key.
+   */
+  get lost(): AbortSignal {
+    return this.#session.lost;
+  }
+
+  /** A transaction condition that is true if the lock is still held when the transaction runs. */
+  get owner(): Comparison {
+    return compare.createRevision(this.key, "=", this.createRevision);
+  }
+
+  /**
+   * Releases the lock. If it was already lost, there is nothing left to do.
+   * @throws ClientError if no server could be told, which may take the whole TTL. The lock is then
+   *   freed when its lease expires; until then you can call `unlock` again.
+   */
+  unlock(): Promise<void> {
+    return this.#session.end();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.unlock();
+  }
+}
+
+/** See Client.lock. */
+export function lock(client: RecipeClient, name: Bytes, options: SessionOptions): Promise<Lock> {
+  const queue = new KeyQueue(client, name);
+  return Session.use(client, options, async (session, signal) => {
+    const key = queue.keyOf(session.lease);
+    // The lease is new, so the key can't be there yet.
+    const success = [putIn(session, key), op.get(queue.prefix, FIRST)] as const;
+    const joined = await retryOnOverload(() => client.kv.txn({ success }, { signal }));
+    const createRevision = joined.header.revision;
+    if (joined.results[1]?.kvs[0]?.createRevision === createRevision) {
+      return new Lock(session, { key, createRevision, header: joined.header });
+    }
+    await queue.waitUntilFirst(createRevision, signal);
+    const header = await queue.requireKey(key, createRevision, signal);
+    return new Lock(session, { key, createRevision, header });
+  });
+}
+
+/** See Client.tryLock. */
+export async function tryLock(
+  client: RecipeClient,
+  name: Bytes,
+  options: SessionOptions,
+): Promise<Lock | undefined> {
+  const queue = new KeyQueue(client, name);
+  return Session.use(client, options, async (session, signal) => {
+    const key = queue.keyOf(session.lease);
+    // Every key in the range must have create revision 0, which holds only for an empty queue.
+    const isFree = compare.createRevision(queue.prefix, "=", 0, { prefix: true });
+    const success = [putIn(session, key)];
+    const { header, succeeded } = await retryOnOverload(() =>
+      client.kv.txn({ compare: [isFree], success }, { signal }),
+    );
+    if (succeeded) return new Lock(session, { key, createRevision: header.revision, header });
+    await session.abandon();
+    return undefined;
+  });
+}
+
+function putIn({ lease }: Session, key: Buffer) {
+  return op.put(key, "", { lease });
+}

@@ -1,0 +1,64 @@
+import { Election } from "../concurrency/election.js";
+import { type Lock, lock, tryLock } from "../concurrency/lock.js";
+import type { SessionOptions } from "../concurrency/session.js";
+import { Lease } from "../lease/lease.js";
+import type { LeaseKeeper } from "../lease/lease-keeper.js";
+import type { Transport } from "../transport/transport.js";
+import { Watch, type WatchOptions } from "../watch/watch.js";
+import type { WatchHubs } from "../watch/watch-hubs.js";
+import type { Watcher } from "../watch/watcher.js";
+import type { KeyPrefix } from "./key-prefix.js";
+import { Kv } from "./kv.js";
+import type { Bytes } from "./ops.js";
+
+/** What all key spaces of a client share. */
+export interface KeyspaceParts {
+  readonly transport: Transport;
+  readonly keeper: LeaseKeeper;
+  readonly hub: WatchHubs;
+}
+
+/**
+ * A client that sees only the keys under a prefix, with the prefix removed. It works through its
+ * parent client and is closed with it. `etcdctl` finds its keys under the prefix.
+ */
+export class Keyspace {
+  readonly kv: Kv;
+  readonly lease: Lease;
+  readonly #parts: KeyspaceParts;
+  readonly #prefix: KeyPrefix;
+  readonly #watch: Watch;
+
+  constructor(parts: KeyspaceParts, prefix: KeyPrefix) {
+    this.#parts = parts;
+    this.#prefix = prefix;
+    this.kv = new Kv(parts.transport, prefix);
+    this.lease = new Lease(parts.transport, parts.keeper, prefix);
+    this.#watch = new Watch(parts.hub, prefix);
+  }
+
+  /** Watches a key or a range; see Watcher. */
+  watch(key: Bytes, options: WatchOptions = {}): Watcher {
+    return this.#watch.watch(key, options);
+  }
+
+  /** See Client.lock; the lock's name is relative to the prefix. */
+  lock(name: Bytes, options: SessionOptions = {}): Promise<Lock> {
+    return lock(this, name, options);
+  }
+
+  /** See Client.tryLock. */
+  tryLock(name: Bytes, options: SessionOptions = {}): Promise<Lock | undefined> {
+    return tryLock(this, name, options);
+  }
+
+  /** See Client.election. */
+  election(name: Bytes): Election {
+    return new Election(this, name);
+  }
+
+  /** The keys below a further prefix. */
+  namespace(prefix: Bytes): Keyspace {
+    return new Keyspace(this.#parts, this.#prefix.below(prefix));
+  }
+}

@@ -1,0 +1,163 @@
+import { etcdserverpb } from "@kvorum/api";
+import { goQuote, messageOf } from "@kvorum/base";
+import { checkOptions } from "@kvorum/base/node";
+import { ClientError } from "../client-error.js";
+import { CALL_KINDS, type CallOptions } from "../client-options.js";
+import {
+  type CompactResponse,
+  type DeleteResponse,
+  type GetResponse,
+  type KeyValue,
+  type PutResponse,
+  received,
+} from "../responses.js";
+import { method } from "../transport/method.js";
+import type { Transport } from "../transport/transport.js";
+import type { KeyPrefix } from "./key-prefix.js";
+import {
+  type Bytes,
+  type DeleteOptions,
+  deleteRequest,
+  type GetOptions,
+  type PutOptions,
+  putRequest,
+  rangeRequest,
+} from "./ops.js";
+import { isReadOnly, type Op, type Txn, type TxnResult, txnRequest, withResults } from "./txn.js";
+
+const { KVDefinition } = etcdserverpb;
+const RANGE = method(KVDefinition, KVDefinition.methods.range);
+const RANGE_STREAM = method(KVDefinition, KVDefinition.methods.rangeStream);
+const PUT = method(KVDefinition, KVDefinition.methods.put);
+const DELETE_RANGE = method(KVDefinition, KVDefinition.methods.deleteRange);
+const TXN = method(KVDefinition, KVDefinition.methods.txn);
+const COMPACT = method(KVDefinition, KVDefinition.methods.compact);
+
+/** Parses a pair's value as JSON. @throws ClientError "DATA_LOSS" if it is not valid JSON */
+export function readJson<Value = unknown>({ key, value }: KeyValue): Value {
+  try {
+    return JSON.parse(value.toString());
+  } catch (cause) {
+    const text = `the value of ${goQuote(key)} is no JSON: ${messageOf(cause)}`;
+    throw new ClientError("DATA_LOSS", text, { cause });
+  }
+}
+
+/** Keys and values. Calls fail with ClientError. The counterpart of clientv3's KV. */
+export class Kv {
+  readonly #transport: Transport;
+  readonly #keys: KeyPrefix;
+
+  constructor(transport: Transport, keys: KeyPrefix) {
+    this.#transport = transport;
+    this.#keys = keys;
+  }
+
+  /** Reads one key or a range; linearizable unless `serializable` is set. */
+  async get(key: Bytes, options: GetOptions & CallOptions = {}): Promise<GetResponse> {
+    const request = this.#keys.range(rangeRequest(key, options));
+    return this.#found(await this.#transport.unary(RANGE, request, "read", options));
+  }
+
+  /**
+   * Reads one key and parses its value as JSON, whether or not `putJson` wrote it. Resolves to
+   * undefined if the key does not exist.
+   * @throws ClientError "DATA_LOSS" if the value is not valid JSON
+   */
+  async getJson<Value = unknown>(
+    key: Bytes,
+    options: Pick<GetOptions, "revision" | "serializable"> & CallOptions = {},
+  ): Promise<Value | undefined> {
+    const { kvs } = await this.get(key, options);
+    return kvs[0] === undefined ? undefined : readJson<Value>(kvs[0]);
+  }
+
+  /** Like `get`, but in chunks, so a large range needs no large message. Needs a 3.7+ server. */
+  async *getStream(
+    key: Bytes,
+    options: GetOptions & CallOptions = {},
+  ): AsyncGenerator<GetResponse, void, undefined> {
+    const request = this.#keys.range(rangeRequest(key, options));
+    for await (const { rangeResponse } of this.#transport.responses(
+      RANGE_STREAM,
+      request,
+      options,
+    )) {
+      if (rangeResponse !== undefined) yield this.#found(rangeResponse);
+    }
+  }
+
+  async put(
+    key: Bytes,
+    value: Bytes,
+    options: PutOptions & CallOptions = {},
+  ): Promise<PutResponse> {
+    const request = putRequest(key, value, options);
+    const prefixed = { ...request, key: this.#keys.key(request.key) };
+    const response = received(await this.#transport.unary(PUT, prefixed, "write", options));
+    this.#keys.strip([response.prevKv]);
+    return response;
+  }
+
+  /** Puts a value as JSON. @throws ClientError "INVALID_ARGUMENT" if it can't be serialized */
+  async putJson(
+    key: Bytes,
+    value: unknown,
+    options: PutOptions & CallOptions = {},
+  ): Promise<PutResponse> {
+    let text: string | undefined;
+    try {
+      text = JSON.stringify(value);
+    } catch (cause) {
+      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for it: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
+    if (text === undefined) {
+      throw new ClientError("INVALID_ARGUMENT", `JSON has no form for ${typeof value}`);
+    }
+    return this.put(key, text, options);
+  }
+
+  /** @throws ClientError "OPTIONS" if `prefix` or `fromKey` would override `rangeEnd` */
+  async delete(key: Bytes, options: DeleteOptions & CallOptions = {}): Promise<DeleteResponse> {
+    const request = this.#keys.range(deleteRequest(key, options));
+    const response = received(await this.#transport.unary(DELETE_RANGE, request, "write", options));
+    this.#keys.strip(response.prevKvs);
+    return response;
+  }
+
+  /**
+   * Runs `success` if all conditions hold, otherwise `failure`. The response's `results` holds the
+   * result of each request, in order. Check `succeeded` to narrow their types to the list that ran.
+   */
+  async txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
+    txn: Txn<Success, Failure>,
+    options: CallOptions = {},
+  ): Promise<TxnResult<Success, Failure>> {
+    const safety = isReadOnly(txn) ? "read" : "write";
+    const request = this.#keys.txn(txnRequest(txn));
+    const response = received(await this.#transport.unary(TXN, request, safety, options));
+    this.#keys.stripTxn(response);
+    return withResults<Success, Failure>(response);
+  }
+
+  /**
+   * Drops the history below `revision`.
+   * @param options physical: resolve only when the space is free again
+   */
+  async compact(
+    revision: number,
+    options: { readonly physical?: boolean } & CallOptions = {},
+  ): Promise<CompactResponse> {
+    checkOptions("compact", options, { physical: "switch", ...CALL_KINDS });
+    const request = { revision, physical: options.physical ?? false };
+    return received(await this.#transport.unary(COMPACT, request, "write", options));
+  }
+
+  #found(response: etcdserverpb.RangeResponse): GetResponse {
+    const found = received(response);
+    this.#keys.strip(found.kvs);
+    return found;
+  }
+}

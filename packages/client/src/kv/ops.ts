@@ -1,0 +1,192 @@
+import { etcdserverpb } from "@kvorum/api";
+import { prefixEnd, utf8 } from "@kvorum/base";
+import { checkOptions, type OptionKinds, warnOfMisuse } from "@kvorum/base/node";
+import { ClientError } from "../client-error.js";
+import { CALL_KINDS, type CallOptions } from "../client-options.js";
+
+const { RangeRequest, PutRequest, DeleteRangeRequest } = etcdserverpb;
+const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;
+
+/** A key or value: text is sent as UTF-8. Bytes are borrowed until the call returns. */
+export type Bytes = string | Uint8Array;
+
+/** Extends a request from one key to a range. Set at most one of the three options. */
+export interface KeyRange {
+  /** All keys from the given key up to, but not including, `rangeEnd`. */
+  readonly rangeEnd?: Bytes | undefined;
+  /** All keys that start with the given key. An empty key selects every key. */
+  readonly prefix?: boolean | undefined;
+  /** All keys greater than or equal to the given key. */
+  readonly fromKey?: boolean | undefined;
+}
+
+export const RANGE_KINDS: OptionKinds<KeyRange> = {
+  prefix: "switch",
+  fromKey: "switch",
+  rangeEnd: "other",
+};
+
+export interface GetOptions extends KeyRange {
+  /** Most keys to return; 0 means all. */
+  readonly limit?: number;
+  /** The revision to read at; 0 means the latest. */
+  readonly revision?: number;
+  readonly order?: "none" | "ascend" | "descend";
+  readonly sortBy?: "key" | "version" | "create" | "mod" | "value";
+  /** Answer from the member's own state, without asking the leader. */
+  readonly serializable?: boolean;
+  readonly keysOnly?: boolean;
+  readonly countOnly?: boolean;
+  readonly minModRevision?: number;
+  readonly maxModRevision?: number;
+  readonly minCreateRevision?: number;
+  readonly maxCreateRevision?: number;
+}
+
+const GET_KINDS: OptionKinds<GetOptions & CallOptions> = {
+  ...RANGE_KINDS,
+  limit: "other",
+  revision: "other",
+  order: ["none", "ascend", "descend"],
+  sortBy: ["key", "version", "create", "mod", "value"],
+  serializable: "switch",
+  keysOnly: "switch",
+  countOnly: "switch",
+  minModRevision: "other",
+  maxModRevision: "other",
+  minCreateRevision: "other",
+  maxCreateRevision: "other",
+  ...CALL_KINDS,
+};
+
+export interface PutOptions {
+  /** The lease to attach the key to; 0n for none. */
+  readonly lease?: bigint;
+  /** Return the pair as it was before. */
+  readonly prevKv?: boolean;
+  /** Keep the present value; the one given must be empty. */
+  readonly ignoreValue?: boolean;
+  /** Keep the present lease. */
+  readonly ignoreLease?: boolean;
+}
+
+const PUT_KINDS: OptionKinds<PutOptions & CallOptions> = {
+  lease: "other",
+  prevKv: "switch",
+  ignoreValue: "switch",
+  ignoreLease: "switch",
+  ...CALL_KINDS,
+};
+
+export interface DeleteOptions extends KeyRange {
+  /** Return the pairs that were deleted. */
+  readonly prevKv?: boolean;
+}
+
+const DELETE_KINDS: OptionKinds<DeleteOptions & CallOptions> = {
+  ...RANGE_KINDS,
+  prevKv: "switch",
+  ...CALL_KINDS,
+};
+
+const ORDERS = {
+  none: RangeRequest_SortOrder.NONE,
+  ascend: RangeRequest_SortOrder.ASCEND,
+  descend: RangeRequest_SortOrder.DESCEND,
+} as const;
+
+const TARGETS = {
+  key: RangeRequest_SortTarget.KEY,
+  version: RangeRequest_SortTarget.VERSION,
+  create: RangeRequest_SortTarget.CREATE,
+  mod: RangeRequest_SortTarget.MOD,
+  value: RangeRequest_SortTarget.VALUE,
+} as const;
+
+const ZERO = Buffer.from([0]);
+const EMPTY = Buffer.alloc(0);
+
+/**
+ * Encodes text as UTF-8; returns bytes as they are, without a copy.
+ * @throws ClientError for any other type, since `[]` would pass for the empty key. Also for text
+ * with a lone surrogate, since replacing it could merge two keys.
+ */
+export function toBytes(value: Bytes): Uint8Array {
+  if (ArrayBuffer.isView(value)) return value;
+  if (typeof value !== "string") throw wrongType("a key or value", value, "a text or a Buffer");
+  if (!value.isWellFormed()) throw new ClientError("INVALID_ARGUMENT", HALF_PAIR);
+  return utf8(value);
+}
+
+/** The error for an argument that the types forbid. */
+export function wrongType(what: string, given: unknown, wanted: string): ClientError {
+  const type = Object.prototype.toString.call(given).slice(8, -1);
+  return new ClientError("INVALID_ARGUMENT", `${what} is of the type ${type}: give ${wanted}`);
+}
+
+const HALF_PAIR =
+  "a key or value holds half of a surrogate pair, as a text has that was cut within a character: " +
+  "cut between characters, or give the bytes";
+
+/** `[key, rangeEnd)` in wire format; an empty end means a single key. */
+export function keyRange(key: Bytes, range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
+  const start = toBytes(key);
+  const isOpen = range.fromKey === true || range.prefix === true;
+  if (!isOpen) return { key: start, rangeEnd: toBytes(range.rangeEnd ?? EMPTY) };
+  if (start.length === 0) return { key: ZERO, rangeEnd: ZERO };
+  return { key: start, rangeEnd: range.prefix === true ? prefixEnd(start) : ZERO };
+}
+
+/**
+ * Like `keyRange`, for calls that must not reach beyond an explicit `rangeEnd`.
+ * @throws ClientError "OPTIONS" if `prefix` or `fromKey` reaches beyond `rangeEnd`
+ */
+export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyRange) {
+  const found = keyRange(key, range);
+  const given = toBytes(range.rangeEnd ?? EMPTY);
+  if (given.length === 0 || ZERO.equals(given)) return found;
+  if (!ZERO.equals(found.rangeEnd) && Buffer.compare(found.rangeEnd, given) <= 0) return found;
+  const text = `prefix and fromKey would ${verb} beyond rangeEnd: give one of them`;
+  throw new ClientError("OPTIONS", text);
+}
+
+export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
+  checkOptions("get", options, GET_KINDS);
+  const ascendsByKey = options.order === "ascend" && (options.sortBy ?? "key") === "key";
+  return RangeRequest.create({
+    ...keyRange(key, options),
+    limit: options.limit ?? 0,
+    revision: options.revision ?? 0,
+    // Keys come in ascending order anyway; clientv3 drops the request to sort for the same reason.
+    sortOrder: ascendsByKey ? ORDERS.none : ORDERS[options.order ?? "none"],
+    sortTarget: TARGETS[options.sortBy ?? "key"],
+    serializable: options.serializable ?? false,
+    keysOnly: options.keysOnly ?? false,
+    countOnly: options.countOnly ?? false,
+    minModRevision: options.minModRevision ?? 0,
+    maxModRevision: options.maxModRevision ?? 0,
+    minCreateRevision: options.minCreateRevision ?? 0,
+    maxCreateRevision: options.maxCreateRevision ?? 0,
+  });
+}
+
+export function putRequest(key: Bytes, value: Bytes, options: PutOptions): etcdserverpb.PutRequest {
+  checkOptions("put", options, PUT_KINDS);
+  if ((value === undefined || value === null) && !options.ignoreValue) {
+    warnOfMisuse(`put stores an empty value in place of ${value}: give a text or a Buffer`);
+  }
+  return PutRequest.create({
+    key: toBytes(key),
+    value: toBytes(value ?? EMPTY),
+    lease: options.lease ?? 0n,
+    prevKv: options.prevKv ?? false,
+    ignoreValue: options.ignoreValue ?? false,
+    ignoreLease: options.ignoreLease ?? false,
+  });
+}
+
+export function deleteRequest(key: Bytes, options: DeleteOptions): etcdserverpb.DeleteRangeRequest {
+  checkOptions("delete", options, DELETE_KINDS);
+  const range = strictKeyRange("delete", key, options);
+  return DeleteRangeRequest.create({ ...range, prevKv: options.prevKv ?? false });
+}

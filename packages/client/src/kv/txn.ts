@@ -1,0 +1,184 @@
+import { etcdserverpb } from "@kvorum/api";
+import { checkOptions, type OptionKinds } from "@kvorum/base/node";
+import { ClientError } from "../client-error.js";
+import {
+  type DeleteResponse,
+  type GetResponse,
+  type PutResponse,
+  received,
+  type TxnResponse,
+} from "../responses.js";
+import {
+  type Bytes,
+  type DeleteOptions,
+  deleteRequest,
+  type GetOptions,
+  type KeyRange,
+  keyRange,
+  type PutOptions,
+  putRequest,
+  RANGE_KINDS,
+  rangeRequest,
+  toBytes,
+} from "./ops.js";
+
+const { Compare_CompareResult, Compare_CompareTarget } = etcdserverpb;
+
+/** One request inside a transaction. */
+export type Op = etcdserverpb.RequestOp;
+
+/**
+ * A request tagged with its response type; the tag exists only for the compiler. Each kind of
+ * request uses a different property name, so a list that starts with one kind accepts the others.
+ */
+export interface GetOp extends Op {
+  readonly "~get"?: GetResponse;
+}
+export interface PutOp extends Op {
+  readonly "~put"?: PutResponse;
+}
+export interface DeleteOp extends Op {
+  readonly "~delete"?: DeleteResponse;
+}
+export interface TxnOp<Result> extends Op {
+  readonly "~txn"?: Result;
+}
+
+type AnswerOf<Request> = Request extends Op
+  ? keyof Request extends keyof Op
+    ? unknown
+    : NonNullable<Request[Exclude<keyof Request, keyof Op>]>
+  : never;
+
+/** One condition of a transaction. */
+export type Comparison = etcdserverpb.Compare;
+export type CompareSign = "=" | "!=" | ">" | "<";
+
+/** If all of `compare` hold, does `success`, else `failure`; all in one revision. */
+export interface Txn<
+  Success extends readonly Op[] = readonly Op[],
+  Failure extends readonly Op[] = readonly Op[],
+> {
+  readonly compare?: readonly Comparison[];
+  readonly success?: Success;
+  readonly failure?: Failure;
+}
+
+const TXN_KINDS: OptionKinds<Txn> = { compare: "other", success: "other", failure: "other" };
+
+/** The answers to a list of requests, each with its type. */
+export type Answers<Ops extends readonly Op[]> = {
+  -readonly [At in keyof Ops]: AnswerOf<Ops[At]>;
+};
+
+/** The result of a transaction. */
+export type TxnResult<Success extends readonly Op[], Failure extends readonly Op[]> = TxnResponse &
+  (
+    | { readonly succeeded: true; readonly results: Answers<Success> }
+    | { readonly succeeded: false; readonly results: Answers<Failure> }
+  );
+
+/** Makes the requests of a transaction. */
+export const op = {
+  get(key: Bytes, options: GetOptions = {}): GetOp {
+    return { request: { $case: "requestRange", value: rangeRequest(key, options) } };
+  },
+  put(key: Bytes, value: Bytes, options: PutOptions = {}): PutOp {
+    return { request: { $case: "requestPut", value: putRequest(key, value, options) } };
+  },
+  delete(key: Bytes, options: DeleteOptions = {}): DeleteOp {
+    return { request: { $case: "requestDeleteRange", value: deleteRequest(key, options) } };
+  },
+  txn<const Success extends readonly Op[] = [], const Failure extends readonly Op[] = []>(
+    txn: Txn<Success, Failure>,
+  ): TxnOp<TxnResult<Success, Failure>> {
+    return { request: { $case: "requestTxn", value: txnRequest(txn) } };
+  },
+} as const;
+
+/** Builds transaction conditions. With a range, every key in it must meet the condition. */
+export const compare = {
+  version(key: Bytes, sign: CompareSign, version: number, range: KeyRange = {}): Comparison {
+    const target = Compare_CompareTarget.VERSION;
+    return comparison(key, sign, target, { $case: "version", value: version }, range);
+  },
+  createRevision(key: Bytes, sign: CompareSign, revision: number, range: KeyRange = {}) {
+    const target = Compare_CompareTarget.CREATE;
+    return comparison(key, sign, target, { $case: "createRevision", value: revision }, range);
+  },
+  modRevision(key: Bytes, sign: CompareSign, revision: number, range: KeyRange = {}): Comparison {
+    const target = Compare_CompareTarget.MOD;
+    return comparison(key, sign, target, { $case: "modRevision", value: revision }, range);
+  },
+  value(key: Bytes, sign: CompareSign, value: Bytes, range: KeyRange = {}): Comparison {
+    const target = Compare_CompareTarget.VALUE;
+    return comparison(key, sign, target, { $case: "value", value: toBytes(value) }, range);
+  },
+  lease(key: Bytes, sign: CompareSign, lease: bigint, range: KeyRange = {}): Comparison {
+    const target = Compare_CompareTarget.LEASE;
+    return comparison(key, sign, target, { $case: "lease", value: lease }, range);
+  },
+} as const;
+
+/** @throws ClientError "INVALID_ARGUMENT" if conditions or requests are under the wrong name */
+export function txnRequest(txn: Txn) {
+  const { compare = [], success = [], failure = [] } = txn;
+  if (txn.compare === undefined) refuseMisplaced(txn, "targetUnion");
+  if (txn.success === undefined && txn.failure === undefined) refuseMisplaced(txn, "request");
+  checkOptions("a transaction", txn, TXN_KINDS);
+  return { compare: [...compare], success: [...success], failure: [...failure] };
+}
+
+/** @param mark the field that identifies a condition or a request */
+function refuseMisplaced(txn: Txn, mark: "targetUnion" | "request"): void {
+  for (const [name, value] of Object.entries(txn)) {
+    if (name in TXN_KINDS || [value].flat()[0]?.[mark] === undefined) continue;
+    const wrong = Array.isArray(txn) ? "is no list" : `has no part ${JSON.stringify(name)}`;
+    const text = `a transaction ${wrong}: write { compare: […], success: […], failure: […] }`;
+    throw new ClientError("INVALID_ARGUMENT", text);
+  }
+}
+
+/** Whether both branches only read, so that the transaction is safe to retry. */
+export function isReadOnly({ success = [], failure = [] }: Txn): boolean {
+  return [...success, ...failure].every(
+    ({ request }) =>
+      request?.$case === "requestRange" ||
+      (request?.$case === "requestTxn" && isReadOnly(request.value)),
+  );
+}
+
+const SIGNS = {
+  "=": Compare_CompareResult.EQUAL,
+  "!=": Compare_CompareResult.NOT_EQUAL,
+  ">": Compare_CompareResult.GREATER,
+  "<": Compare_CompareResult.LESS,
+} as const;
+
+function comparison(
+  key: Bytes,
+  sign: CompareSign,
+  target: etcdserverpb.Compare_CompareTarget,
+  targetUnion: Comparison["targetUnion"],
+  range: KeyRange,
+): Comparison {
+  checkOptions("compare", range, RANGE_KINDS);
+  return { result: SIGNS[sign], target, targetUnion, ...keyRange(key, range) };
+}
+
+/** Adds `results`, the response to each request, to the received response. */
+export function withResults<Success extends readonly Op[], Failure extends readonly Op[]>(
+  response: TxnResponse,
+): TxnResult<Success, Failure> {
+  // The server answers each request of the branch that ran, in order, with the matching type.
+  return Object.assign(response, { results: response.responses.map(resultOf) }) as TxnResult<
+    Success,
+    Failure
+  >;
+}
+
+function resultOf({ response }: TxnResponse["responses"][number]): unknown {
+  if (response === undefined) return undefined;
+  const answer = received(response.value);
+  return response.$case === "responseTxn" ? withResults(answer as TxnResponse) : answer;
+}

@@ -1,0 +1,233 @@
+import { etcdserverpb } from "@kvorum/api";
+import type { Timer } from "@kvorum/base";
+import { Fifo } from "@kvorum/base";
+import { type ClientError, closedError } from "../client-error.js";
+import { limits } from "../limits.js";
+import { type LeaseKeepAliveResponse, received } from "../responses.js";
+import { ReconnectingStream } from "../retry/reconnecting-stream.js";
+import { method, whyUnsendable } from "../transport/method.js";
+import type { Transport } from "../transport/transport.js";
+
+const { LeaseDefinition } = etcdserverpb;
+const KEEP_ALIVE = method(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive);
+
+/**
+ * Errors that are final for other streams, but are retried for leases. An etcd leader whose disk
+ * stalls reports "not a primary lessor" as UNKNOWN. clientv3 retries after every error.
+ */
+const TRANSIENT_CODES: ReadonlySet<ClientError["code"]> = new Set([
+  "UNKNOWN",
+  "CANCELLED",
+  "RESOURCE_EXHAUSTED",
+] as const);
+
+export interface KeepListener {
+  readonly onResponse: (response: LeaseKeepAliveResponse) => void;
+  readonly onEnd: (error: ClientError | undefined) => void;
+}
+
+/** A lease that is being kept alive. */
+interface Kept {
+  readonly id: bigint;
+  /** Each listener, with the number of unanswered renewals that were sent before it joined. */
+  readonly listeners: Map<KeepListener, number>;
+  timer: Timer | undefined;
+  /** When the lease is gone unless it is renewed, on the monotonic clock. */
+  expiresMs: number;
+  /** How long a renewal may stay unanswered before another endpoint is asked. */
+  patienceMs: number;
+  wasAnswered: boolean;
+  /** When to stop trying, as long as the lease's remaining time is unknown. */
+  readonly dialDeadlineMs: number;
+}
+
+/**
+ * Renews leases over one stream: each at once, then every third of its TTL. If the stream breaks or
+ * is silent for another third, it reopens at the next endpoint, for as long as the leases may still
+ * be alive.
+ */
+export class LeaseKeeper {
+  readonly #transport: Transport;
+  readonly #kept = new Map<bigint, Kept>();
+  readonly #stream: ReconnectingStream<
+    etcdserverpb.LeaseKeepAliveRequest,
+    etcdserverpb.LeaseKeepAliveResponse
+  >;
+  /** The leases with a renewal in flight on this stream, in the order of the answers. */
+  readonly #asked = new Fifo<bigint>();
+  /** How often each lease occurs in `#asked`. */
+  readonly #openCounts = new Map<bigint, number>();
+  /**
+   * The user lacks permission for one of these leases. They are renewed singly to find out which.
+   */
+  readonly #suspects = new Set<bigint>();
+  /** When the last answer came, or the stream was opened. */
+  #signMs = 0;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+    this.#stream = new ReconnectingStream(transport, KEEP_ALIVE, {
+      reopenWaitMsMax: limits.renewalReopenWaitMsMax,
+      opened: () => this.#opened(),
+      received: (message) => this.#receive(received(message)),
+      broken: (error, isFinal) => this.#broken(error, isFinal),
+    });
+  }
+
+  /**
+   * Keeps `id` alive until its last listener calls `release`. `onEnd` is called once: with
+   * undefined if the server says that the lease is gone, otherwise with the error.
+   * @param leftMs the lease's remaining time; if absent, the first answer tells
+   */
+  keep(id: bigint, listener: KeepListener, leftMs = Number.POSITIVE_INFINITY): void {
+    const fault = this.#transport.isClosed ? closedError() : whyUnsendable(KEEP_ALIVE, { ID: id });
+    if (fault !== undefined) {
+      listener.onEnd(fault);
+      return;
+    }
+    const known = this.#kept.get(id);
+    const earlier = this.#openCounts.get(id) ?? 0;
+    if (known !== undefined) {
+      known.listeners.set(listener, earlier);
+      if (this.#stream.isOpen) this.#renew(known);
+      return;
+    }
+    const nowMs = this.#transport.clock.nowMs();
+    const kept: Kept = {
+      id,
+      listeners: new Map([[listener, earlier]]),
+      timer: undefined,
+      expiresMs: nowMs + leftMs,
+      patienceMs: limits.firstRenewalMs,
+      wasAnswered: false,
+      dialDeadlineMs: nowMs + this.#transport.dialTimeoutMs,
+    };
+    this.#kept.set(id, kept);
+    // Without a stream this only begins the wait for the answer.
+    if (this.#stream.isOpen || leftMs < Number.POSITIVE_INFINITY) this.#renew(kept);
+    if (this.#kept.has(id)) void this.#stream.open();
+  }
+
+  release(id: bigint, listener: KeepListener): void {
+    const kept = this.#kept.get(id);
+    if (kept?.listeners.delete(listener) && kept.listeners.size === 0) this.#forget(kept);
+  }
+
+  close(): void {
+    for (const kept of [...this.#kept.values()]) this.#end(kept, closedError());
+  }
+
+  #opened(): void {
+    this.#asked.takeAll();
+    this.#openCounts.clear();
+    this.#signMs = this.#transport.clock.nowMs();
+    if (this.#kept.size === 0) this.#stream.end();
+    for (const kept of this.#kept.values()) {
+      for (const listener of kept.listeners.keys()) kept.listeners.set(listener, 0);
+      this.#renew(kept);
+    }
+  }
+
+  #renew(kept: Kept): void {
+    if (!this.#awaitAnswer(kept) || !this.#stream.isOpen) return;
+    if (this.#suspects.has(kept.id) && this.#asked.length > 0) return;
+    this.#asked.push(kept.id);
+    this.#openCounts.set(kept.id, (this.#openCounts.get(kept.id) ?? 0) + 1);
+    this.#stream.write({ ID: kept.id });
+  }
+
+  /**
+   * Starts the timer for an answer. Without one in time the lease counts as lost, even if the
+   * connection seems healthy.
+   * @param sinceMs from when the stream's silence counts
+   * @returns false if the lease has already expired
+   */
+  #awaitAnswer(kept: Kept, sinceMs = this.#transport.clock.nowMs()): boolean {
+    const { clock } = this.#transport;
+    kept.timer?.clear();
+    const leftMs = kept.expiresMs - clock.nowMs();
+    if (leftMs <= 0) {
+      this.#end(kept, undefined);
+      return false;
+    }
+    const waitMs = Math.max(0, sinceMs + kept.patienceMs - clock.nowMs());
+    kept.timer = clock.after(Math.min(leftMs, waitMs), () => {
+      // Every endpoint may be slower than the first guess.
+      if (!kept.wasAnswered && this.#stream.isOpen) kept.patienceMs *= 2;
+      // A stream that answers for other leases is only slow; a new one would have to resend them
+      // all.
+      if (this.#signMs > sinceMs) this.#awaitAnswer(kept, this.#signMs);
+      else if (this.#awaitAnswer(kept)) this.#stream.leaveSilent();
+    });
+    return true;
+  }
+
+  #receive(response: LeaseKeepAliveResponse): void {
+    this.#signMs = this.#transport.clock.nowMs();
+    this.#asked.shift();
+    const open = (this.#openCounts.get(response.ID) ?? 1) - 1;
+    if (open > 0) this.#openCounts.set(response.ID, open);
+    else this.#openCounts.delete(response.ID);
+    this.#suspects.delete(response.ID);
+    const [suspect] = this.#suspects;
+    if (suspect !== undefined && this.#asked.length === 0) this.#renew(this.#kept.get(suspect)!);
+    const kept = this.#kept.get(response.ID);
+    if (kept === undefined) return;
+    const concerned = countAnswer(kept);
+    if (response.TTL <= 0) {
+      // Later listeners stay, since the id may have been granted again after this renewal.
+      for (const listener of concerned) this.release(kept.id, listener);
+      for (const listener of concerned) listener.onEnd(undefined);
+      return;
+    }
+    const ttlMs = response.TTL * 1_000;
+    // Counted from the answer, as in clientv3: etcd's grpc-proxy delays it until its next renewal.
+    kept.expiresMs = this.#transport.clock.nowMs() + ttlMs;
+    kept.wasAnswered = true;
+    kept.timer?.clear();
+    kept.patienceMs = ttlMs / limits.keepalivesPerTtl;
+    kept.timer = this.#transport.clock.after(kept.patienceMs, () => this.#renew(kept));
+    for (const listener of [...kept.listeners.keys()]) listener.onResponse(response);
+  }
+
+  /** Leases that may still live are kept on the next stream. */
+  #broken(error: ClientError, isFinal: boolean): boolean {
+    // One forbidden lease ends the whole stream, and grpc-js drops the answers before it.
+    const asked = new Set(this.#asked.takeAll());
+    const isOfOne = error.code === "PERMISSION_DENIED" && asked.size > 0;
+    const isRefused = isFinal && !TRANSIENT_CODES.has(error.code);
+    for (const kept of [...this.#kept.values()]) {
+      const now = this.#transport.clock.nowMs();
+      const isLate = kept.expiresMs === Number.POSITIVE_INFINITY && now >= kept.dialDeadlineMs;
+      const isSuspect = isOfOne && asked.has(kept.id);
+      if (isSuspect) this.#suspects.add(kept.id);
+      const isHopeless = isOfOne ? isSuspect && asked.size === 1 : isRefused || isLate;
+      if (isHopeless) this.#end(kept, error);
+      else if (now >= kept.expiresMs) this.#end(kept, undefined);
+    }
+    return this.#kept.size > 0;
+  }
+
+  #end(kept: Kept, error: ClientError | undefined): void {
+    if (this.#kept.get(kept.id) !== kept) return;
+    this.#forget(kept);
+    for (const listener of kept.listeners.keys()) listener.onEnd(error);
+  }
+
+  #forget(kept: Kept): void {
+    kept.timer?.clear();
+    this.#kept.delete(kept.id);
+    this.#suspects.delete(kept.id);
+    if (this.#kept.size === 0) this.#stream.end();
+  }
+}
+
+/** @returns the listeners that had joined before the answered renewal was sent */
+function countAnswer({ listeners }: Kept): KeepListener[] {
+  const concerned: KeepListener[] = [];
+  for (const [listener, earlier] of listeners) {
+    if (earlier === 0) concerned.push(listener);
+    else listeners.set(listener, earlier - 1);
+  }
+  return concerned;
+}

@@ -1,0 +1,64 @@
+import type { Client as GrpcClient } from "@grpc/grpc-js";
+import { SimulatedClock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { ClientError } from "../client-error.js";
+import type { Call } from "../transport/call.js";
+import type { Connections } from "../transport/connections.js";
+import { hedged } from "./hedged.js";
+
+const TIMED_OUT = new ClientError("UNAVAILABLE", "etcdserver: request timed out");
+const BUSY = new ClientError("RESOURCE_EXHAUSTED", "etcdserver: too many requests");
+const NO_AUTH = new ClientError("FAILED_PRECONDITION", "etcdserver: authentication is not enabled");
+
+/**
+ * Hedges a call without a deadline over members that each answer or fail after so many ms; a second
+ * answer holds from 7 s on.
+ */
+async function outcomeOver(members: readonly (readonly [number, string | ClientError, string?])[]) {
+  const clock = new SimulatedClock();
+  const silent: unknown[] = [];
+  const connections = {
+    ...{ count: members.length, hasChoice: () => true },
+    wasSilent: (channel: unknown) => silent.push(channel),
+  } as unknown as Connections;
+  const channels = members.map((_, at) => at as unknown as GrpcClient);
+  const attempt = async (call: Call): Promise<string> => {
+    const at = channels.findIndex((channel) => !call.isBusy!(channel));
+    call.channel = channels[at];
+    const [waitMs, first, later = first] = members[at]!;
+    const answer = clock.nowMs() < 7_000 ? first : later;
+    await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    if (answer instanceof ClientError) throw answer;
+    return answer;
+  };
+  let outcome: unknown;
+  const note = (ended: unknown) => {
+    outcome = ended;
+  };
+  hedged({ dialDeadlineMs: 5_000 } as Call, { clock, connections }, attempt).then(note, note);
+  while (outcome === undefined && clock.nowMs() < 60_000) {
+    clock.advance(100);
+    await new Promise(setImmediate);
+  }
+  return { outcome, silent };
+}
+
+test.each([2_500, 7_000])("a call ends when every member fails after %i ms", async (waitMs) => {
+  const failing = [waitMs, TIMED_OUT] as const;
+  expect((await outcomeOver([failing, failing, failing])).outcome).toBe(TIMED_OUT);
+});
+
+test("one late failure does not leave a call to a frozen member", async () => {
+  const failing = [6_000, TIMED_OUT, "answer"] as const;
+  expect((await outcomeOver([failing, [90_000, "frozen"]])).outcome).toBe("answer");
+});
+
+test("a busy member does not end the attempt at a slow one", async () => {
+  const slow = [1_300, "answer"] as const;
+  expect(await outcomeOver([slow, [0, BUSY]])).toEqual({ outcome: "answer", silent: [] });
+});
+
+test("a member that another's refusal has overtaken counts as silent", async () => {
+  const frozen = [30_000, "answer"] as const;
+  expect(await outcomeOver([frozen, [0, NO_AUTH]])).toEqual({ outcome: NO_AUTH, silent: [0] });
+});

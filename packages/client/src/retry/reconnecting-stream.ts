@@ -1,0 +1,140 @@
+import type { ClientDuplexStream } from "@grpc/grpc-js";
+import type { Timer } from "@kvorum/base";
+import { asClientError, ClientError } from "../client-error.js";
+import { limits } from "../limits.js";
+import type { Method } from "../transport/method.js";
+import type { Transport } from "../transport/transport.js";
+import { OutageReport } from "./outage-report.js";
+import { isTransientRefusal } from "./retries.js";
+
+export interface ReconnectingStreamUser<Response> {
+  /** The longest wait before the next stream. */
+  readonly reopenWaitMsMax: number;
+  /** A new stream is open: the user must send all its requests again. */
+  opened(): void;
+  received(response: Response): void;
+  /**
+   * The stream broke. `isFinal` means that a new one would fail for the same reason. Return true to
+   * reopen it after a wait, or false if it is no longer needed.
+   */
+  broken(error: ClientError, isFinal: boolean): boolean;
+}
+
+/**
+ * A long-lived bidirectional stream. When it breaks, it reopens at the next endpoint with
+ * exponential backoff. It is open only while in use, so that an idle client does not keep its
+ * process alive.
+ */
+export class ReconnectingStream<Request, Response> {
+  readonly #transport: Transport;
+  readonly #method: Method<Request, Response>;
+  readonly #user: ReconnectingStreamUser<Response>;
+  readonly #outage: OutageReport;
+  #stream: ClientDuplexStream<Request, Response> | undefined;
+  /** The stream that broke last; the next one goes to another endpoint. */
+  #failed: object | undefined;
+  #isOpening = false;
+  #reopenTimer: Timer | undefined;
+  #failures = 0;
+
+  constructor(
+    transport: Transport,
+    method: Method<Request, Response>,
+    user: ReconnectingStreamUser<Response>,
+  ) {
+    this.#transport = transport;
+    this.#method = method;
+    this.#user = user;
+    this.#outage = new OutageReport(method.path, transport);
+  }
+
+  get isOpen(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  /** Opens the stream unless it is open, being opened, or waiting to be opened again. */
+  async open(): Promise<void> {
+    const isStarted = this.isOpen || this.#isOpening || this.#reopenTimer !== undefined;
+    if (isStarted || this.#transport.isClosed) return;
+    this.#isOpening = true;
+    try {
+      this.#adopt(await this.#transport.bidiStream(this.#method, {}, this.#failed));
+    } catch (error) {
+      this.#broken(asClientError(error));
+    } finally {
+      this.#isOpening = false;
+    }
+  }
+
+  /** Drops the request if the stream is not open; resend it in `opened`. */
+  write(request: Request): void {
+    this.#stream?.write(request);
+  }
+
+  /** Replaces a silent stream with one at another endpoint, if there is another. */
+  leaveSilent(): void {
+    if (this.#stream === undefined || !this.#transport.hasSeveralEndpoints) return;
+    this.#transport.wasSilent(this.#stream);
+    this.#drop();
+    void this.open();
+  }
+
+  /** Ends the stream, or the wait for the next one. */
+  end(): void {
+    this.#outage.end();
+    this.#drop();
+  }
+
+  #drop(): void {
+    this.#reopenTimer?.clear();
+    this.#reopenTimer = undefined;
+    const stream = this.#stream;
+    this.#stream = undefined;
+    // A late error event must not go unhandled.
+    stream?.on("error", () => undefined);
+    stream?.cancel();
+  }
+
+  #adopt(stream: ClientDuplexStream<Request, Response>): void {
+    this.#failed = undefined;
+    this.#stream = stream;
+    stream.on("data", (response: Response) => {
+      if (stream !== this.#stream) return;
+      this.#failures = 0;
+      this.#outage.end();
+      this.#user.received(response);
+    });
+    stream.once("error", (error: unknown) => {
+      if (stream === this.#stream) this.#broken(asClientError(error));
+    });
+    stream.once("end", () => {
+      const text = "the server has ended the stream";
+      if (stream === this.#stream) this.#broken(new ClientError("UNAVAILABLE", text));
+    });
+    this.#user.opened();
+  }
+
+  #broken(error: ClientError): void {
+    this.#failed = this.#stream ?? this.#failed;
+    this.#drop();
+    const isTransient =
+      error.code === "UNAVAILABLE" ||
+      error.code === "INTERNAL" ||
+      // This comes from the login, since a stream has no deadline.
+      error.code === "DEADLINE_EXCEEDED" ||
+      isTransientRefusal(error) ||
+      this.#transport.isForAnother(error);
+    const isFinal = !isTransient && !this.#transport.forgetTokenOf(error);
+    if (!this.#user.broken(error, isFinal) || this.#transport.isClosed) {
+      this.#outage.end();
+      return;
+    }
+    this.#outage.failed(error);
+    const waitMs = Math.min(limits.reopenWaitMs * 2 ** this.#failures, this.#user.reopenWaitMsMax);
+    this.#failures = Math.min(this.#failures + 1, 16);
+    this.#reopenTimer = this.#transport.clock.after(waitMs, () => {
+      this.#reopenTimer = undefined;
+      void this.open();
+    });
+  }
+}

@@ -1,0 +1,40 @@
+// The retry policy for failed requests.
+import { status } from "@grpc/grpc-js";
+import { type ClientError, deadlineError } from "../client-error.js";
+
+/**
+ * Whether a failed request may be retried. A "read" is retried whenever its server was unavailable.
+ * A "write" is retried only if it was certainly never sent, or was refused by a learner or for lack
+ * of a leader.
+ */
+export type Safety = "read" | "write";
+
+export function mayRetry(error: ClientError, safety: Safety): boolean {
+  if (error.code !== "UNAVAILABLE") return false;
+  return error.isUnsent || safety === "read" || error.refusal === "noLeader";
+}
+
+/** Whether a member refused for a transient reason, and certainly did nothing. */
+export function isTransientRefusal({ refusal }: ClientError): boolean {
+  return refusal === "noLeader" || refusal === "tooManyRequests" || refusal === "proposalDropped";
+}
+
+/**
+ * Whether a call's status shows that the cluster serves. Other codes may come from a member without a
+ * leader, from a learner, or from grpc-js itself.
+ */
+export function isAnswer(code: status): boolean {
+  return code === status.OK || code === status.NOT_FOUND || code === status.OUT_OF_RANGE;
+}
+
+/** Whether a call was ended by its deadline, or by a signal of `AbortSignal.timeout`. */
+export function hasTimedOut(code: status, signal: AbortSignal | undefined): boolean {
+  const isBySignal = code === status.CANCELLED && signal?.reason?.name === "TimeoutError";
+  return isBySignal || code === status.DEADLINE_EXCEEDED;
+}
+
+/** If the deadline passed during retries, gives the last refusal as the error's cause. */
+export function whyLate(error: ClientError, refusal: ClientError | undefined): ClientError {
+  const isLate = error.code === "DEADLINE_EXCEEDED" && refusal !== undefined;
+  return isLate ? deadlineError(refusal) : error;
+}

@@ -1,0 +1,25 @@
+import { nodeClock } from "@kvorum/base/node";
+import { asClientError } from "../client-error.js";
+import { limits } from "../limits.js";
+import { isTransientRefusal } from "./retries.js";
+
+/**
+ * Retries a lock or election call while the member rejects it as overloaded or drops the proposal.
+ * A lock's caller expects to wait, and a failure would cost its position in the queue.
+ * @param call ends the retries through its own signal
+ * @throws what `call` throws; an overload error only after `limits.overloadWaitMsMax`
+ */
+export async function retryOnOverload<Result>(call: () => Promise<Result>): Promise<Result> {
+  const endMs = nodeClock.nowMs() + limits.overloadWaitMsMax;
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      const failure = asClientError(error);
+      // The transport has already retried "no leader".
+      const isTransient = isTransientRefusal(failure) && failure.refusal !== "noLeader";
+      if (!isTransient || nodeClock.nowMs() >= endMs) throw error;
+      await new Promise<void>((resolve) => nodeClock.after(limits.retryWaitMsMax, resolve));
+    }
+  }
+}

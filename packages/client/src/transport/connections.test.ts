@@ -1,0 +1,89 @@
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { setTimeout } from "node:timers/promises";
+import { rootCertificates } from "node:tls";
+import { connectivityState } from "@grpc/grpc-js";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Client } from "../client.js";
+import type { TlsOptions } from "../client-options.js";
+import { deadEndpoint } from "../test-support.js";
+import { Connections } from "./connections.js";
+
+const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+const der = privateKey.export({ type: "pkcs8", format: "der" });
+
+function open(tls: TlsOptions): void {
+  const connections = new Connections({ endpoints: ["https://127.0.0.1:1"], tls });
+  try {
+    connections.pick(undefined);
+  } finally {
+    connections.close();
+  }
+}
+
+describe("TLS options", () => {
+  test("may come from files however they were saved", () => {
+    const ca = Buffer.from(`\ufeff${rootCertificates[0]}`, "utf16le");
+    expect(() => open({ ca })).not.toThrow();
+  });
+
+  test.each<[string, TlsOptions, string]>([
+    ["text", { ca: Buffer.from("nothing") }, "ca holds no certificate in PEM"],
+    ["DER", { key: der }, "key is in DER, where PEM is needed"],
+    ["a key", { cert: Buffer.from(pem) }, "cert holds no certificate but PRIVATE KEY"],
+  ])("that are %s are refused", (_, tls, reason) => {
+    expect(() => open(tls)).toThrow(`the TLS options are not usable: ${reason}`);
+  });
+});
+
+test("a server may send megabytes ahead, of one call and of all", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const connections = new Connections({ endpoints: [`127.0.0.1:${port}`] });
+  try {
+    connections.pick(undefined).getChannel().getConnectivityState(true);
+    const [session] = await once(server, "session");
+    const windows = () => [
+      session.remoteSettings.initialWindowSize,
+      session.state.remoteWindowSize,
+    ];
+    await expect.poll(() => Math.min(...windows())).toBeGreaterThan(1_000_000);
+  } finally {
+    connections.close();
+    server.close();
+  }
+});
+
+test("a channel that is closed right after its first use does not come back to life", async () => {
+  const connections = new Connections({ endpoints: [await deadEndpoint()] });
+  const channel = connections.pick(undefined).getChannel();
+  channel.getConnectivityState(true);
+  connections.close();
+  await setTimeout(50);
+  expect(channel.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
+});
+
+test.each<[string, (client: Client) => Promise<unknown>]>([
+  ["get", ({ kv }) => kv.get("k")],
+  ["getStream", ({ kv }) => kv.getStream("k")[Symbol.asyncIterator]().next()],
+  ["watch", (client) => client.watch("k")[Symbol.asyncIterator]().next()],
+])("%s does not revive a client, whenever that is closed", async (_, begin) => {
+  const endpoints = [await deadEndpoint()];
+  const pick = vi.spyOn(Connections.prototype, "pick");
+  onTestFinished(() => pick.mockRestore());
+  for (let steps = 0; steps < 12; steps++) {
+    const client = new Client({ endpoints });
+    const ended = begin(client).catch(() => {});
+    for (let i = 0; i < steps; i++) await undefined;
+    client.close();
+    await ended;
+  }
+  await setTimeout(50);
+  const channels = pick.mock.results.flatMap(({ type, value }) => (type === "return" ? value : []));
+  const states = channels.map((one) => one.getChannel().getConnectivityState(false));
+  expect(new Set(states)).toEqual(new Set([connectivityState.SHUTDOWN]));
+});

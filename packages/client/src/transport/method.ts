@@ -1,0 +1,44 @@
+import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "@kvorum/api";
+import { asBuffer, messageOf } from "@kvorum/base";
+import { ClientError } from "../client-error.js";
+
+/** One method of a generated service definition. */
+interface Definition<Request, Response> {
+  readonly name: string;
+  readonly requestType: EncodableType<Request>;
+  readonly responseType: DecodableType<Response>;
+}
+
+/** A method as grpc-js wants it. */
+export interface Method<Request, Response> {
+  readonly path: string;
+  readonly serialize: (request: Request) => Buffer;
+  readonly deserialize: (bytes: Buffer) => Response;
+}
+
+/** Makes a method of `definition`; byte fields of its responses are views into the message. */
+export function method<Request, Response>(
+  service: { readonly fullName: string },
+  definition: Definition<Request, Response>,
+): Method<Request, Response> {
+  const { requestType, responseType } = definition;
+  return {
+    path: `/${service.fullName}/${definition.name}`,
+    serialize: (request) => asBuffer(encodeMessage(requestType, request)),
+    deserialize: (bytes) => decodeMessage(responseType, bytes),
+  };
+}
+
+/** Checks that a request can be encoded. On a shared stream, grpc-js would end the whole stream. */
+export function whyUnsendable<Request, Response>(
+  { serialize }: Method<Request, Response>,
+  request: Request,
+): ClientError | undefined {
+  try {
+    serialize(request);
+    return undefined;
+  } catch (cause) {
+    const text = `the request has a number or an id that can't be sent: ${messageOf(cause)}`;
+    return new ClientError("INVALID_ARGUMENT", text, { cause });
+  }
+}

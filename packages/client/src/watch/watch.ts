@@ -1,0 +1,66 @@
+import { etcdserverpb } from "@kvorum/api";
+import { lastingCopy } from "@kvorum/base";
+import { checkOptions, type OptionKinds } from "@kvorum/base/node";
+import type { KeyPrefix } from "../kv/key-prefix.js";
+import { type Bytes, type KeyRange, keyRange, RANGE_KINDS } from "../kv/ops.js";
+import type { WatchHubs } from "./watch-hubs.js";
+import type { Watcher } from "./watcher.js";
+
+const { WatchCreateRequest, WatchCreateRequest_FilterType } = etcdserverpb;
+
+export interface WatchOptions extends KeyRange {
+  /** The first revision to report; 0 or absent means only changes from now on. */
+  readonly startRevision?: number;
+  /** Include the previous key-value pair in each event. */
+  readonly prevKv?: boolean;
+  /** Ask for periodic responses without events, whose header shows the revision reached. */
+  readonly progressNotify?: boolean;
+  /** Kinds of events to leave out. */
+  readonly without?: readonly ("put" | "delete")[];
+  /** Let the server split large responses; they are put together again here. */
+  readonly fragment?: boolean;
+  /** Ends the watch, as `cancel` does. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const WATCH_KINDS: OptionKinds<WatchOptions> = {
+  ...RANGE_KINDS,
+  startRevision: "other",
+  prevKv: "switch",
+  progressNotify: "switch",
+  without: "other",
+  fragment: "switch",
+  signal: "other",
+};
+
+const FILTERS = {
+  put: WatchCreateRequest_FilterType.NOPUT,
+  delete: WatchCreateRequest_FilterType.NODELETE,
+} as const;
+
+/** Watches keys for changes. The counterpart of clientv3's Watcher. */
+export class Watch {
+  readonly #hub: WatchHubs;
+  readonly #keys: KeyPrefix;
+
+  constructor(hub: WatchHubs, keys: KeyPrefix) {
+    this.#hub = hub;
+    this.#keys = keys;
+  }
+
+  /** Begins a watch; the server is asked at once, errors show when the watcher is iterated. */
+  watch(key: Bytes, options: WatchOptions = {}): Watcher {
+    checkOptions("watch", options, WATCH_KINDS);
+    const range = this.#keys.range(keyRange(key, options));
+    const request = WatchCreateRequest.create({
+      key: lastingCopy(range.key),
+      rangeEnd: lastingCopy(range.rangeEnd),
+      startRevision: options.startRevision ?? 0,
+      prevKv: options.prevKv ?? false,
+      progressNotify: options.progressNotify ?? false,
+      filters: (options.without ?? []).map((kind) => FILTERS[kind]),
+      fragment: options.fragment ?? false,
+    });
+    return this.#hub.add({ request, keys: this.#keys, signal: options.signal });
+  }
+}

@@ -1,0 +1,89 @@
+import { afterEach, expect, test } from "vitest";
+import { Flag, FrameType } from "../http2/frame.js";
+import { defaultLimits } from "../limits.js";
+import { FakeClock, type Harness, startHarness } from "../testing/harness.js";
+import {
+  dataFrame,
+  frame,
+  grpcMessage,
+  headersFrame,
+  RawClient,
+  requestFields,
+  unaryRequest,
+} from "../testing/raw-client.js";
+
+const UNARY = "/test.Echo/Unary";
+const MEASURING = frame(FrameType.PING, 0, 0, Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]));
+const OTHER = frame(FrameType.PING, 0, 0, Buffer.alloc(8, 1));
+
+let harness: Harness;
+
+afterEach(() => harness.close());
+
+/** A client whose first measuring ping was answered, and whose second one has arrived. */
+async function withAnswerOwed() {
+  const clock = new FakeClock();
+  harness = await startHarness({ clock });
+  const client = await RawClient.handshake(harness.port);
+  let streamId = -1;
+  /** Its reply proves that all before it was read and answered. */
+  const call = async (...before: Buffer[]): Promise<void> => {
+    streamId += 2;
+    client.send(...before, unaryRequest(streamId, UNARY, Buffer.alloc(1)));
+    await client.trailers(streamId);
+  };
+  const answers = (): number[] =>
+    client.frames.filter(({ type }) => type === FrameType.PING).map(({ payload }) => payload[0]!);
+  await call();
+  await call(MEASURING);
+  await call(MEASURING);
+  expect(answers()).toEqual([2]);
+  return { clock, client, call, answers };
+}
+
+test("a measuring ping is answered when the last answer is old enough", async () => {
+  const { clock, call, answers } = await withAnswerOwed();
+  clock.advance(defaultLimits.measuringPingIntervalMs - 1);
+  await call();
+  expect(answers()).toEqual([2]);
+  clock.advance(1);
+  await call();
+  expect(answers()).toEqual([2, 2]);
+  clock.advance(defaultLimits.measuringPingIntervalMs);
+  await call(MEASURING);
+  expect(answers()).toEqual([2, 2, 2]);
+});
+
+test("any other ping is answered at once, behind the answer that was owed", async () => {
+  const { call, answers } = await withAnswerOwed();
+  await call(OTHER);
+  await call(OTHER);
+  expect(answers()).toEqual([2, 2, 1, 1]);
+});
+
+test("a client that does not wait for its answer gets one for each ping", async () => {
+  const { call, answers } = await withAnswerOwed();
+  await call(MEASURING);
+  expect(answers()).toEqual([2, 2, 2]);
+});
+
+test("no answer waits while a reply does, which wider windows would let through", async () => {
+  const { client, answers } = await withAnswerOwed();
+  // Its echo is longer than the first window of 65,535 bytes.
+  const body = grpcMessage(Buffer.alloc(80_000));
+  client.send(headersFrame(101, requestFields(UNARY)));
+  for (let at = 0; at < body.length; at += 16_000) {
+    const flags = at + 16_000 >= body.length ? Flag.END_STREAM : 0;
+    client.send(dataFrame(101, body.subarray(at, at + 16_000), flags));
+  }
+  await client.waitFor(() => answers().length === 2);
+  client.send(MEASURING);
+  await client.waitFor(() => answers().length === 3);
+  expect(answers()).toEqual([2, 2, 2]);
+});
+
+test("a connection that ends leaves no timer behind", async () => {
+  const { clock } = await withAnswerOwed();
+  await harness.close();
+  expect(clock.timers).toBe(0);
+});

@@ -1,0 +1,71 @@
+import type { Clock, Timer } from "@kvorum/base";
+import { Flag } from "../http2/frame.js";
+import { writePing } from "../http2/frame-writer.js";
+import type { Output } from "../http2/output.js";
+
+/** What grpc-go puts into the pings that measure bandwidth. Source: its bdp_estimator.go. */
+const MEASURING_PING = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
+
+export interface PingAnswersOptions {
+  readonly output: Output;
+  readonly clock: Clock;
+  /** The least time between two answers to measuring pings, while no reply waits. */
+  readonly intervalMs: number;
+  /** Schedules a flush of the output. */
+  readonly wake: () => void;
+}
+
+/**
+ * Answers a client's pings at once, except for those that grpc-go uses to measure bandwidth.
+ *
+ * grpc-go sends such a ping for every reply it gets, unless one is outstanding. If answered at
+ * once, they make up half of all socket reads and writes at both ends, so these answers are spaced
+ * `intervalMs` apart. The client needs the answer only to widen its windows, so it is sent early as
+ * soon as a reply has to wait (`release`).
+ */
+export class PingAnswers {
+  readonly #options: PingAnswersOptions;
+  #answeredMs = Number.NEGATIVE_INFINITY;
+  /** Runs while an answer is owed. */
+  #timer: Timer | undefined;
+
+  constructor(options: PingAnswersOptions) {
+    this.#options = options;
+  }
+
+  answer(data: Buffer, nowMs: number): void {
+    const { output, clock, intervalMs, wake } = this.#options;
+    // Answers keep the order of their pings.
+    const wasOwed = this.release();
+    if (data.equals(MEASURING_PING)) {
+      const waitMs = this.#answeredMs + intervalMs - nowMs;
+      if (waitMs > 0 && !wasOwed) {
+        this.#timer = clock.after(waitMs, this.#onTime);
+        return;
+      }
+      this.#answeredMs = nowMs;
+    }
+    writePing(output, data, Flag.ACK);
+    wake();
+  }
+
+  /** Writes the pending answer to the output; the caller flushes. @returns whether there was one */
+  release(): boolean {
+    if (this.#timer === undefined) return false;
+    this.close();
+    this.#answeredMs = this.#options.clock.nowMs();
+    writePing(this.#options.output, MEASURING_PING, Flag.ACK);
+    return true;
+  }
+
+  /** Cancels the pending answer. */
+  close(): void {
+    this.#timer?.clear();
+    this.#timer = undefined;
+  }
+
+  readonly #onTime = (): void => {
+    this.release();
+    this.#options.wake();
+  };
+}

@@ -1,0 +1,379 @@
+import type { Fifo, GatheredBytes } from "@kvorum/base";
+import { ReceiveWindow } from "../flow-control/receive-window.js";
+import type { Upload } from "../flow-control/uploads/upload-room.js";
+import type { RequestHead } from "../headers/request-head.js";
+import { portions, REPLY_BYTES_MAX } from "../limits.js";
+import type { SendBudget } from "../send/send-budget.js";
+import type { SendQueue } from "../send/send-queue.js";
+import type { ServerContext } from "../server-context.js";
+import {
+  type FrameSpace,
+  type MessagePart,
+  type Metadata,
+  type Peer,
+  type ReplyPieces,
+  type SplicedMessage,
+  Status,
+  type StatusCode,
+  type StreamCall,
+  type UnaryCall,
+} from "../types.js";
+import type { DeadlineEntry } from "./deadline-wheel.js";
+import type { MessageReader } from "./message-reader.js";
+
+const OVER_BUDGET_TEXT =
+  "too many replies wait on this connection; what the request wrote stands. Send fewer at once";
+
+/** How a stream's messages go out; `Sender` does it. */
+export interface StreamSender {
+  /** What the client grants a new stream. */
+  readonly initialWindow: number;
+  /** Bytes queued for all streams together. */
+  readonly queuedBytes: number;
+  /** Queues one message; a small one goes out with this turn's output. The bytes are taken over. */
+  send(stream: Stream, message: Uint8Array): void;
+  sendParts(stream: Stream, parts: readonly MessagePart[]): void;
+  /** Queues the prefix of a message whose bytes follow by `sendPieces`. */
+  beginPieces(stream: Stream, length: number): void;
+  sendPieces(stream: Stream, parts: readonly MessagePart[]): void;
+  sendCopy(stream: Stream, scratch: Uint8Array, length: number): void;
+  sendFramed(stream: Stream, scratch: Uint8Array, length: number): void;
+  openFrame(stream: Stream, bytesMin: number): FrameSpace | undefined;
+  closeFrame(stream: Stream, length: number): void;
+  sendSpliced(stream: Stream, message: SplicedMessage): void;
+  /** The status is decided: trailers follow what is queued. */
+  finish(stream: Stream): void;
+  /** Forgets what is queued. */
+  dropQueue(stream: Stream): void;
+}
+
+/** What a stream asks of its connection. */
+export interface StreamHost {
+  readonly peer: Peer;
+  readonly sender: StreamSender;
+  readonly room: Pick<SendBudget, "portionBytes" | "promisedBytes" | "defersLarge" | "admitsLarge">;
+  readonly context: ServerContext;
+  /** Ends a stream whose answer nobody takes any more. */
+  abandon(stream: Stream): void;
+  /** The handler wants messages again. */
+  resumed(stream: Stream): void;
+}
+
+/**
+ * One HTTP/2 stream, and the call on it as the handler sees it.
+ *
+ *              HEADERS                END_STREAM from the client
+ *     (idle) ---------> open ------------------------------------> half-closed (remoteDone)
+ *                        |                                              |
+ *                        | status decided (ended), queue empty,         | the same
+ *                        | trailers and RST_STREAM NO_ERROR             |
+ *                        v                                              v
+ *                     closed <------- RST_STREAM of either end ------ closed
+ */
+export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry {
+  readonly id: number;
+  readonly head: RequestHead;
+  readonly #host: StreamHost;
+
+  // Owned by the handler.
+  startMs = 0;
+  state: unknown = undefined;
+  cancelled = false;
+  isFeed = false;
+  onCancel: (() => void) | undefined = undefined;
+  onMessage: ((message: Buffer) => void) | undefined = undefined;
+  onHalfClose: (() => void) | undefined = undefined;
+  onDrain: (() => void) | undefined = undefined;
+
+  // Owned by the receiving side.
+  /** When its HEADERS arrived, truncated to 32 bits: a fraction would be heap-allocated. */
+  openedMs = 0;
+  /** The handler was called, so its observer must be told when the call ends. */
+  begun = false;
+  /** The client has sent END_STREAM. */
+  remoteDone = false;
+  /** `onHalfClose` has been called. */
+  halfCloseTold = false;
+  /** How much of the declared body length is still to come; -1 without a declaration. */
+  bodyLeft: number;
+  receiveWindow: ReceiveWindow | undefined = undefined;
+  /** The window has grown beyond the first one. */
+  isWindowOpen = false;
+  /** Set for a large request that is no stream of messages. */
+  upload: Upload | undefined = undefined;
+  /** A message of which only a part has come. */
+  reader: MessageReader | undefined = undefined;
+  /** The message of a unary call, until the client's END_STREAM. */
+  request: Buffer | undefined = undefined;
+  /** Messages that came while the handler had paused. */
+  inbox: Fifo<Buffer> | undefined = undefined;
+  paused = false;
+  /** `inbox` is being delivered. */
+  delivering = false;
+  /** Bytes of `inbox`, `reader` and a waiting `request`, counted against the connection's bound. */
+  heldBytes = 0;
+  /** The request body when this is no gRPC call but plain HTTP/2. */
+  plainBody: GatheredBytes | undefined = undefined;
+
+  // Owned by the sending side.
+  sendWindow: number;
+  queue: SendQueue | undefined = undefined;
+  #promisedBytes = 0;
+  /** Whether it is in the sender's round-robin ring. */
+  inRing = false;
+  headSent = false;
+  wantsDrain = false;
+  /** The status is decided. */
+  ended = false;
+  /** Nothing more goes either way; the connection has forgotten the stream. */
+  closed = false;
+  statusCode: StatusCode = Status.OK;
+  statusMessage = "";
+
+  // Owned by the deadline wheel.
+  deadlineMs = Number.POSITIVE_INFINITY;
+  wheelNext: DeadlineEntry | undefined = undefined;
+  wheelPrevious: DeadlineEntry | undefined = undefined;
+  wheelSlot = -1;
+
+  constructor(id: number, head: RequestHead, host: StreamHost) {
+    this.id = id;
+    this.head = head;
+    this.#host = host;
+    this.bodyLeft = head.contentLength;
+    this.sendWindow = host.sender.initialWindow;
+  }
+
+  get path(): string {
+    return this.head.path;
+  }
+
+  get metadata(): Metadata {
+    return this.head.metadata;
+  }
+
+  get peer(): Peer {
+    return this.#host.peer;
+  }
+
+  get queuedBytes(): number {
+    return this.queue === undefined ? 0 : this.queue.bytes;
+  }
+
+  get portionBytes(): number {
+    return this.#host.room.portionBytes;
+  }
+
+  get defersLarge(): boolean {
+    return this.#host.room.defersLarge(this);
+  }
+
+  admitsLarge(bytes: number): boolean {
+    // A finished call must not take a slot or wait for one.
+    return this.ended || this.cancelled || this.#host.room.admitsLarge(this, bytes);
+  }
+
+  /** Sets how much of the connection's send budget is reserved for chunks still to come. */
+  promise(bytes: number): void {
+    this.#host.room.promisedBytes += bytes - this.#promisedBytes;
+    this.#promisedBytes = bytes;
+  }
+
+  respond(message: Uint8Array): void {
+    if (this.ended || this.cancelled || this.#failsOverBudget(message.length)) return;
+    this.#host.sender.send(this, message);
+    this.#finish();
+  }
+
+  respondParts(parts: readonly MessagePart[]): void {
+    if (this.ended || this.cancelled || this.#failsOverBudget(lengthOf(parts))) return;
+    this.#host.sender.sendParts(this, parts);
+    this.#finish();
+  }
+
+  respondCopy(scratch: Uint8Array, length: number): void {
+    if (this.ended || this.cancelled) return;
+    this.#host.sender.sendCopy(this, scratch, length);
+    this.#finish();
+  }
+
+  respondSpliced(message: SplicedMessage): void {
+    if (this.ended || this.cancelled) return;
+    this.#host.sender.sendSpliced(this, message);
+    this.#finish();
+  }
+
+  refusesReply(length: number): boolean {
+    if (this.head.method?.kind === "unary" && this.#failsOverBudget(length)) return true;
+    if (length <= REPLY_BYTES_MAX) return false;
+    const text = `grpc: trying to send message larger than max (${length} vs. ${REPLY_BYTES_MAX})`;
+    this.fail(Status.RESOURCE_EXHAUSTED, `${text}; ask for it in parts`);
+    return true;
+  }
+
+  respondInPieces(length: number): ReplyPieces {
+    if (this.ended || this.cancelled) return this;
+    this.promise(Math.min(length, portions.promisedBytesMax));
+    this.#host.sender.beginPieces(this, length);
+    return this;
+  }
+
+  beginPieces(length: number): void {
+    if (this.ended || this.cancelled) return;
+    this.#host.sender.beginPieces(this, length);
+    this.head.method?.observer?.sent(1);
+  }
+
+  writePieces(parts: readonly MessagePart[]): boolean {
+    if (this.ended || this.cancelled) return false;
+    for (const { length } of parts) this.promise(Math.max(0, this.#promisedBytes - length));
+    this.#host.sender.sendPieces(this, parts);
+    return !this.wantsDrain;
+  }
+
+  fail(code: StatusCode, message: string): void {
+    if (this.ended || this.cancelled) return;
+    this.statusCode = code;
+    this.statusMessage = message;
+    this.#finish();
+  }
+
+  write(message: Uint8Array): boolean {
+    if (this.ended || this.cancelled) return false;
+    const hadToWait = this.wantsDrain;
+    this.#host.sender.send(this, message);
+    this.head.method?.observer?.sent(1);
+    return this.#mayGoOn(hadToWait);
+  }
+
+  writeParts(parts: readonly MessagePart[]): boolean {
+    if (this.ended || this.cancelled) return false;
+    const hadToWait = this.wantsDrain;
+    this.#host.sender.sendParts(this, parts);
+    this.head.method?.observer?.sent(1);
+    return this.#mayGoOn(hadToWait);
+  }
+
+  writeFramed(scratch: Uint8Array, length: number, messages: number): boolean {
+    if (this.ended || this.cancelled) return false;
+    const hadToWait = this.wantsDrain;
+    this.#host.sender.sendFramed(this, scratch, length);
+    this.head.method?.observer?.sent(messages);
+    return this.#mayGoOn(hadToWait);
+  }
+
+  openFrame(bytesMin: number): FrameSpace | undefined {
+    if (this.ended || this.cancelled) return undefined;
+    return this.#host.sender.openFrame(this, bytesMin);
+  }
+
+  closeFrame(length: number, messages: number): boolean {
+    this.#host.sender.closeFrame(this, length);
+    this.head.method?.observer?.sent(messages);
+    return !this.wantsDrain;
+  }
+
+  end(): void {
+    if (this.ended || this.cancelled) return;
+    this.#finish();
+  }
+
+  pause(): void {
+    this.paused = true;
+  }
+
+  resume(): void {
+    if (!this.paused) return;
+    this.paused = false;
+    this.#host.resumed(this);
+  }
+
+  /** The stream's receive window, created when the first DATA frame needs it. */
+  window(): ReceiveWindow {
+    this.receiveWindow ??= new ReceiveWindow(this.#host.context.limits.streamWindowBytes);
+    return this.receiveWindow;
+  }
+
+  /** Handles the deadline: tells the handler, then the client. A reply in flight is cut off. */
+  expire(): void {
+    if (this.closed) return;
+    if (this.ended) {
+      this.#host.abandon(this);
+      return;
+    }
+    this.cancel(Status.DEADLINE_EXCEEDED);
+    this.#host.sender.dropQueue(this);
+    this.statusCode = Status.DEADLINE_EXCEEDED;
+    this.statusMessage = "context deadline exceeded";
+    this.ended = true;
+    this.#host.sender.finish(this);
+  }
+
+  /** Ends the stream with RST_STREAM, drops what is queued, and tells the handler. */
+  reset(): void {
+    if (this.closed) return;
+    this.#host.abandon(this);
+    this.cancel();
+  }
+
+  /** Fails the call after a client error, and tells the handler to stop. */
+  abort(code: StatusCode, message: string): void {
+    if (this.ended || this.cancelled) return;
+    this.fail(code, message);
+    this.#tellCancelled();
+  }
+
+  /** Tells the handler, once, that nobody waits for its answer any more. */
+  cancel(code: StatusCode = Status.CANCELLED): void {
+    if (this.ended || this.cancelled) return;
+    this.#tellCancelled();
+    if (this.begun) this.head.method?.observer?.ended(this, code);
+  }
+
+  #tellCancelled(): void {
+    this.cancelled = true;
+    const { onCancel } = this;
+    this.onCancel = undefined;
+    onCancel?.();
+  }
+
+  /**
+   * Fails a long reply while the connection is above its hard limit. Unlike reads, writes don't
+   * wait for send budget, so the replies of one batch could otherwise use up all memory.
+   */
+  #failsOverBudget(length: number): boolean {
+    const { sender, context } = this.#host;
+    if (sender.queuedBytes <= context.limits.queuedReplyHardBytesMax) return false;
+    if (length <= context.limits.copyReplyBytesMax) return false;
+    this.fail(Status.RESOURCE_EXHAUSTED, OVER_BUDGET_TEXT);
+    return true;
+  }
+
+  #finish(): void {
+    this.ended = true;
+    this.#host.sender.finish(this);
+    if (this.begun) this.head.method?.observer?.ended(this, this.statusCode);
+  }
+
+  /**
+   * Enforces the stream's queue limit after a write. A handler that obeys backpressure is exempt.
+   */
+  #mayGoOn(hadToWait: boolean): boolean {
+    const { streamQueueBytesMax } = this.#host.context;
+    if (hadToWait && this.queuedBytes > streamQueueBytesMax) {
+      this.#host.sender.dropQueue(this);
+      this.abort(
+        Status.RESOURCE_EXHAUSTED,
+        `grpc: the client reads too slowly, more than ${streamQueueBytesMax} bytes are queued`,
+      );
+      return false;
+    }
+    return !this.wantsDrain;
+  }
+}
+
+function lengthOf(parts: readonly MessagePart[]): number {
+  let length = 0;
+  for (const part of parts) length += part.length;
+  return length;
+}

@@ -1,0 +1,387 @@
+import type { BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
+import type { Clock, Timer } from "@kvorum/base";
+import { MvccError } from "../error.js";
+import { failedRead } from "../failed-read.js";
+import { limits } from "../limits.js";
+import { type RecordLocation, SlabPool } from "../record/record-arena.js";
+import { RecordSizes } from "../record/record-sizes.js";
+import {
+  encodeRevisionKey,
+  isTombstoneKey,
+  revisionKeyMain,
+  revisionKeySub,
+  storedBytes,
+} from "../record/revision-key.js";
+import type { Revision } from "../types.js";
+import type { BufferedBackendOptions } from "./buffered-backend-options.js";
+import { CommitBounds } from "./commit-bounds.js";
+import { CommitFeeder } from "./commit-feeder.js";
+import { CommitScaler } from "./commit-scaler.js";
+import { emptyView } from "./empty-view.js";
+import { entriesOf } from "./entries-of.js";
+import type { RecordStore } from "./record-store.js";
+import { WriteGeneration } from "./write-generation.js";
+import { WriteThrottle } from "./write-throttle.js";
+
+interface FlushWaiter {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** One commit's writes and its waiters. */
+interface Sealed {
+  readonly generation: WriteGeneration;
+  readonly waiters: FlushWaiter[];
+}
+
+/**
+ * Step 11 of the write path, the committer: a generational write buffer in front of an engine.
+ *
+ *   putRecord, put, delete -> active --seal--> sealed --backend.commit--> settled (value cache)
+ *
+ * - One commit is in flight at a time, so commits settle in order.
+ * - Sealing runs in its own event loop turn, so the writes of one turn are never split.
+ * - A generation is sealed `commitIntervalMs` after its first write, or as soon as it holds
+ *   `commitOpsMax` operations or `commitBytesEnough`, or a flush waits. A commit in flight delays
+ *   each of these.
+ * - A small batch lingers for up to `commitDelayMsMax`. The WAL has already made it durable, and
+ *   even a tiny commit costs a sync and a thread wake-up.
+ * - A full generation is sealed at once and queued. An engine holds several copies of what it
+ *   commits, so a slow engine must not get its whole backlog in one commit.
+ * - After a fault the sealed generations stay readable and nothing is committed any more.
+ */
+export class BufferedBackend implements RecordStore {
+  readonly #options: BufferedBackendOptions;
+  readonly #backend: FastBackend;
+  readonly #clock: Clock;
+  readonly #commitIntervalMs: number;
+  readonly #commitOpsMax: number;
+  readonly #copiesReads: boolean;
+  readonly #bounds: CommitBounds;
+  readonly sizes = new RecordSizes();
+  /** The owner reports WAL write latencies to it. */
+  readonly share: CommitScaler;
+  readonly #feeder: CommitFeeder;
+  readonly #throttle: WriteThrottle;
+  #settledBytes = 0;
+  readonly #slabs = new SlabPool();
+  #active = new WriteGeneration(this.#slabs);
+  /** Not settled yet, oldest first; the first one is being committed. */
+  readonly #sealed: Sealed[] = [];
+  #timer: Timer | undefined;
+  #isNew: boolean;
+  #isSealScheduled = false;
+  #waiters: FlushWaiter[] = [];
+  #onCommitted: ((generation: WriteGeneration) => void) | undefined;
+  #onSettled: ((generation: WriteGeneration) => void) | undefined;
+  #fault: { readonly error: unknown } | undefined;
+  #stat: BackendStat = { sizeBytes: 0, sizeInUseBytes: 0 };
+  #isClosed = false;
+
+  constructor(options: BufferedBackendOptions) {
+    this.#options = options;
+    this.#backend = options.backend;
+    this.#isNew = options.isNew ?? false;
+    this.#clock = options.clock;
+    this.#commitIntervalMs = options.commitIntervalMs ?? limits.commitIntervalMs;
+    this.#commitOpsMax = options.commitOpsMax ?? limits.commitOpsMax;
+    this.#feeder = new CommitFeeder(options.backend, options.clock, this.#commitOpsMax);
+    const { bufferedBytesPressure = limits.bufferedBytesPressure } = options;
+    this.#throttle = new WriteThrottle(options.clock, bufferedBytesPressure);
+    const { capabilities } = options.backend;
+    this.share = new CommitScaler(options.clock);
+    this.#bounds = new CommitBounds(capabilities, bufferedBytesPressure, this.share);
+    this.#copiesReads = capabilities.zeroCopyReads ?? false;
+  }
+
+  /** Bytes that wait for a commit to settle. */
+  get bufferedBytes(): number {
+    let bytes = this.#active.bytes;
+    for (const { generation } of this.#sealed) bytes += generation.bytes;
+    return bytes;
+  }
+
+  /** Backpressure: the buffer is full, and writes should stop until this is false again. */
+  get pressure(): boolean {
+    return this.bufferedBytes > this.#throttle.fullBytes;
+  }
+
+  /** Whether writes must wait now. They stop under `pressure`, and are throttled just below it. */
+  mustWritesWait(): boolean {
+    const { bufferedBytes } = this;
+    return this.#throttle.mustWait(bufferedBytes, this.#settledBytes + bufferedBytes);
+  }
+
+  /** The next commit is large enough and about to be sealed, so further writes should wait. */
+  get isCommitFull(): boolean {
+    return this.#isSealScheduled && this.#active.bytes >= limits.commitBytesMax;
+  }
+
+  /** Operations that wait for a commit to begin. */
+  get pendingOps(): number {
+    return this.#active.ops;
+  }
+
+  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    for (const generation of this.unsettled().reverse()) {
+      if (bucket === "key") {
+        const record = generation.recordOfKey(key);
+        if (record !== undefined) return record;
+        if (generation.isRecordDeleted(revisionKeyMain(key), revisionKeySub(key))) return undefined;
+        continue;
+      }
+      const change = generation.changed(bucket, key);
+      if (change !== undefined) return change.value;
+    }
+    try {
+      return this.#engineGet(bucket, key);
+    } catch (cause) {
+      throw this.#isClosed ? cause : failedRead(this, cause);
+    }
+  }
+
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    if (bucket === "key") {
+      this.putRecord(revisionKeyMain(key), revisionKeySub(key), value, isTombstoneKey(key));
+      return;
+    }
+    this.#active.change(bucket, key, value);
+    this.#written();
+  }
+
+  delete(bucket: Bucket, key: Uint8Array): void {
+    if (bucket === "key") {
+      this.deleteRecord(revisionKeyMain(key), revisionKeySub(key), isTombstoneKey(key));
+      return;
+    }
+    this.#active.change(bucket, key, undefined);
+    this.#written();
+  }
+
+  deleteRecord(main: number, sub: number, isTombstone: boolean): void {
+    this.#active.deleteRecord(main, sub, isTombstone);
+    this.#active.deletedBytes += this.sizes.remove(main, sub);
+    this.#written();
+  }
+
+  putRecord(main: number, sub: number, value: Uint8Array, isTombstone: boolean): void {
+    const { bytes, start } = this.addRecord(main, sub, value.length, isTombstone);
+    bytes.set(value, start);
+  }
+
+  addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordLocation {
+    const location = this.#active.addRecord(main, sub, length, isTombstone);
+    this.sizes.put(main, sub, storedBytes(length, isTombstone));
+    this.#written();
+    return location;
+  }
+
+  bufferedRecord(main: number, sub: number): Uint8Array | undefined {
+    let record = this.#active.record(main, sub);
+    for (let i = this.#sealed.length - 1; i >= 0 && record === undefined; i--) {
+      record = this.#sealed[i]!.generation.record(main, sub);
+    }
+    return record;
+  }
+
+  engineRecord(main: number, sub: number): Uint8Array | undefined {
+    return this.#engineGet("key", encodeRevisionKey(main, sub));
+  }
+
+  get isCold(): boolean {
+    return this.#backend.isCold === true;
+  }
+
+  readAhead(revisions: readonly Revision[]): void {
+    if (revisions.length === 0) return;
+    try {
+      this.#backend.readAhead?.(revisions.map(({ main, sub }) => encodeRevisionKey(main, sub)));
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  engineView(): Promise<View> {
+    return this.#isNew ? Promise.resolve(emptyView) : this.#backend.view();
+  }
+
+  unsettled(): WriteGeneration[] {
+    return [...this.#sealed.map(({ generation }) => generation), this.#active];
+  }
+
+  onCommitted(listener: (generation: WriteGeneration) => void): void {
+    this.#onCommitted = listener;
+  }
+
+  onSettled(listener: (generation: WriteGeneration) => void): void {
+    this.#onSettled = listener;
+  }
+
+  async entries(bucket: Bucket): Promise<readonly (readonly [Uint8Array, Uint8Array])[]> {
+    if (this.#isNew) return this.#active.puts(bucket);
+    return await entriesOf(await this.view(), bucket);
+  }
+
+  releaseSpareMemory(): void {
+    this.#slabs.clear();
+  }
+
+  flush(): Promise<void> {
+    if (this.#fault !== undefined) return Promise.reject(this.#faultError());
+    if (this.#isClosed) return Promise.reject(new MvccError("CLOSED", "the store is closed"));
+    return new Promise((resolve, reject) => {
+      this.#waiters.push({ resolve, reject });
+      this.#scheduleSeal();
+    });
+  }
+
+  get deletionStep(): number {
+    return this.#bounds.deletionStep;
+  }
+
+  roomForDeletions({ isHurried = false } = {}): Promise<void> {
+    if (this.#fault !== undefined) return Promise.reject(this.#faultError());
+    if (isHurried) this.share.lift();
+    if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();
+    return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
+  }
+
+  async view(): Promise<View> {
+    // With nothing buffered, don't commit: a store is read before its applied index is known.
+    if (this.#sealed.length !== 0 || this.#active.ops !== 0) await this.flush();
+    return this.engineView();
+  }
+
+  fail(error: unknown): void {
+    if (this.#fault !== undefined) return;
+    this.#fault = { error };
+    const failure = this.#faultError();
+    for (const { waiters } of this.#sealed) for (const waiter of waiters) waiter.reject(failure);
+    for (const waiter of this.#waiters) waiter.reject(failure);
+    this.#waiters = [];
+    this.#options.onFault(error);
+  }
+
+  /** Returns the last known sizes if the engine has failed, for example in a check of its files. */
+  stat(): BackendStat {
+    try {
+      this.#stat = this.#backend.stat();
+    } catch (error) {
+      if (this.#isClosed) throw error;
+      this.fail(error);
+    }
+    return this.#stat;
+  }
+
+  /**
+   * Commits what is buffered and closes the engine, also when that commit fails. Nothing may be
+   * written meanwhile.
+   */
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    const last = this.#fault === undefined ? this.flush() : Promise.resolve();
+    this.#isClosed = true;
+    try {
+      await last;
+    } finally {
+      this.#timer?.clear();
+      await this.#backend.close();
+    }
+  }
+
+  #engineGet(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    const value = this.#backend.get(bucket, key);
+    return value !== undefined && this.#copiesReads ? Buffer.from(value) : value;
+  }
+
+  /** Whether the active generation may be sealed now. */
+  get #isSealable(): boolean {
+    if (this.#fault !== undefined) return false;
+    return this.#sealed.length === 0 || this.#bounds.isFull(this.#active);
+  }
+
+  #written(): void {
+    if (!this.#isSealable) return;
+    const { ops, bytes } = this.#active;
+    const isEnough = ops >= this.#commitOpsMax || bytes >= limits.commitBytesEnough;
+    if (isEnough || this.#bounds.isFull(this.#active)) this.#scheduleSeal();
+    else if (this.#timer === undefined) this.#linger(this.#commitIntervalMs);
+  }
+
+  /** Waits one interval. @param waitedMs time since the first write, when this interval ends */
+  #linger(waitedMs: number): void {
+    const opsBefore = this.#active.ops;
+    this.#timer = this.#clock.after(this.#commitIntervalMs, () => {
+      const isSmallBatch = this.#active.ops > opsBefore && this.#bounds.isSmallBatch(this.#active);
+      const nextMs = waitedMs + this.#commitIntervalMs;
+      if (isSmallBatch && nextMs <= (this.#options.commitDelayMsMax ?? 0)) this.#linger(nextMs);
+      else this.#seal();
+    });
+  }
+
+  #scheduleSeal(): void {
+    if (this.#isSealScheduled || !this.#isSealable) return;
+    this.#isSealScheduled = true;
+    this.#clock.soon(() => {
+      this.#isSealScheduled = false;
+      this.#seal();
+    });
+  }
+
+  #seal(): void {
+    this.#timer?.clear();
+    this.#timer = undefined;
+    if (!this.#isSealable) return;
+    // The timer may have fired before a scheduled seal, and the engine may be closed by now.
+    if (this.#active.ops === 0 && this.#waiters.length === 0) return;
+    const generation = this.#active;
+    const waiters = this.#waiters;
+    this.#active = new WriteGeneration(this.#slabs);
+    this.#waiters = [];
+    this.#options.beforeCommit?.((bucket, key, value) => generation.change(bucket, key, value));
+    if (generation.ops === 0) {
+      for (const waiter of waiters) waiter.resolve();
+      return;
+    }
+    const sealed = { generation, waiters };
+    if (this.#sealed.push(sealed) === 1) this.#commit(sealed);
+  }
+
+  #commit(sealed: Sealed): void {
+    const { ops } = sealed.generation;
+    this.#feeder.feed(sealed.generation, (committed, startMs) => {
+      this.#isNew = false;
+      this.share.commitBegins();
+      committed.then(
+        () => {
+          this.#feeder.clear();
+          const durationMs = this.#clock.nowMs() - startMs;
+          this.#settled(sealed);
+          this.#options.afterCommit?.({ durationMs, ops });
+        },
+        (error: unknown) => this.fail(error),
+      );
+    });
+  }
+
+  #settled({ generation, waiters }: Sealed): void {
+    this.#sealed.shift();
+    this.share.commitEnds();
+    this.#bounds.noteCommit(generation);
+    this.#settledBytes += generation.bytes;
+    const leftBytes = this.sizes.heldBytes;
+    this.#backend.noteDeleted?.({ bytes: generation.deletedBytes, leftBytes });
+    this.#onCommitted?.(generation);
+    generation.settle();
+    this.#onSettled?.(generation);
+    for (const waiter of waiters) waiter.resolve();
+    const next = this.#sealed[0];
+    if (next !== undefined) this.#commit(next);
+    else if (this.#waiters.length !== 0) this.#scheduleSeal();
+    else if (this.#active.ops !== 0) this.#written();
+  }
+
+  #faultError(): MvccError {
+    return new MvccError("CLOSED", "the store has failed", { cause: this.#fault?.error });
+  }
+}

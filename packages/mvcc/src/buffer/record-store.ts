@@ -1,0 +1,60 @@
+import type { View } from "@kvorum/backends";
+import type { RecordLocation } from "../record/record-arena.js";
+import type { RecordSizes } from "../record/record-sizes.js";
+import type { Revision } from "../types.js";
+import type { BufferedStore } from "./buffered-store.js";
+import type { WriteGeneration } from "./write-generation.js";
+
+/**
+ * The buffered engine with its fast path for the records of bucket "key". Implemented by
+ * `BufferedBackend`.
+ */
+export interface RecordStore extends BufferedStore {
+  /** Of bucket "key". Puts and deletions are counted here; the restore reports existing records. */
+  readonly sizes: RecordSizes;
+  /** `value` is copied. Records come in revision order. */
+  putRecord(main: number, sub: number, value: Uint8Array, isTombstone: boolean): void;
+  /**
+   * Like `putRecord`, but reserves `length` bytes, which the caller must fill at once. The returned
+   * object is reused.
+   */
+  addRecord(main: number, sub: number, length: number, isTombstone: boolean): RecordLocation;
+  /** Deletes a record that the engine has. */
+  deleteRecord(main: number, sub: number, isTombstone: boolean): void;
+  /** A copy of a record, put or tombstone, that no commit has settled yet. */
+  bufferedRecord(main: number, sub: number): Uint8Array | undefined;
+  /** A put's record from the engine; the bytes are the caller's. Sees settled commits only. */
+  engineRecord(main: number, sub: number): Uint8Array | undefined;
+  /** Recent reads went to the disk, and the engine can prefetch. Cheap to call. */
+  readonly isCold: boolean;
+  /** Prefetches the records of these puts. */
+  readAhead(revisions: readonly Revision[]): void;
+  /** A frozen view of the settled commits. Unlike `view`, it does not flush. */
+  engineView(): Promise<View>;
+  /** The generations not yet settled, oldest first; the last takes new records. */
+  unsettled(): readonly WriteGeneration[];
+  /** How many records a compaction deletes before it calls `roomForDeletions` again. */
+  readonly deletionStep: number;
+  /**
+   * Backpressure for compactions. Resolves at once if `CommitBounds` allows more deletions,
+   * otherwise when the commit in flight has settled. Waiting for all commits would starve a
+   * compaction under heavy writes.
+   * @param pace an urgent compaction waits only beyond `limits.hurriedDeletions`
+   * @throws MvccError "CLOSED" when the engine has failed
+   */
+  roomForDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
+  /**
+   * Stops committing, since the buffer may hold half of a change, and notifies the owner. Only the
+   * first call counts.
+   */
+  fail(error: unknown): void;
+  /** Releases the memory pooled for future records. */
+  releaseSpareMemory(): void;
+  /** `listener` may look at each generation that the engine has committed. At most one listener. */
+  onCommitted(listener: (generation: WriteGeneration) => void): void;
+  /**
+   * `listener` gets each generation whose commit has settled, and releases it in the end. At most
+   * one listener.
+   */
+  onSettled(listener: (generation: WriteGeneration) => void): void;
+}

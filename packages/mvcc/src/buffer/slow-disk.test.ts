@@ -1,0 +1,37 @@
+import { nodeClock } from "@kvorum/base/node";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { RecordReader } from "../cache/record-reader.js";
+import { type OpenedStore, openStore } from "../testing/open-store.js";
+import { plain, putOf, rangeOf } from "../testing/requests.js";
+
+const KEYS = Array.from({ length: 500 }, (_, i) => `k${1_000 + i}`);
+const ALL = rangeOf({ key: "k", rangeEnd: "l" });
+let opened: OpenedStore;
+let reads: () => number;
+
+/** Each record takes a millisecond. */
+beforeEach(async () => {
+  opened = await openStore();
+  for (const key of KEYS) opened.store.put(putOf(key, "v"));
+  const read = vi.spyOn(RecordReader.prototype, "read");
+  reads = () => read.mock.calls.length;
+  vi.spyOn(nodeClock, "nowMs").mockImplementation(reads);
+});
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await opened.close();
+});
+
+test("a page of a list gives others a turn while it waits for the disk", async () => {
+  const reply = opened.store.range(ALL);
+  expect(reads()).toBe(50);
+  expect((await reply).kvs.map((kv) => plain(kv).key)).toEqual(KEYS);
+});
+
+test("the chunks of a stream stay short", () => {
+  const chunks = [...opened.store.rangeChunks(ALL, 1_500_000)];
+  expect(Math.max(...chunks.map(({ kvs }) => kvs.length))).toBe(50);
+  expect(chunks.flatMap(({ kvs }) => kvs.map((kv) => plain(kv).key))).toEqual(KEYS);
+  expect(chunks.at(-1)!.last).toMatchObject({ count: 500, more: false });
+});

@@ -1,0 +1,95 @@
+import type { RawKeyValue } from "@kvorum/api";
+import type { RecordStore } from "../buffer/record-store.js";
+import { MvccError } from "../error.js";
+import { failedRead } from "../failed-read.js";
+import { limits } from "../limits.js";
+import type { Revision } from "../types.js";
+import { LatestRecords } from "./latest-records.js";
+import { ValueCache } from "./value-cache.js";
+
+/** Where the records that reads asked for came from. */
+export interface CacheCounters {
+  /** Found in the write buffer or a cache. */
+  cacheHits: number;
+  /** Read from the engine. */
+  cacheMisses: number;
+}
+
+export interface RecordReaderOptions {
+  /** For both caches together. */
+  readonly cacheBytes: number;
+  readonly isWatched: () => boolean;
+  readonly counters: CacheCounters;
+}
+
+/**
+ * Finds the record of a revision that the index names: active buffer, flushing buffer, value cache,
+ * engine. Newest records that are read alone have a cache of their own, `latest`.
+ */
+export class RecordReader {
+  readonly cache: ValueCache;
+  readonly latest: LatestRecords;
+  /** Bytes of all records that it has taken from the engine so far; only this class changes it. */
+  engineBytes = 0;
+  readonly #records: RecordStore;
+  readonly #counters: CacheCounters;
+
+  constructor(records: RecordStore, { cacheBytes, isWatched, counters }: RecordReaderOptions) {
+    this.#records = records;
+    this.#counters = counters;
+    const { latestShare, recentShare } = limits;
+    const readShare = 1 - latestShare - recentShare;
+    this.latest = new LatestRecords(cacheBytes * latestShare);
+    this.cache = new ValueCache({
+      recentBytes: cacheBytes * recentShare,
+      readBytes: cacheBytes * readShare,
+      isWatched,
+    });
+    records.onSettled((generation) => this.cache.takeOver(generation));
+  }
+
+  /**
+   * The stored bytes, never changed by anyone.
+   * @param isScan see `ValueCache`
+   * @throws MvccError "UNREADABLE" when it is missing or the engine fails, which fails the store
+   */
+  read(main: number, sub: number, isScan = false): RawKeyValue {
+    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
+    if (held === undefined) return this.cache.add(main, sub, this.#stored(main, sub), isScan);
+    this.#counters.cacheHits++;
+    return held;
+  }
+
+  /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
+  readOnce(main: number, sub: number): RawKeyValue {
+    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub);
+    if (held === undefined) return this.#stored(main, sub);
+    this.#counters.cacheHits++;
+    return held;
+  }
+
+  /** Whether `read` would find the record without the engine. */
+  holds({ main, sub }: Revision): boolean {
+    return this.cache.has(main, sub) || this.#records.bufferedRecord(main, sub) !== undefined;
+  }
+
+  /** Forgets what is only held to be quick. */
+  clear(): void {
+    this.latest.clear();
+    this.cache.clear();
+  }
+
+  #stored(main: number, sub: number): RawKeyValue {
+    try {
+      const stored = this.#records.engineRecord(main, sub);
+      if (stored === undefined) {
+        throw new MvccError("CORRUPT", `revision ${main}.${sub} is indexed but not stored`);
+      }
+      this.engineBytes += stored.length;
+      this.#counters.cacheMisses++;
+      return stored;
+    } catch (cause) {
+      throw failedRead(this.#records, cause);
+    }
+  }
+}

@@ -1,0 +1,40 @@
+import type { RawKeyValue } from "@kvorum/api";
+import type { MainRevision } from "@kvorum/base";
+import { encodeDeleted, sizeOfDeleted } from "../record/key-value.js";
+import type { Revision, StoreEvent } from "../types.js";
+
+/** A revision may have millions of these events, so derived values are computed on demand. */
+export class DeleteEvent implements StoreEvent {
+  readonly key: string;
+  readonly #main: MainRevision;
+  readonly #sub: number;
+
+  constructor(key: string, main: MainRevision, sub: number) {
+    this.key = key;
+    this.#main = main;
+    this.#sub = sub;
+  }
+
+  get type(): "delete" {
+    return "delete";
+  }
+
+  get isCreate(): boolean {
+    return false;
+  }
+
+  get revision(): Revision {
+    return { main: this.#main, sub: this.#sub };
+  }
+
+  get kv(): RawKeyValue {
+    return encodeDeleted(this.key, this.#main);
+  }
+}
+
+/** The length of the event's `kv`, without encoding it. */
+export function kvBytesOf(event: StoreEvent): number {
+  return event instanceof DeleteEvent
+    ? sizeOfDeleted(event.key, event.revision.main)
+    : event.kv.length;
+}

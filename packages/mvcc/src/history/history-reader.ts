@@ -1,0 +1,101 @@
+import type { MainRevision, Timer } from "@kvorum/base";
+import type { WriteGeneration } from "../buffer/write-generation.js";
+import { limits } from "../limits.js";
+import type { StoreState } from "../store-state.js";
+import type { History, RevisionEvents, StoreEvent } from "../types.js";
+import { kvBytesOf } from "./delete-event.js";
+import { HistoryScan } from "./history-scan.js";
+import { storedEvent } from "./stored-event.js";
+
+/**
+ * Reads the whole history for watchers that are behind: from memory where the buffers and the value
+ * cache still hold a revision, else from the engine. A few scans of the engine are kept for a
+ * moment, since their watchers usually ask for what follows.
+ */
+export class HistoryReader {
+  readonly #state: StoreState;
+  /** The scans that wait for their next read, each with the timer that drops it. */
+  readonly #scans = new Map<HistoryScan, Timer>();
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  /**
+   * The events from revision `from` on. `revisionsMax` and `limits.historyBytesMax` bound the
+   * revisions returned; one is never split.
+   * @throws as `HistoryScan.read`
+   */
+  async read(from: MainRevision, revisionsMax: number): Promise<History> {
+    const recent = fromMemory(this.#state, from, revisionsMax);
+    if (recent !== undefined) return recent;
+    const scan = this.#take((kept) => kept.next === from) ?? this.#begin(from);
+    const history = await scan.read(revisionsMax);
+    if (!scan.isDone) this.#keep(scan);
+    return history;
+  }
+
+  /** Drops the scans that are kept. */
+  clear(): void {
+    for (const timer of this.#scans.values()) timer.clear();
+    this.#scans.clear();
+  }
+
+  #begin(from: MainRevision): HistoryScan {
+    const { records, currentRevision } = this.#state;
+    // The engine's view is sure to hold all revisions before the oldest uncommitted one.
+    const unsettled = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
+    return new HistoryScan(records, { from, to: unsettled?.firstMain ?? currentRevision + 1 });
+  }
+
+  /** Never evicts a scan that is followed: many watchers would waste each other's batches. */
+  #keep(scan: HistoryScan): void {
+    const { clock, pins } = this.#state;
+    if (pins.isClosing) return;
+    const isFull = this.#scans.size >= limits.historyScansMax;
+    if (isFull && this.#take((kept) => !kept.isFollowed) === undefined) return;
+    const timer = clock.after(limits.historyScanIdleMs, () => this.#scans.delete(scan));
+    this.#scans.set(scan, timer);
+  }
+
+  /** Takes out the first scan that matches. */
+  #take(matches: (scan: HistoryScan) => boolean): HistoryScan | undefined {
+    for (const [scan, timer] of this.#scans) {
+      if (!matches(scan)) continue;
+      timer.clear();
+      this.#scans.delete(scan);
+      return scan;
+    }
+    return undefined;
+  }
+}
+
+/** @returns undefined when `from` is older than what memory holds */
+function fromMemory(state: StoreState, from: number, revisionsMax: number): History | undefined {
+  const end = state.currentRevision + 1;
+  if (from >= end) return { revisions: [], next: from };
+  const generations = [...state.reader.cache.recent, ...state.records.unsettled()];
+  const held = generations.filter(({ firstMain }) => firstMain !== undefined);
+  let g = held.findLastIndex(({ firstMain }) => firstMain! <= from);
+  if (g === -1) return undefined;
+  const revisions: RevisionEvents[] = [];
+  let main = from;
+  for (let bytes = 0; main < end && revisions.length < revisionsMax; main++) {
+    if (bytes >= limits.historyBytesMax) break;
+    while (g + 1 < held.length && held[g + 1]!.firstMain! <= main) g++;
+    const events = eventsOf(held[g]!, main);
+    for (const event of events) bytes += kvBytesOf(event) + limits.historyEventBytes;
+    if (events.length > 0) revisions.push({ main, events });
+  }
+  return { revisions, next: main };
+}
+
+function eventsOf(generation: WriteGeneration, main: number): StoreEvent[] {
+  const events: StoreEvent[] = [];
+  const count = generation.subCount(main);
+  for (let sub = 0; sub < count; sub++) {
+    const record = generation.record(main, sub)!;
+    events.push(storedEvent({ main, sub }, record, generation.isTombstone(main, sub)));
+  }
+  return events;
+}

@@ -1,0 +1,47 @@
+import type { RawKeyValue } from "@kvorum/api";
+import type { MainRevision } from "@kvorum/base";
+import { KeyValueReader } from "../record/key-value.js";
+import type { Revision, RevisionEvents, StoreEvent } from "../types.js";
+import { DeleteEvent } from "./delete-event.js";
+
+/** The event that a stored record stands for; takes over `record`. */
+export function storedEvent(
+  revision: Revision,
+  record: RawKeyValue,
+  isTombstone: boolean,
+): StoreEvent {
+  if (!isTombstone) return new StoredPut(revision, record);
+  return new DeleteEvent(reader.read(record).keyText(), revision.main, revision.sub);
+}
+
+/**
+ * A class, not a literal: once the first hundred objects of a literal have survived a collection,
+ * as those of one read do, V8 allocates all later ones in the old generation. The records that they
+ * hold would then be freed only by full collections.
+ */
+class StoredPut implements StoreEvent {
+  readonly type = "put";
+  readonly key: string;
+  readonly revision: Revision;
+  readonly kv: RawKeyValue;
+  readonly isCreate: boolean;
+
+  constructor(revision: Revision, record: RawKeyValue) {
+    this.key = reader.read(record).keyText();
+    this.revision = revision;
+    this.kv = record;
+    this.isCreate = reader.createRevision === revision.main;
+  }
+}
+
+/** The events of one revision while they are read; see `StoredPut` for why it is a class. */
+export class StoredRevision implements RevisionEvents {
+  readonly main: MainRevision;
+  readonly events: StoreEvent[] = Array.of();
+
+  constructor(main: MainRevision) {
+    this.main = main;
+  }
+}
+
+const reader = new KeyValueReader();

@@ -1,0 +1,30 @@
+import { limits } from "../limits.js";
+import type { StoreState } from "../store-state.js";
+
+/** Ends a batch of a long reply, or a chunk of a RangeStream, when it is time to yield. */
+export class BatchTimer {
+  readonly #state: StoreState;
+  readonly #startMs: number;
+  #nextCheckBytes: number = limits.sharedBatch.bytesMin;
+
+  /** The batch begins now. */
+  constructor(state: StoreState) {
+    this.#state = state;
+    this.#startMs = state.clock.nowMs();
+  }
+
+  /** Call it after each record, with the batch and its size so far. */
+  isOver({ length }: readonly unknown[], bytes: number): boolean {
+    const { clock, records, turnShare } = this.#state;
+    // Short batches would fetch few records from the disk together.
+    const mayYield = bytes >= this.#nextCheckBytes && !records.isCold;
+    if (!mayYield && length % limits.rangeStallRecords !== 0) return false;
+    if (mayYield) this.#nextCheckBytes = bytes + limits.sharedBatch.lookBytes;
+    const tookMs = clock.nowMs() - this.#startMs;
+    return tookMs >= limits.rangeStallMs || (mayYield && tookMs >= turnShare.ms);
+  }
+
+  end(): void {
+    this.#state.turnShare.notePiece(this.#startMs);
+  }
+}

@@ -1,0 +1,151 @@
+import { etcdserverpb } from "@kvorum/api";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { limits } from "../limits.js";
+import { revisionKeyMain } from "../record/revision-key.js";
+import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import type { GatheredRead } from "./gathered-reads.js";
+
+const KEYS = 600;
+const keyOf = (i: number) => `k${String(i).padStart(3, "0")}`;
+
+let opened: OpenedStore;
+let engine: { isCold: boolean };
+/** What the engine was asked for, by the numbers of the keys. */
+let fetched: number[][];
+let readUnfetched: number[];
+
+beforeEach(async () => {
+  const filling = await openStore();
+  for (let i = 0; i < KEYS; i++) filling.store.put(putOf(keyOf(i), "value"));
+  await filling.close();
+  opened = await openStore({ ...UNTIMED, disk: filling.disk });
+  const { backend } = opened;
+  const numberOf = (key: Uint8Array) => revisionKeyMain(key) - 2;
+  const get = backend.get.bind(backend);
+  [fetched, readUnfetched] = [[], []];
+  engine = Object.assign(backend, {
+    isCold: true,
+    readAhead: (keys: readonly Buffer[]) => void fetched.push(keys.map(numberOf)),
+    get(...[bucket, key]: Parameters<typeof get>) {
+      const isUnfetched = bucket === "key" && !fetched.flat().includes(numberOf(key));
+      if (isUnfetched) readUnfetched.push(numberOf(key));
+      return get(bucket, key);
+    },
+  });
+});
+afterEach(() => opened.close());
+
+/** Reads a key as the server does; resolves with whether the read was put off. */
+function read(key: string): Promise<boolean> {
+  const bytes = Buffer.from(key);
+  return new Promise((resolve) => {
+    const answer = (wasPutOff: boolean): void => {
+      opened.store.readLatest(gathered, { bytes, start: 0, end: 0 });
+      resolve(wasPutOff);
+    };
+    const gathered: GatheredRead = {
+      bytes,
+      start: 0,
+      end: bytes.length,
+      fetched: () => answer(true),
+    };
+    if (!opened.store.gather(gathered)) answer(false);
+  });
+}
+
+test("the reads of one turn wait for the disk together, and no others wait", async () => {
+  opened.store.put(putOf(keyOf(1), "in the write buffer"));
+  const keys = [keyOf(7), keyOf(1), "absent", keyOf(3)];
+  expect(await Promise.all(keys.map(read))).toEqual([true, false, false, true]);
+  expect(await Promise.all([keyOf(7), keyOf(8)].map(read))).toEqual([false, true]);
+  expect(fetched).toEqual([[7, 3], [8]]);
+  expect(readUnfetched).toEqual([]);
+});
+
+test("so many at most", async () => {
+  const putOff = await Promise.all(Array.from({ length: KEYS }, (_, i) => read(keyOf(i))));
+  expect(putOff.filter(Boolean)).toHaveLength(limits.readAheadRecords);
+});
+
+test("a store is closed behind them", async () => {
+  const order: string[] = [];
+  const reading = read(keyOf(5)).then(() => order.push("read"));
+  await opened.store.close().then(() => order.push("closed"));
+  await reading;
+  expect(order).toEqual(["read", "closed"]);
+});
+
+test("a range and its stream fetch the records that they read, and no others", async () => {
+  await opened.store.range(rangeOf({ key: keyOf(0), rangeEnd: "l" }, { limit: 120 }));
+  expect(fetched.flat()).toEqual(Array.from({ length: 120 }, (_, i) => i));
+  const rest = rangeOf({ key: keyOf(100), rangeEnd: "l" }, { limit: 200 });
+  for (const _ of opened.store.rangeChunks(rest, 2 ** 20));
+  await opened.store.range({ ...rest, limit: 0, keysOnly: true });
+  await opened.store.range({ ...rest, limit: 0, countOnly: true });
+  expect(fetched.flat()).toEqual(Array.from({ length: 300 }, (_, i) => i));
+  expect(readUnfetched).toEqual([]);
+});
+
+const { MOD, VALUE } = etcdserverpb.RangeRequest_SortTarget;
+const { DESCEND } = etcdserverpb.RangeRequest_SortOrder;
+
+test.each([
+  ["in key order", {}, KEYS],
+  ["backwards", { sortOrder: DESCEND }, KEYS],
+  ["by revisions", { sortTarget: MOD, limit: 300 }, 300],
+  ["by values", { sortTarget: VALUE, sortOrder: DESCEND, limit: 1 }, KEYS],
+  ["with a filter", { minModRevision: 102 }, KEYS - 100],
+])("so does a range %s, within a transaction too", (_, options, count) => {
+  const range = rangeOf({ key: keyOf(0), rangeEnd: "l" }, options);
+  opened.store.readTxn(txnOf([op.range(range)]));
+  expect(new Set(fetched.flat()).size).toBe(count);
+  expect(readUnfetched).toEqual([]);
+});
+
+test("so does a compare of many values", () => {
+  const { key, rangeEnd } = rangeOf({ key: keyOf(0), rangeEnd: "l" });
+  const targetUnion = { $case: "value", value: Buffer.from("value") } as const;
+  const target = etcdserverpb.Compare_CompareTarget.VALUE;
+  const compare = [etcdserverpb.Compare.create({ key, rangeEnd, target, targetUnion })];
+  expect(opened.store.txn(txnOf([], { compare })).succeeded).toBe(true);
+  expect([fetched.flat().length, readUnfetched]).toEqual([KEYS, []]);
+});
+
+test("a reply in portions fetches each portion when it is taken", async () => {
+  const reader = { cancelled: false, portionBytes: 200 };
+  const { unread } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
+  fetched = [];
+  const lengths = [...unread!.batches(reader)].map(({ length }) => length);
+  expect([fetched.map(({ length }) => length), readUnfetched]).toEqual([lengths, []]);
+});
+
+test("nothing is fetched of a store that is in memory", async () => {
+  engine.isCold = false;
+  expect(await read(keyOf(500))).toBe(false);
+  await opened.store.range(rangeOf({ key: keyOf(0), rangeEnd: "l" }, { limit: 2 }));
+  expect(fetched).toEqual([]);
+  expect(readUnfetched).toEqual([500, 0, 1]);
+});
+
+test("a deletion fetches the old values that it answers with, and only then", () => {
+  opened.store.deleteRange(deleteOf({ key: keyOf(0), rangeEnd: keyOf(10) }));
+  opened.store.put(putOf(keyOf(10), "in the write buffer"));
+  const rest = deleteOf({ key: keyOf(0), rangeEnd: "l" }, { prevKv: true });
+  const { prevKvs } = opened.store.deleteRange(rest);
+  const numbers = Array.from({ length: KEYS - 10 }, (_, i) => 10 + i);
+  expect(prevKvs.map((kv) => plain(kv).key)).toEqual(numbers.map(keyOf));
+  expect(fetched.flat()).toEqual(numbers.slice(1));
+  expect(fetched).toHaveLength(Math.ceil(KEYS / limits.readAheadRecords));
+  expect(readUnfetched).toEqual([]);
+});
+
+test("keys are fetched as they were at a revision, if the engine alone has that", () => {
+  opened.store.put(putOf(keyOf(5), "in the write buffer"));
+  const main = opened.store.currentRevision;
+  opened.store.readAhead([
+    ...[keyOf(5), keyOf(6), "absent"].map((key) => ({ key, main })),
+    { key: keyOf(5), main: main - 1 },
+  ]);
+  expect(fetched).toEqual([[6, 5]]);
+});

@@ -1,0 +1,228 @@
+import {
+  apiError,
+  etcdserverpb,
+  type RawKeyValue,
+  type RawRangeResponse,
+  type ReplyTaker,
+  type UnreadList,
+} from "@kvorum/api";
+import { emptyRevision } from "../key-index/found-revision.js";
+import type { KeyRange } from "../key-index/packed/key-tree.js";
+import { keyAfter } from "../key-index/tree-index.js";
+import { limits } from "../limits.js";
+import { encodeIndexedKey } from "../record/key-value.js";
+import { readableRevision, type StoreState, toKeyRange } from "../store-state.js";
+import { BatchTimer } from "./batch-timer.js";
+import { prefetchRange } from "./gathered-reads.js";
+import { type RangeAt, RangeRead } from "./range.js";
+import { hasRevisionFilters, isDefaultOrdering } from "./range-options.js";
+import { endsBatch, portionOf, type ReplyBudget, replyBudget } from "./reply-budget.js";
+import { runTimeSlice } from "./time-slices.js";
+
+/** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
+export interface RangeChunk {
+  /** The caller may empty it; otherwise the generator keeps the records until the next chunk. */
+  readonly kvs: RawKeyValue[];
+  /** Only the last message has a header, more and count. */
+  readonly last:
+    | { readonly revision: number; readonly more: boolean; readonly count: number }
+    | undefined;
+  /** The chunk is empty because the consumer did not admit the next record. */
+  readonly isPutOff?: boolean;
+}
+
+/**
+ * See `Store.rangeChunks`. With a sort target other than the key and no sort order, the whole range
+ * is sorted, as in Range. etcd does the same if the range fits its first chunk. In a longer range
+ * it sorts each chunk separately and then loses its place, which no client can want.
+ * Source: etcd 3.7, EtcdServer.rangeStream.
+ */
+export function* rangeChunks(
+  state: StoreState,
+  request: etcdserverpb.RangeRequest,
+  requestBytesMax: number,
+  taker?: ReplyTaker,
+): Generator<RangeChunk, void, void> {
+  if (!isDefaultOrdering(request)) throw apiError("streamSortUnsupported");
+  if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
+  const revision = state.currentRevision;
+  const at = readableRevision(state, request.revision, revision);
+  const pin = state.pins.lend(at);
+  try {
+    // As in etcd, a single key or a negative limit gets one chunk, unless the result is long.
+    const isSorted = request.sortTarget !== etcdserverpb.RangeRequest_SortTarget.KEY;
+    const isWhole =
+      request.countOnly || request.rangeEnd.length === 0 || request.limit < 0 || isSorted;
+    const refuseIfLost = (): void => {
+      if (pin.isLost) throw apiError(at < state.compactRevision ? "compacted" : "timeout");
+    };
+    if (isWhole) {
+      const when = { at, headerRevision: revision };
+      const read = { request, when, room: replyBudget(taker), refuseIfLost };
+      const { kvs, unread, more, count } = yield* readWhole(state, read);
+      // Counted only now, since a long read may be abandoned and retried.
+      state.counters.ranges++;
+      if (unread !== undefined) yield* chunksOfList(kvs, unread, taker);
+      yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
+      return;
+    }
+    state.counters.ranges++;
+    for (const chunk of chunksOf(state, { request, at, revision, requestBytesMax, taker })) {
+      yield chunk;
+      if (chunk.last === undefined) refuseIfLost();
+    }
+  } finally {
+    pin.release();
+  }
+}
+
+function* chunksOfList(
+  kvs: readonly RawKeyValue[],
+  unread: UnreadList,
+  taker: ReplyTaker | undefined,
+): Generator<RangeChunk, void, void> {
+  const release = unread.keep();
+  try {
+    if (kvs.length > 0) yield { kvs: [...kvs], last: undefined };
+    for (const later of unread.batches(taker)) {
+      yield later.length > 0 ? { kvs: later, last: undefined } : DEFERRED;
+    }
+  } finally {
+    release();
+  }
+}
+
+const DEFERRED: RangeChunk = { kvs: [], last: undefined, isPutOff: true };
+
+/** Yields only empty chunks, so it never waits for the client. */
+function* readWhole(
+  state: StoreState,
+  options: {
+    readonly request: etcdserverpb.RangeRequest;
+    readonly when: RangeAt;
+    readonly room: ReplyBudget;
+    readonly refuseIfLost: () => void;
+  },
+): Generator<RangeChunk, RawRangeResponse, void> {
+  const { clock, largeReads } = state;
+  const range = new RangeRead(state, options.request, options.when, { room: options.room });
+  try {
+    while (!(largeReads.admits(range) && runTimeSlice(clock, range))) {
+      yield { kvs: [], last: undefined };
+      options.refuseIfLost();
+    }
+    return range.response();
+  } finally {
+    largeReads.leave(range);
+  }
+}
+
+function* chunksOf(
+  state: StoreState,
+  options: {
+    readonly request: etcdserverpb.RangeRequest;
+    readonly at: number;
+    readonly revision: number;
+    readonly requestBytesMax: number;
+    readonly taker: ReplyTaker | undefined;
+  },
+): Generator<RangeChunk, void, void> {
+  const { request, at, revision, requestBytesMax, taker } = options;
+  const { start, end } = toKeyRange(request.key, request.rangeEnd);
+  const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
+  let from = start;
+  let sent = 0;
+  let chunkLimit = Math.min(limits.rangeStreamFirstKeys, limit);
+  for (;;) {
+    const isScan = sent + chunkLimit > limits.rangeScanKeys;
+    const read = { at, request, keysMax: chunkLimit, taker, isScan };
+    const chunk = readChunk(state, { start: from, end }, read);
+    sent += chunk.kvs.length;
+    if (chunk.next === undefined || sent === limit) {
+      const more = chunk.next !== undefined;
+      const rest = { start: chunk.next!, end };
+      const count = more ? countOf(state, at, { whole: { start, end }, sent, rest }) : sent;
+      yield { kvs: chunk.kvs, last: { revision, more, count } };
+      return;
+    }
+    from = chunk.next;
+    if (chunk.kvs.length === 0) {
+      yield DEFERRED;
+      continue;
+    }
+    // A chunk has fewer keys than requested if it hit its time or byte limit.
+    chunkLimit = chunk.kvs.length;
+    if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
+    else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
+    chunkLimit = Math.min(chunkLimit, limit - sent, limits.rangeStreamKeysMax);
+    yield { kvs: chunk.kvs, last: undefined };
+  }
+}
+
+interface StreamChunk {
+  readonly kvs: RawKeyValue[];
+  readonly bytes: number;
+  /** Where the next chunk begins; undefined when the range has no more keys. */
+  readonly next: string | undefined;
+}
+
+function readChunk(
+  state: StoreState,
+  range: KeyRange,
+  options: {
+    readonly at: number;
+    readonly request: etcdserverpb.RangeRequest;
+    readonly keysMax: number;
+    readonly taker: ReplyTaker | undefined;
+    readonly isScan: boolean;
+  },
+): StreamChunk {
+  const { at, request, taker, isScan } = options;
+  const bytesMax = portionOf(taker, limits.replyReadBytes);
+  const defersLarge = taker?.defersLarge && !request.keysOnly;
+  let { keysMax } = options;
+  const timer = new BatchTimer(state);
+  if (!request.keysOnly) prefetchRange(state, range, { at, keysMax });
+  const kvs: RawKeyValue[] = [];
+  let bytes = 0;
+  let lastKey = "";
+  let next: string | undefined;
+  const found = emptyRevision();
+  state.index.visit(range, at, found, (key, leaf, place) => {
+    if (kvs.length === keysMax) {
+      next = keyAfter(lastKey);
+      return false;
+    }
+    if (defersLarge && endsBatch(taker, kvs, state.records.sizes.of(found.main, found.sub))) {
+      next = key();
+      return false;
+    }
+    const kv = request.keysOnly
+      ? encodeIndexedKey(leaf, place, found)
+      : state.reader.read(found.main, found.sub, isScan);
+    kvs.push(kv);
+    bytes += kv.length + KEY_VALUE_OVERHEAD_BYTES;
+    if (bytes >= bytesMax || timer.isOver(kvs, bytes)) keysMax = kvs.length;
+    if (kvs.length === keysMax) lastKey = key();
+    return true;
+  });
+  timer.end();
+  return { kvs, bytes, next };
+}
+
+/** Tag and length of one KeyValue in a RangeResponse, about. */
+const KEY_VALUE_OVERHEAD_BYTES = 3;
+
+/** Counts the keys of the whole range, unless the previous page has cached the count. */
+function countOf(
+  state: StoreState,
+  at: number,
+  page: { readonly whole: KeyRange; readonly sent: number; readonly rest: KeyRange },
+): number {
+  const { whole, sent, rest } = page;
+  const count =
+    state.rests.find(at, whole) ??
+    sent + state.index.count(rest, at, Number.POSITIVE_INFINITY).count;
+  state.rests.note(at, rest, count - sent);
+  return count;
+}

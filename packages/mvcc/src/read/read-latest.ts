@@ -1,0 +1,64 @@
+import { bytesToLatin1 } from "@kvorum/base";
+import { emptyRevision, type FoundRevision } from "../key-index/found-revision.js";
+import { storedBytes } from "../record/revision-key.js";
+import type { StoreState } from "../store-state.js";
+
+/** A record as `bytes[start, end)`: stored bytes, which the next use of the store may overwrite. */
+export interface LatestRecord {
+  bytes: Uint8Array;
+  start: number;
+  end: number;
+  /** Of a longer record only `end - start` is set, and no read is counted. Absent: no bound. */
+  readonly bytesMax?: number;
+}
+
+/**
+ * The hot path of all reads: the newest record of the key `bytes[start, end)`, of which nothing but
+ * its bytes is wanted. For a key that was read before nothing is allocated and no index searched.
+ * @returns false when the key does not exist
+ */
+export function readLatest(
+  state: StoreState,
+  key: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
+  into: LatestRecord,
+): boolean {
+  state.keyReads++;
+  const { reader, records, counters } = state;
+  const { latest } = reader;
+  const { bytes, start, end } = key;
+  const { bytesMax = Number.POSITIVE_INFINITY } = into;
+  if (latest.find(bytes, start, end)) {
+    into.bytes = latest.bytes;
+    into.start = latest.start;
+    into.end = latest.end;
+    if (into.end - into.start > bytesMax) return true;
+    counters.ranges++;
+    counters.cacheHits++;
+    return true;
+  }
+  const keyBytes = bytes.subarray(start, end);
+  const isFound = findNewest(state, keyBytes, found);
+  into.start = 0;
+  into.end = isFound ? records.sizes.of(found.main, found.sub) - storedBytes(0, false) : 0;
+  if (into.end > bytesMax) return true;
+  counters.ranges++;
+  if (!isFound) return false;
+  const record = reader.readOnce(found.main, found.sub);
+  latest.add(keyBytes, record);
+  into.bytes = record;
+  into.end = record.length;
+  return true;
+}
+
+/** The newest revision of a key that exists. One that was put lately needs no search of the index. */
+export function findNewest(
+  { index, reader, currentRevision }: StoreState,
+  key: Uint8Array,
+  into: FoundRevision,
+): boolean {
+  const known = reader.latest.seek(key);
+  if (known !== undefined) return index.findLive(known, currentRevision, into);
+  return index.find(bytesToLatin1(key), currentRevision, into);
+}
+
+const found = emptyRevision();

@@ -1,0 +1,65 @@
+import type { ReplyTaker } from "@kvorum/api";
+import { limits } from "../limits.js";
+import type { StoreState } from "../store-state.js";
+
+/** The byte budget for records that one reply reads up front. Later records stay unread. */
+export interface ReplyBudget {
+  bytesLeft: number;
+  /** The consumer's remaining byte allowance; undefined means the whole budget. */
+  allowanceLeft?: number | undefined;
+  /** The budget left when the allowance ran out, used to save records from a compaction. */
+  sparedBytes?: number;
+  /** The allowance ends before a large record. */
+  readonly defersLarge?: boolean | undefined;
+}
+
+/** The budget of a new reply, with the consumer's current allowance. */
+export function replyBudget(consumer: ReplyTaker | undefined): ReplyBudget {
+  return {
+    bytesLeft: limits.replyReadBytes,
+    allowanceLeft: consumer?.portionBytes,
+    sparedBytes: 0,
+    defersLarge: consumer?.defersLarge,
+  };
+}
+
+/** Whether to read this record now. Once false, it is false for all that follow. */
+export function fitsReplyBudget(
+  state: StoreState,
+  budget: ReplyBudget,
+  main: number,
+  sub: number,
+): boolean {
+  if (budget.bytesLeft <= 0) return false;
+  if (!budget.defersLarge || state.records.sizes.of(main, sub) <= limits.largeRecordBytes)
+    return true;
+  endAllowance(budget);
+  return false;
+}
+
+/**
+ * Whether a batch ends before a record of this size, if the consumer defers large records. A large
+ * record starts a new batch once the consumer admits it.
+ */
+export function endsBatch(consumer: ReplyTaker, batch: readonly unknown[], bytes: number): boolean {
+  if (bytes <= limits.largeRecordBytes) return false;
+  return batch.length > 0 || consumer.admitsLarge?.(bytes) === false;
+}
+
+/** Charges a record that was read to the budget. */
+export function chargeBudget(budget: ReplyBudget, bytes: number): void {
+  budget.bytesLeft -= bytes;
+  if (budget.allowanceLeft === undefined) return;
+  budget.allowanceLeft -= bytes;
+  if (budget.allowanceLeft <= 0) endAllowance(budget);
+}
+
+function endAllowance(budget: ReplyBudget): void {
+  budget.sparedBytes = budget.bytesLeft;
+  budget.bytesLeft = 0;
+}
+
+/** Bytes to read for the consumer now: `usualBytes`, or its allowance if that is smaller. */
+export function portionOf(consumer: ReplyTaker | undefined, usualBytes: number): number {
+  return Math.min(usualBytes, consumer?.portionBytes ?? usualBytes);
+}

@@ -1,0 +1,114 @@
+import {
+  BackendError,
+  createMemoryEngine,
+  type MemoryDisk,
+  type Op,
+  type ScanBatch,
+  type View,
+} from "@kvorum/backends";
+import { MemoryFileSystem } from "@kvorum/base";
+import { beforeEach, expect, test } from "vitest";
+import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.js";
+import { openStore } from "../../testing/open-store.js";
+import { putOf } from "../../testing/requests.js";
+import { FINISHED_COMPACT_KEY } from "../restore.js";
+
+const PATH = "/checkpoint-db";
+let fs: MemoryFileSystem;
+let disk: MemoryDisk;
+
+/** Twenty keys, each put twice, with a checkpoint. */
+beforeEach(async () => {
+  fs = new MemoryFileSystem();
+  const checkpoints = { fs, path: PATH, sinceBytesMin: 1, lookIntervalMs: 1 };
+  const opened = await openStore({ store: { checkpoints } });
+  for (let i = 0; i < 40; i++) opened.store.put(putOf(`k${i % 20}`, "1"));
+  await expect.poll(() => fs.list("/")).toContain("checkpoint-db.index");
+  await opened.close();
+  disk = opened.disk;
+});
+
+/** Changes the engine behind the store's back. */
+async function commit(...ops: Op[]): Promise<void> {
+  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  await backend.commit(ops);
+  await backend.close();
+}
+
+const lose = (main: number): Op => ({
+  bucket: "key",
+  key: encodeRevisionKey(main, 0),
+  value: undefined,
+});
+
+async function expectLossAfterStart(): Promise<void> {
+  const told: string[] = [];
+  const checkpoints = { fs, path: PATH, onDamage: (error: unknown) => told.push(String(error)) };
+  const opened = await openStore({ disk, store: { checkpoints } });
+  await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
+  await opened.close();
+}
+
+test("a lost record is found in the background, and again after each start", async () => {
+  await commit(lose(7));
+  for (let start = 0; start < 2; start++) await expectLossAfterStart();
+});
+
+test("also below a compaction that the start resumes", async () => {
+  const opened = await openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await opened.store.compact(23).done;
+  await opened.close();
+  await commit(lose(7), { bucket: "meta", key: FINISHED_COMPACT_KEY, value: undefined });
+  await expectLossAfterStart();
+});
+
+test("a loss among the keys that a start samples fails it, and the checkpoint stays", async () => {
+  await commit(lose(30), lose(31));
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow("has lost a record of revision 30");
+  expect(await fs.list("/")).toContain("checkpoint-db.index");
+});
+
+test("an engine that lacks the checkpoint's last revision but has later ones is no old copy", async () => {
+  const opened = await openStore({ disk });
+  opened.store.put(putOf("later", "1"));
+  await opened.close();
+  await commit(lose(41));
+  const opening = openStore({ disk, store: { checkpoints: { fs, path: PATH } } });
+  await expect(opening).rejects.toThrow("has lost a record of revision 41");
+});
+
+test("damage in what a start has not read is found in the background, past other errors", async () => {
+  const damage = new BackendError("CORRUPT", "a record of data.mdb is damaged");
+  const backend = await createMemoryEngine({ disk }).open({ directory: "/store" });
+  const view = backend.view.bind(backend);
+  backend.view = async () => {
+    const whole = await view();
+    const scan: View["scan"] = (bucket, range) => {
+      const isOld = bucket === "key" && revisionKeyMain(range!.start!) < 5;
+      return isOld ? damagedScan() : whole.scan(bucket, range);
+    };
+    return { scan, close: () => whole.close() };
+  };
+  let scans = 0;
+  async function* damagedScan(): AsyncGenerator<ScanBatch> {
+    yield* [];
+    throw scans++ === 0 ? new BackendError("IO", "too many open files") : damage;
+  }
+  let tell = (_: unknown): void => {};
+  const told = new Promise<unknown>((resolve) => {
+    tell = resolve;
+  });
+  const checkpoints = {
+    fs,
+    path: PATH,
+    onDamage: tell,
+    isDamage: (error: unknown) => error === damage,
+  };
+  const opened = await openStore({ disk, buffer: { backend }, store: { checkpoints } });
+  expect(opened.store.stat().keys).toBe(20);
+  expect(await told).toBe(damage);
+  // So the next start reads everything, and ends with it.
+  expect(await fs.list("/")).toEqual([]);
+  await opened.close();
+});

@@ -1,0 +1,333 @@
+import { pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
+import { isLoss } from "../../error.js";
+import type { RecordTotal } from "../../record/record-sizes.js";
+import type { StoreState } from "../../store-state.js";
+import type { Tombstone } from "../../types.js";
+import { Appendix, type AppendixEnd } from "./appendix.js";
+import type { AppendixFrame } from "./appendix-frame.js";
+import { type CorruptionOptions, checkRecords } from "./check-records.js";
+import {
+  type CheckpointHeader,
+  type CheckpointLocation,
+  FORMAT_VERSION,
+} from "./checkpoint-location.js";
+import { CommittedHeads } from "./committed-heads.js";
+import {
+  appendixPauseFactor,
+  type DueOptions,
+  isAppendixDue,
+  isCheckpointDue,
+  isDueBeforeStop,
+  type Standing,
+} from "./due-work.js";
+import { limits, pauseAfter } from "./limits.js";
+import { TombstoneLog } from "./tombstone-log.js";
+import { writeCheckpoint } from "./write-checkpoint.js";
+
+export interface CheckpointOptions extends CheckpointLocation, DueOptions, CorruptionOptions {
+  /** `limits.lookIntervalMs` when absent. */
+  readonly lookIntervalMs?: number;
+}
+
+/** The checkpoint that the next start would use. */
+export interface CurrentCheckpoint {
+  readonly header: CheckpointHeader;
+  /** Without the appendix. */
+  readonly sizeBytes: number;
+  /** The offset of the next write to the tombstone log. */
+  readonly tombstonesEnd: number;
+  /** `RecordSizes.totalPut` at its revision. */
+  readonly put: RecordTotal;
+  /** As it was found or written. */
+  readonly appendixEnd: AppendixEnd;
+}
+
+export interface CheckpointerOptions {
+  readonly place: CheckpointOptions;
+  /** The one that the store was opened with. */
+  readonly loaded: CurrentCheckpoint | undefined;
+  /**
+   * False while the store has state that the files can't represent, such as the remains of a
+   * half-finished compaction.
+   */
+  readonly isPossible: () => boolean;
+  readonly isCompacting: () => boolean;
+  readonly log: ((message: string, fields: Readonly<Record<string, unknown>>) => void) | undefined;
+}
+
+/**
+ * Periodically saves the index of a large store beside the engine. A start then reads only this
+ * checkpoint and the later records, not every value:
+ *
+ *     <path>.index        the keys with their revisions, and the records' sizes, at one revision;
+ *                         then the delta (`Appendix`)
+ *     <path>.tombstones   a log of what compactions have deleted since, written ahead of each
+ *
+ * The checkpoint is a cache. A start uses it only if the tombstone log reaches the last compaction
+ * that the engine knows of. Any failure here leaves a gap in that log.
+ */
+export class Checkpointer {
+  readonly #state: StoreState;
+  readonly #options: CheckpointerOptions;
+  readonly #timer: Timer;
+  #current: (CurrentCheckpoint & { readonly notes: TombstoneLog }) | undefined;
+  #inFlight: Promise<void> | undefined;
+  /** Serializes the writes to the tombstone log. */
+  #tombstoneWrites: Promise<unknown> = Promise.resolve();
+  #appendix: Appendix | undefined;
+  readonly #settled = new CommittedHeads();
+  #extending: Promise<void> | undefined;
+  /** A new checkpoint is about to replace the file, so nothing may be appended. */
+  #isReplacing = false;
+  /** The background check of the records that the start did not read. */
+  readonly #check: Promise<void> | undefined;
+  /**
+   * How many compactions have begun while a checkpoint was due. They make the next checkpoint pause
+   * less, or run ahead of the compaction.
+   */
+  #passedOver = 0;
+  /** `RecordSizes.totalPut` at the last failure. A retry is due only after as much new data. */
+  #failedAtPut: RecordTotal = { count: 0, bytes: 0 };
+  /** The size of the tombstone log at the last failure, used in the same way. */
+  #failedAtNotesBytes = 0;
+  #isStopped = false;
+  /** Aborts the work in progress, because the stop has a better use for its time. */
+  #isOutdated = false;
+  /** Deadline of an orderly stop: a checkpoint skips its pauses, and is aborted at this time. */
+  #stopDeadlineMs: number | undefined;
+
+  constructor(state: StoreState, options: CheckpointerOptions) {
+    this.#state = state;
+    this.#options = options;
+    const { place, loaded } = options;
+    if (loaded !== undefined) {
+      this.#use(loaded);
+      const upTo = loaded.appendixEnd.revision;
+      this.#check = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
+    }
+    state.records.onCommitted((generation) => {
+      if (this.#appendix === undefined && this.#inFlight === undefined) this.#settled.forget();
+      else this.#settled.add(generation);
+    });
+    const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
+    this.#timer = state.clock.every(periodMs, () => this.#startDueWork());
+  }
+
+  /**
+   * Call it before a compaction changes the index or deletes anything. `compactRevision` has
+   * already moved by then, which aborts a checkpoint in progress.
+   *
+   * Compactions in close succession would leave no time for a checkpoint, and a start would replay
+   * all changes since the last one. So a checkpoint that was already deferred is written now. It
+   * still contains all that this compaction deletes, so no tombstones need to be logged for it.
+   */
+  async compactionBegins(): Promise<void> {
+    await this.#inFlight;
+    await this.noteCompactions();
+    const isDue = this.#options.isPossible() && isCheckpointDue(this.#standing());
+    if (!isDue || this.#isStopped) return;
+    if (++this.#passedOver > limits.passedOverMax) await this.#begin({ goesFirst: true });
+  }
+
+  /**
+   * Logs the tombstones that the requested compactions will delete. Call it right after the
+   * request. The engine records a compaction with its next commit, and a crash between that commit
+   * and this write makes the next start read the whole store.
+   * Resolves when the log is durable or was abandoned; rejects only on a broken invariant.
+   */
+  noteCompactions(): Promise<void> {
+    const noted = this.#tombstoneWrites.then(() => this.#logTombstones());
+    this.#tombstoneWrites = Promise.allSettled([noted]);
+    return noted;
+  }
+
+  /**
+   * Call it before an orderly stop, once writes have ended. It leaves the next start little to
+   * read, if that is worth the time. Takes at most `limits.stopMsMax`.
+   */
+  async beforeStop(): Promise<void> {
+    this.#timer.clear();
+    this.#stopDeadlineMs = this.#state.clock.nowMs() + limits.stopMsMax;
+    // A running checkpoint may be a minute old; the appendix or a new one gains more, sooner.
+    this.#isOutdated = isAppendixDue(this.#standing(), 0) || this.#isDueBeforeStop();
+    await this.#inFlight;
+    await this.#extending;
+    this.#isOutdated = false;
+    const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
+    if (this.#isStopped) return;
+    if (this.#isDueBeforeStop()) await this.#begin();
+    else if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
+  }
+
+  /** Ends the work in progress, which a compaction may be waiting for. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer.clear();
+    await this.#inFlight;
+    await this.#extending;
+    await this.#check;
+  }
+
+  /** Call it once no compaction is running. */
+  async close(): Promise<void> {
+    await this.#current?.notes.close();
+  }
+
+  async #logTombstones(): Promise<void> {
+    const { index, clock, compactRevision } = this.#state;
+    const current = this.#current;
+    if (current === undefined || current.notes.revision >= compactRevision) return;
+    // A compaction keeps the tombstones of its own revision.
+    const above = Math.max(current.header.revision, current.notes.revision - 1);
+    async function* tombstones(): AsyncGenerator<readonly Tombstone[], void> {
+      for (const some of index.deadTombstones({ above, at: compactRevision })) {
+        yield some;
+        await turn(clock);
+      }
+    }
+    try {
+      await current.notes.write(compactRevision, tombstones());
+    } catch (error) {
+      rethrowInvariant(error);
+      // With this gap in the tombstone log, no start will use the checkpoint.
+      this.#current = undefined;
+      this.#appendix = undefined;
+      this.#failed("failed to note what a compaction deletes", error);
+      await current.notes.close().catch(() => {});
+    }
+  }
+
+  #use(checkpoint: CurrentCheckpoint): void {
+    const { header, sizeBytes, tombstonesEnd, appendixEnd } = checkpoint;
+    const { place } = this.#options;
+    this.#current = { ...checkpoint, notes: new TombstoneLog(place, header, tombstonesEnd) };
+    this.#appendix = new Appendix(place, sizeBytes, appendixEnd);
+    this.#failedAtNotesBytes = 0;
+  }
+
+  #startDueWork(): void {
+    if (this.#isStopped) return;
+    const { place } = this.#options;
+    const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = place;
+    const standing = this.#standing();
+    const mayExtend = this.#extending === undefined && !this.#isReplacing;
+    if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
+      void this.#extend(() => appendixPauseFactor(this.#standing()));
+    }
+    const mayBegin = this.#inFlight === undefined && this.#isFree();
+    if (mayBegin && isCheckpointDue(standing)) void this.#begin();
+  }
+
+  /** @param goesFirst a compaction waits for this checkpoint, and no compaction aborts it */
+  #begin({ goesFirst = false } = {}): Promise<void> {
+    this.#inFlight = this.#write({ goesFirst })
+      .catch((error: unknown) => {
+        rethrowInvariant(error);
+        this.#failedAtPut = this.#state.records.sizes.totalPut;
+        this.#failedAtNotesBytes = this.#current?.notes.sizeBytes ?? 0;
+        // It is unknown whether the rename happened.
+        if (this.#isReplacing) this.#appendix = undefined;
+        if (!this.#isStopped) this.#failed("failed to write a checkpoint of the index", error);
+      })
+      .finally(() => {
+        this.#inFlight = undefined;
+        this.#isReplacing = false;
+      });
+    return this.#inFlight;
+  }
+
+  /** After a failure the appendix is dropped, and the next checkpoint is due as if it had none. */
+  #extend(pauseFactor: () => number): Promise<void> {
+    const isStopped = () => this.#isReplacing || this.#hasToEnd();
+    this.#extending = this.#appendix!.extend(this.#state, this.#settled, { pauseFactor, isStopped })
+      .catch((error: unknown) => {
+        rethrowInvariant(error);
+        this.#appendix = undefined;
+        if (this.#isStopped) return;
+        if (isLoss(error)) this.#options.place.onDamage?.(error);
+        else this.#failed("failed to extend the checkpoint of the index", error);
+      })
+      .finally(() => {
+        this.#extending = undefined;
+      });
+    return this.#extending;
+  }
+
+  #standing(): Standing {
+    const { put = this.#failedAtPut, sizeBytes: checkpointBytes = 0 } = this.#current ?? {};
+    const checkpointPut = put.count > this.#failedAtPut.count ? put : this.#failedAtPut;
+    const { sizes } = this.#state.records;
+    const { place: options } = this.#options;
+    const notesBytes = (this.#current?.notes.sizeBytes ?? 0) - this.#failedAtNotesBytes;
+    const appendix = this.#appendix;
+    return { sizes, checkpointBytes, checkpointPut, notesBytes, appendix, options };
+  }
+
+  #isDueBeforeStop(): boolean {
+    const { liveKeys } = this.#state.index;
+    return isDueBeforeStop(this.#standing(), liveKeys) && this.#isFree();
+  }
+
+  #isFree(): boolean {
+    return this.#options.isPossible() && !this.#options.isCompacting();
+  }
+
+  #hasToEnd(): boolean {
+    if (this.#isStopped || this.#isOutdated) return true;
+    return this.#state.clock.nowMs() > (this.#stopDeadlineMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Closes the appendix to writes, and yields what a new checkpoint at `revision` lacks of it. */
+  async *#handOver(revision: number): AsyncGenerator<AppendixFrame, void> {
+    this.#isReplacing = true;
+    await this.#extending;
+    yield* this.#appendix?.framesAbove(revision) ?? [];
+  }
+
+  async #write({ goesFirst }: { readonly goesFirst: boolean }): Promise<void> {
+    const { index, records, currentRevision: revision, compactRevision, clock } = this.#state;
+    const startMs = clock.nowMs();
+    const put = records.sizes.totalPut;
+    await records.flush();
+    const factor = goesFirst ? limits.firstPauseFactor : limits.pauseFactor / 2 ** this.#passedOver;
+    // The waits for the file don't count as work: on a busy member they are most of the time.
+    const slice = async (work: () => void): Promise<boolean> => {
+      const sliceStartMs = clock.nowMs();
+      work();
+      if (this.#stopDeadlineMs !== undefined) await turn(clock);
+      else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
+      return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
+    };
+    const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
+    const appendix = () => this.#handOver(revision);
+    const flush = async (): Promise<number> => {
+      const { currentRevision } = this.#state;
+      await records.flush();
+      return currentRevision;
+    };
+    const source = { index, sizes: records.sizes, header, slice, flush, appendix };
+    const written = await writeCheckpoint(this.#options.place, source);
+    if (written === undefined) return;
+    this.#passedOver = 0;
+    const replaced = this.#current;
+    const { sizeBytes, ...end } = written;
+    const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
+    this.#use({ header, sizeBytes, put, tombstonesEnd: 0, appendixEnd });
+    // Compactions requested meanwhile are only in the old checkpoint's tombstone log.
+    await this.noteCompactions();
+    await replaced?.notes.close();
+    this.#options.log?.("wrote a checkpoint of the index", {
+      revision,
+      "size-bytes": sizeBytes,
+      "took-ms": clock.nowMs() - startMs,
+    });
+  }
+
+  #failed(message: string, error: unknown): void {
+    const { path } = this.#options.place;
+    this.#options.log?.(`${message}; a start may take longer`, {
+      path,
+      error: String(error),
+    });
+  }
+}

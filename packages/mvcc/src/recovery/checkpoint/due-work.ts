@@ -1,0 +1,99 @@
+import type { RecordSizes, RecordTotal } from "../../record/record-sizes.js";
+import type { Appendix } from "./appendix.js";
+import { limits } from "./limits.js";
+
+export interface DueOptions {
+  /** Stored bytes that must have come since the last one; `limits.sinceBytesMin` when absent. */
+  readonly sinceBytesMin?: number;
+  /** The same before an orderly stop; `limits.stopSinceBytesMin` when absent. */
+  readonly stopSinceBytesMin?: number;
+  /** The same since the appendix was extended; `limits.appendixSinceBytesMin` when absent. */
+  readonly appendixSinceBytesMin?: number;
+  /** `limits.appendixRecordBytesMin` when absent. */
+  readonly appendixRecordBytesMin?: number;
+}
+
+/** The state that the next start would find. */
+export interface Standing {
+  readonly sizes: RecordSizes;
+  /** Of the checkpoint without its appendix; 0 when there is none. */
+  readonly checkpointBytes: number;
+  /** `RecordSizes.totalPut` at its revision, or at the last failure: as much must come again. */
+  readonly checkpointPut: RecordTotal;
+  /** The size of the tombstone log, minus its size at the last failure. */
+  readonly notesBytes: number;
+  readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
+  readonly options: DueOptions;
+}
+
+/** Whether writing the index anew is worth what it saves a start. */
+export function isCheckpointDue(standing: Standing): boolean {
+  const { sizes, checkpointBytes, checkpointPut, appendix, options } = standing;
+  if (hasLongNotes(standing)) return true;
+  const { sinceBytesMin = limits.sinceBytesMin } = options;
+  const worthwhileBytes = Math.max(
+    checkpointBytes * limits.sinceOfCheckpoint,
+    sizes.heldBytes * limits.sinceShare,
+  );
+  const isWorthwhile = (records: RecordTotal) =>
+    records.bytes >= worthwhileBytes && readingBytes(records) >= sinceBytesMin;
+  if (!isWorthwhile(putSince(sizes, checkpointPut))) return false;
+  if (appendix === undefined) return true;
+  if (appendix.sizeBytes >= checkpointBytes * limits.appendixShareMax) return true;
+  return isWorthwhile(unreadOf(standing)) && !hasLargeRecords(standing);
+}
+
+/** Whether there is enough data after the appendix, in records so large that heads save time. */
+export function isAppendixDue(standing: Standing, sinceBytesMin: number): boolean {
+  if (standing.appendix === undefined) return false;
+  return unreadOf(standing).bytes >= sinceBytesMin && hasLargeRecords(standing);
+}
+
+/** Pause time per unit of work while the appendix is being extended. */
+export function appendixPauseFactor(standing: Standing): number {
+  const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = standing.options;
+  const isBehind = unreadOf(standing).bytes >= 2 * appendixSinceBytesMin;
+  return isBehind ? limits.appendixBehindPauseFactor : limits.appendixPauseFactor;
+}
+
+/**
+ * Before an orderly stop: whether a checkpoint takes less time than the next start would without
+ * it.
+ * @param keys that are alive
+ */
+export function isDueBeforeStop(standing: Standing, keys: number): boolean {
+  const { sizes, checkpointBytes, appendix, options } = standing;
+  const { stopSinceBytesMin = limits.stopSinceBytesMin } = options;
+  const sizeBytes = keys * limits.keyBytes + (sizes.heldCount - keys) * limits.olderRecordBytes;
+  if (sizeBytes * limits.msOfByte >= limits.stopMsMax) return false;
+  const isLong = (appendix?.sizeBytes ?? 0) > sizeBytes * limits.stopAppendixShareMax;
+  if (hasLongNotes(standing) || (isLong && isCheckpointDue(standing))) return true;
+  const worthwhileBytes = (checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
+  return readingBytes(unreadOf(standing)) >= Math.max(stopSinceBytesMin, worthwhileBytes);
+}
+
+/** What records cost a start, in equivalent bytes. Small records count by their number. */
+export function readingBytes({ count, bytes }: RecordTotal): number {
+  return Math.max(bytes, count * limits.readRecordBytesMin);
+}
+
+/** Deletions store few bytes, but a start would load their keys only to drop them again. */
+function hasLongNotes({ notesBytes, checkpointBytes }: Standing): boolean {
+  return notesBytes >= Math.max(limits.notesBytesMin, checkpointBytes * limits.notesShareMax);
+}
+
+function hasLargeRecords(standing: Standing): boolean {
+  const { count, bytes } = unreadOf(standing);
+  return (
+    bytes >= count * (standing.options.appendixRecordBytesMin ?? limits.appendixRecordBytesMin)
+  );
+}
+
+/** What a start would read from the engine. */
+function unreadOf({ sizes, checkpointPut, appendix }: Standing): RecordTotal {
+  return putSince(sizes, appendix?.end.put ?? checkpointPut);
+}
+
+function putSince({ totalPut }: RecordSizes, { count, bytes }: RecordTotal): RecordTotal {
+  return { count: totalPut.count - count, bytes: totalPut.bytes - bytes };
+}

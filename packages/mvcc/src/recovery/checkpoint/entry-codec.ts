@@ -1,0 +1,148 @@
+import { DELETED, emptyRevision } from "../../key-index/found-revision.js";
+import type { EntryTable } from "../../key-index/packed/entry-table.js";
+import { IndexFiller } from "../../key-index/packed/index-filler.js";
+import type { KeyLeaf } from "../../key-index/packed/key-leaf.js";
+import type { RevisionCursor } from "../../key-index/packed/revision-cursor.js";
+import { TreeIndex } from "../../key-index/tree-index.js";
+import { KeySample } from "./key-sample.js";
+import { PayloadReader, type PayloadWriter } from "./payload.js";
+
+/**
+ * Entries of the index as they were at one revision, in key order:
+ *
+ *     characters shared with the key before | the other ones
+ *     number of lives; 0 for a key that was put once, of which only the revision follows
+ *     of each life: creation, version, 2 * revisions + whether it is over, main and sub of each
+ *     lease
+ *
+ * The version is that of the life's last revision, a tombstone included. Within a life, a main
+ * revision is stored as its distance from the one before.
+ */
+export class EntryWriter {
+  readonly #into: PayloadWriter;
+  readonly #at: number;
+  /** The three numbers that begin each life of the key that is being written. */
+  readonly #heads: number[] = [];
+  /** The position of the key written last. */
+  #leaf: KeyLeaf | undefined;
+  #index = 0;
+
+  /**
+   * A writer is valid only while the index does not change; after that, make a new one.
+   * @param at later revisions are left out, and keys that did not exist by then
+   */
+  constructor(into: PayloadWriter, at: number) {
+    this.#into = into;
+    this.#at = at;
+  }
+
+  write(leaf: KeyLeaf, i: number, entries: EntryTable): void {
+    const into = this.#into;
+    const handle = leaf.valueAt(i);
+    if (handle > this.#at) return;
+    if (handle >= 0) {
+      this.#key(leaf, i);
+      into.number(0);
+      into.number(handle);
+      return;
+    }
+    const lives = this.#gatherLives(entries.revisions(handle));
+    if (lives === 0) return;
+    this.#key(leaf, i);
+    into.number(lives);
+    const cursor = entries.revisions(handle);
+    for (let life = 0; life < lives; life++) this.#writeLife(cursor, life);
+    // The index has forgotten the lease of a key that has changed since; a start finds that change.
+    into.number64(cursor.next() ? 0n : entries.leaseOf(handle));
+  }
+
+  /** Fills `#heads`. @returns the number of lives */
+  #gatherLives(cursor: RevisionCursor): number {
+    const heads = this.#heads;
+    let at = -HEAD_NUMBERS;
+    for (let count = 1; cursor.next() && cursor.main <= this.#at; count++) {
+      const { isTombstone } = cursor;
+      if (count === 1) at += HEAD_NUMBERS;
+      if (count === 1 || !isTombstone) {
+        heads[at] = isTombstone ? 0 : cursor.created;
+        heads[at + 1] = cursor.version;
+      }
+      heads[at + 1]! += Number(isTombstone);
+      heads[at + 2] = 2 * count + Number(isTombstone);
+      if (isTombstone) count = 0;
+    }
+    return at / HEAD_NUMBERS + 1;
+  }
+
+  #writeLife(cursor: RevisionCursor, life: number): void {
+    const into = this.#into;
+    const at = HEAD_NUMBERS * life;
+    for (let i = 0; i < HEAD_NUMBERS; i++) into.number(this.#heads[at + i]!);
+    let previous = 0;
+    for (let left = Math.floor(this.#heads[at + 2]! / 2); left > 0; left--) {
+      cursor.next();
+      into.number(cursor.main - previous);
+      into.number(cursor.sub);
+      previous = cursor.main;
+    }
+  }
+
+  /** The first key of a leaf is written in full. */
+  #key(leaf: KeyLeaf, i: number): void {
+    const shared = leaf === this.#leaf ? leaf.sharedLength(i, { earlier: this.#index }) : 0;
+    this.#into.number(shared);
+    this.#into.number(leaf.keyLengthAt(i) - shared);
+    leaf.copyKey(i, this.#into.characters, shared);
+    this.#leaf = leaf;
+    this.#index = i;
+  }
+}
+
+const HEAD_NUMBERS = 3;
+
+/** Makes an index of the payloads that an `EntryWriter` wrote, without a string for each key. */
+export class EntryReader {
+  readonly #filler = new IndexFiller();
+  readonly sample = new KeySample(this.#filler.keys);
+  readonly #revision = emptyRevision();
+
+  read(payload: Buffer): void {
+    const filler = this.#filler;
+    for (const from = new PayloadReader(payload); !from.isAtEnd; ) {
+      filler.keys.beginKey(from.number());
+      from.copyText(filler.keys.characters);
+      const lives = from.number();
+      const handle = lives === 0 ? from.number() : this.#readLives(from, lives);
+      this.sample.add(lives === 0 ? handle : this.#revision.main);
+      filler.endKey(handle);
+    }
+  }
+
+  /** No more payloads come. */
+  end(): TreeIndex {
+    return new TreeIndex(this.#filler.end());
+  }
+
+  /** @returns the key's handle */
+  #readLives(from: PayloadReader, lives: number): number {
+    const revision = this.#revision;
+    let handle: number | undefined;
+    for (let life = 1; life <= lives; life++) {
+      const created = from.number();
+      const version = from.number();
+      const countAndEnd = from.number();
+      revision.main = 0;
+      for (let later = Math.floor(countAndEnd / 2) - 1; later >= 0; later--) {
+        const isTombstone = later === 0 && countAndEnd % 2 === 1;
+        revision.main += from.number();
+        revision.sub = from.number();
+        revision.created = isTombstone ? DELETED : created;
+        // A store that has lost a tombstone has more puts in a life than versions.
+        revision.version = isTombstone ? 0 : Math.max(0, version - later);
+        const lease = later === 0 && life === lives ? from.number64() : 0n;
+        handle = this.#filler.entries.add(handle, revision, lease);
+      }
+    }
+    return handle!;
+  }
+}

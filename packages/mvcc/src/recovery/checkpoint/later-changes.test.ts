@@ -1,0 +1,75 @@
+import { MemoryFileSystem } from "@kvorum/base";
+import { expect, test, vi } from "vitest";
+import { FakeLeases, openStore } from "../../testing/open-store.js";
+import { deleteOf, putOf } from "../../testing/requests.js";
+
+const LEASE = 7n;
+
+function leasesWithOne(): FakeLeases {
+  const leases = new FakeLeases();
+  leases.grant(LEASE);
+  return leases;
+}
+
+// The index forgets a key's lease with its next change. A member whose crash takes that change from the
+// engine applies it again, and must find the key on the lease if it is the lease's end.
+test.each(["put", "deleted"])(
+  "a key that is %s while a checkpoint is written keeps its lease until that is durable",
+  async (change) => {
+    const fs = new MemoryFileSystem();
+    const log = vi.fn();
+    const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+    const first = await openStore({
+      ...{ leases: leasesWithOne(), store: { log, checkpoints } },
+      buffer: { commitIntervalMs: 1e6 },
+    });
+    const fileOpen = fs.open.bind(fs);
+    vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
+      if (change === "put") first.store.put(putOf("a", "2"));
+      else first.store.deleteRange(deleteOf({ key: "a" }));
+      return fileOpen(path, mode);
+    });
+    first.store.put(putOf("a", "1", { lease: LEASE }));
+    await vi.waitUntil(() => String(log.mock.calls).includes("wrote a checkpoint"), 10_000);
+    await first.store.close();
+    first.disk.crash();
+    const { store, leases, close } = await openStore({
+      ...{ disk: first.disk, leases: leasesWithOne() },
+      store: { checkpoints: { ...checkpoints, fs: fs.crash("drop"), lookIntervalMs: 1e6 } },
+    });
+    const found = { revision: store.currentRevision, leased: [...leases.keys.get(LEASE)!] };
+    await close();
+    expect([
+      { revision: 2, leased: ["a"] },
+      { revision: 3, leased: [] },
+    ]).toContainEqual(found);
+  },
+);
+
+test("an engine that is older than such a change does not use the checkpoint", async () => {
+  const putFirst = putOf("a", "1", { lease: LEASE });
+  const older = await openStore({ leases: leasesWithOne() });
+  older.store.put(putFirst);
+  await older.close();
+  const fs = new MemoryFileSystem();
+  const log = vi.fn();
+  const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+  const first = await openStore({ leases: leasesWithOne(), store: { log, checkpoints } });
+  const fileOpen = fs.open.bind(fs);
+  vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
+    first.store.put(putOf("a", "2"));
+    return fileOpen(path, mode);
+  });
+  const written = new Promise<MemoryFileSystem>((resolve) =>
+    log.mockImplementation((text) => text.includes("wrote a") && resolve(fs.crash("keep"))),
+  );
+  first.store.put(putFirst);
+  const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
+  await first.close();
+  const { leases, close } = await openStore({
+    ...{ disk: older.disk, leases: leasesWithOne() },
+    store: { checkpoints: kept },
+  });
+  expect([...leases.keys.get(LEASE)!]).toEqual(["a"]);
+  await close();
+});

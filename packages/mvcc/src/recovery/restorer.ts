@@ -1,0 +1,208 @@
+import type { FastBatch, View } from "@kvorum/backends";
+import { REPLACE_MEMBER } from "@kvorum/base";
+import { MvccError } from "../error.js";
+import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
+import { orderOfTexts } from "../key-index/key-order.js";
+import type { EntryTable } from "../key-index/packed/entry-table.js";
+import { IndexFiller } from "../key-index/packed/index-filler.js";
+import { SUB_MAX } from "../key-index/packed/key-rows.js";
+import { TreeIndex } from "../key-index/tree-index.js";
+import { limits } from "../limits.js";
+import { BatchCursor } from "../record/batch-cursor.js";
+import { KeyValueReader } from "../record/key-value.js";
+import { headOf, type RecordHead } from "../record/record-head.js";
+import type { RecordSizes } from "../record/record-sizes.js";
+import { encodeRevisionKey } from "../record/revision-key.js";
+import type { Revision, RevisionGap, StrayRecord, Tombstone } from "../types.js";
+import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
+import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
+
+/**
+ * A record of bucket "key" as the index needs it. A record that creates its key, at sub 0 and
+ * without a lease, is just its main revision. Most records of a large store are of that kind.
+ */
+type RestoredRecord = number | WholeRecord;
+type WholeRecord = FoundRevision & { readonly lease: bigint };
+
+/**
+ * Adds records to the index block by block, each block in key order. The first block builds the
+ * index in one go; later blocks walk it from leaf to leaf, which is several times faster than
+ * inserting keys at random. A key's records stay in revision order. Given a checkpoint, it
+ * continues from there.
+ */
+export class Restorer {
+  readonly strays: StrayRecord[] = [];
+  lastMain = 1;
+  /** The newest run of revisions that have no record although a later revision has one. */
+  lastGap: RevisionGap | undefined;
+  readonly #reader = new KeyValueReader();
+  /** Undefined before the first block. */
+  #index: TreeIndex | undefined;
+  /** Tombstones from the checkpoint's log, which are replayed as the scan passes them. */
+  readonly #deletedSince: readonly Tombstone[];
+  #nextDeleted = 0;
+  /** Records up to here are known from the checkpoint and its appendix. */
+  #knownUpTo: number;
+  /**
+   * Whether the scan saw a record of `#knownUpTo`, which the engine holds unless a compaction has
+   * passed it.
+   */
+  hasNewestKnown = false;
+  #keys: string[] = [];
+  #keyBytes = 0;
+  #records: RestoredRecord[] = [];
+  readonly #sizes: RecordSizes;
+  readonly #compactRevision: number;
+
+  /**
+   * @param checkpoint whose sizes `sizes` has; its index is taken over
+   * @param compactRevision at which the caller will compact the index; -1 for none
+   */
+  constructor(sizes: RecordSizes, checkpoint?: LoadedCheckpoint, compactRevision = -1) {
+    this.#compactRevision = compactRevision;
+    this.#index = checkpoint?.index;
+    this.#sizes = sizes;
+    this.#deletedSince = checkpoint?.tombstones ?? [];
+    this.#knownUpTo = checkpoint?.header.revision ?? -1;
+    if (checkpoint === undefined) return;
+    this.lastMain = this.#knownUpTo;
+    for (const frame of checkpoint.appendix.frames) this.#addHeads(frame);
+  }
+
+  /** An engine that is still to be checked is whole at the end of the scan. */
+  async scan(view: View, signal?: AbortSignal): Promise<TreeIndex> {
+    const start = encodeRevisionKey(Math.max(0, this.#knownUpTo), 0);
+    for await (const batch of view.scan("key", { start })) {
+      signal?.throwIfAborted();
+      this.add(batch);
+    }
+    return this.end();
+  }
+
+  /** Adds the next records of bucket "key" and recycles the batch. @throws MvccError "CORRUPT" */
+  add(batch: FastBatch): void {
+    const cursor = new BatchCursor(batch);
+    for (let i = 0; i < cursor.count; i++) {
+      cursor.moveTo(i);
+      const { main, sub, isTombstone } = cursor;
+      if (main === this.#knownUpTo) {
+        this.hasNewestKnown = true;
+        continue;
+      }
+      if (main > 0) {
+        if (main < this.lastMain || sub > SUB_MAX) throw misplaced({ main, sub }, this.lastMain);
+        this.#gather(headOf(cursor, this.#reader));
+        continue;
+      }
+      // Main revision 0 is no revision: etcd begins its scan at 1.
+      this.#sizes.put(main, sub, cursor.bytes);
+      this.strays.push({ main, sub, isTombstone });
+    }
+    cursor.recycle();
+  }
+
+  /**
+   * No more records come. The index has the lease that each newest record names, even a lost one.
+   */
+  end(): TreeIndex {
+    this.#gatherDeleted(Number.POSITIVE_INFINITY, 0);
+    return this.#enterBlock();
+  }
+
+  #addHeads(frame: AppendixFrame): void {
+    for (const head of headsIn(frame)) if (head.main > this.#knownUpTo) this.#gather(head);
+    this.#knownUpTo = frame.upTo;
+    this.lastMain = frame.upTo;
+  }
+
+  /** Replays the deleted tombstones that precede this revision, as if they were still stored. */
+  #gatherDeleted(main: number, sub: number): void {
+    while (this.#nextDeleted < this.#deletedSince.length) {
+      const deleted = this.#deletedSince[this.#nextDeleted]!;
+      if (deleted.main > main || (deleted.main === main && deleted.sub > sub)) return;
+      this.#nextDeleted++;
+      // This tombstone was logged, but is still stored.
+      if (deleted.main === main && deleted.sub === sub) return;
+      this.#push(deleted.key, tombstoneAt(deleted));
+    }
+  }
+
+  #gather({ main, sub, isTombstone, key, created, version, lease, bytes }: RecordHead): void {
+    this.#gatherDeleted(main, sub);
+    this.#sizes.put(main, sub, bytes);
+    if (main > this.lastMain + 1) this.lastGap = { first: this.lastMain + 1, last: main - 1 };
+    this.lastMain = main;
+    const isShort = version === 1 && created === main && sub === 0 && lease === 0n;
+    if (isTombstone) this.#push(key, tombstoneAt({ main, sub }));
+    else this.#push(key, isShort ? main : { main, sub, created, version, lease });
+  }
+
+  #push(key: string, record: RestoredRecord): void {
+    this.#keys.push(key);
+    this.#keyBytes += key.length;
+    const isFull = this.#records.push(record) === limits.restoreBlockRecords;
+    if (isFull || this.#keyBytes >= limits.restoreBlockKeyBytes) this.#enterBlock();
+  }
+
+  /** Adds a key's next record. @returns its handle from now on */
+  #extend(entries: EntryTable, handle: number | undefined, short: RestoredRecord): number {
+    const record = typeof short === "number" ? creationAt(short) : short;
+    const { main, sub, lease } = record;
+    if (handle === undefined) return entries.add(undefined, record, lease);
+    const isTombstone = record.created === DELETED;
+    // A second tombstone in a row is redundant: etcd warns and continues. After a checkpoint,
+    // though, it means that a compaction deleted the records between the two.
+    if (isTombstone && !entries.isLive(handle) && this.#knownUpTo === -1) {
+      this.strays.push({ main, sub, isTombstone });
+      return handle;
+    }
+    const isOnePut = !entries.hasHistory(handle) && entries.isLive(handle);
+    if (isTombstone || main > this.#compactRevision || !isOnePut) {
+      return entries.add(handle, record, lease);
+    }
+    // Most changes after a checkpoint are compacted, so their keys need no history.
+    const replaced = entries.newest(handle);
+    this.#sizes.remove(replaced.main, replaced.sub);
+    entries.free(handle);
+    return entries.add(undefined, record, lease);
+  }
+
+  #enterBlock(): TreeIndex {
+    const first = new IndexFiller();
+    const order = orderOfTexts(this.#keys);
+    for (let i = 0; i < order.length; ) {
+      const key = this.#keys[order[i]!]!;
+      const from = i;
+      while (i < order.length && this.#keys[order[i]!] === key) i++;
+      const extend = (entries: EntryTable, before: number | undefined): number => {
+        let handle = before;
+        for (let at = from; at < i; at++) {
+          handle = this.#extend(entries, handle, this.#records[order[at]!]!);
+        }
+        return handle!;
+      };
+      if (this.#index === undefined) {
+        first.keys.characters.addText(key);
+        first.endKey(extend(first.entries, undefined));
+      } else this.#index.change(key, extend);
+    }
+    this.#index ??= new TreeIndex(first.end());
+    this.#keys = [];
+    this.#keyBytes = 0;
+    this.#records = [];
+    return this.#index;
+  }
+}
+
+function creationAt(main: number): WholeRecord {
+  return { main, sub: 0, created: main, version: 1, lease: 0n };
+}
+
+function tombstoneAt({ main, sub }: Revision): WholeRecord {
+  return { main, sub, created: DELETED, version: 0, lease: 0n };
+}
+
+function misplaced({ main, sub }: Revision, lastMain: number): MvccError {
+  const what = `a record of revision ${main}.${sub} can't follow revision ${lastMain}`;
+  return new MvccError("CORRUPT", `${what}; ${REPLACE_MEMBER}`);
+}

@@ -1,0 +1,149 @@
+import { etcdserverpb } from "@kvorum/api";
+import { compareBytes } from "@kvorum/base";
+import { emptyRevision } from "../key-index/found-revision.js";
+import type { KeyRange } from "../key-index/packed/key-tree.js";
+import { keyAfter } from "../key-index/tree-index.js";
+import { limits } from "../limits.js";
+import { prefetchRange } from "../read/gathered-reads.js";
+import { findNewest } from "../read/read-latest.js";
+import { readAtOnce, type SteppedRead } from "../read/time-slices.js";
+import { KeyValueReader } from "../record/key-value.js";
+import { type StoreState, toKeyOrRange } from "../store-state.js";
+
+const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
+
+/** All compares of a list hold at the current revision; an empty list holds. */
+export function holdAll(state: StoreState, compares: readonly etcdserverpb.Compare[]): boolean {
+  for (const compare of compares) if (!holds(state, compare)) return false;
+  return true;
+}
+
+/** Evaluates a compare at the current revision, without yielding; see `CompareRead`. */
+export function holds(state: StoreState, compare: etcdserverpb.Compare): boolean {
+  if (compare.rangeEnd.length > 0) {
+    return readAtOnce(new CompareRead(state, compare, state.currentRevision));
+  }
+  if (!findNewest(state, compare.key, found)) return holdsForMissing(compare);
+  return isSatisfiedBy(compare, orderOfFound(state, compare, false));
+}
+
+/**
+ * Finds whether every key that a compare names satisfies it at `at`, which the caller keeps
+ * readable.
+ */
+export class CompareRead implements SteppedRead<boolean> {
+  readonly #state: StoreState;
+  readonly #compare: etcdserverpb.Compare;
+  readonly #at: number;
+  /** Undefined once the walk is over. */
+  #remainder: KeyRange | undefined;
+  #matched = 0;
+  #isSatisfied = true;
+
+  constructor(state: StoreState, compare: etcdserverpb.Compare, at: number) {
+    this.#state = state;
+    this.#compare = compare;
+    this.#at = at;
+    this.#remainder = toKeyOrRange(compare.key, compare.rangeEnd);
+  }
+
+  step(units: number): boolean {
+    const [state, compare, at, range] = [this.#state, this.#compare, this.#at, this.#remainder!];
+    const isReading = compare.target === Target.VALUE || compare.target === Target.LEASE;
+    let left = isReading ? units / limits.rangeFetchUnits : units;
+    if (isReading) prefetchRange(state, range, { at, keysMax: left });
+    this.#remainder = undefined;
+    state.index.visit(range, at, found, (key) => {
+      const isScan = this.#matched++ >= limits.rangeScanKeys;
+      this.#isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare, isScan));
+      if (!this.#isSatisfied || --left > 0) return this.#isSatisfied;
+      this.#remainder = { start: keyAfter(key()), end: range.end };
+      return false;
+    });
+    return this.#remainder === undefined;
+  }
+
+  response(): boolean {
+    return this.#matched > 0 ? this.#isSatisfied : holdsForMissing(this.#compare);
+  }
+}
+
+/** An all-zero KeyValue is compared, except that no value can match a missing key. */
+function holdsForMissing(compare: etcdserverpb.Compare): boolean {
+  return compare.target !== Target.VALUE && isSatisfiedBy(compare, orderOfMissing(compare));
+}
+
+const found = emptyRevision();
+const reader = new KeyValueReader();
+const EMPTY = Buffer.alloc(0);
+
+/** An unknown result is true, as in etcd. */
+function isSatisfiedBy(compare: etcdserverpb.Compare, order: number): boolean {
+  switch (compare.result) {
+    case Result.EQUAL:
+      return order === 0;
+    case Result.NOT_EQUAL:
+      return order !== 0;
+    case Result.GREATER:
+      return order > 0;
+    case Result.LESS:
+      return order < 0;
+    default:
+      return true;
+  }
+}
+
+/** The found key against the wanted value; an unknown target counts as equal. */
+function orderOfFound(state: StoreState, compare: etcdserverpb.Compare, isScan: boolean): number {
+  switch (compare.target) {
+    case Target.VERSION:
+      return found.version - wantedNumber(compare, "version");
+    case Target.CREATE:
+      return found.created - wantedNumber(compare, "createRevision");
+    case Target.MOD:
+      return found.main - wantedNumber(compare, "modRevision");
+    case Target.VALUE:
+      reader.read(state.reader.read(found.main, found.sub, isScan));
+      return compareBytes(reader.value(), wantedValue(compare));
+    case Target.LEASE:
+      reader.read(state.reader.read(found.main, found.sub, isScan));
+      return orderOfLeases(reader.lease, wantedLease(compare));
+    default:
+      return 0;
+  }
+}
+
+function orderOfMissing(compare: etcdserverpb.Compare): number {
+  switch (compare.target) {
+    case Target.VERSION:
+      return -wantedNumber(compare, "version");
+    case Target.CREATE:
+      return -wantedNumber(compare, "createRevision");
+    case Target.MOD:
+      return -wantedNumber(compare, "modRevision");
+    case Target.LEASE:
+      return orderOfLeases(0n, wantedLease(compare));
+    default:
+      return 0;
+  }
+}
+
+/** The union's value counts only if its case is the target's own; else it is zero. */
+function wantedNumber(
+  { targetUnion }: etcdserverpb.Compare,
+  wanted: "version" | "createRevision" | "modRevision",
+): number {
+  return targetUnion?.$case === wanted ? targetUnion.value : 0;
+}
+
+function wantedValue({ targetUnion }: etcdserverpb.Compare): Uint8Array {
+  return targetUnion?.$case === "value" ? targetUnion.value : EMPTY;
+}
+
+function wantedLease({ targetUnion }: etcdserverpb.Compare): bigint {
+  return targetUnion?.$case === "lease" ? targetUnion.value : 0n;
+}
+
+function orderOfLeases(left: bigint, right: bigint): number {
+  return left < right ? -1 : left > right ? 1 : 0;
+}

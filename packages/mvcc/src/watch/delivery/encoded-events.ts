@@ -1,0 +1,79 @@
+import { limits } from "../../limits.js";
+import type { WatchSource } from "../../types.js";
+import type { LoggedEvent } from "../catch-up/event-log.js";
+import { watchLimits } from "../limits.js";
+import type { ResponseKind } from "../watcher.js";
+import { withPreviousPrefetched } from "./prefetch-previous.js";
+import { UnreadEvents } from "./unread-events.js";
+
+/** The events of one response while they are gathered. */
+export class EncodedEvents {
+  /** Elements of `WatchResponse.events`. */
+  readonly events: Uint8Array[] = [];
+  bytes = 0;
+  /** The remaining events, once the encoded ones are too long or too many. */
+  unread: UnreadEvents | undefined;
+
+  /** No later revision should be added; once there are unread events, none may. */
+  get isFull(): boolean {
+    return (
+      this.unread !== undefined ||
+      this.bytes >= watchLimits.catchUpResponseBytesMax ||
+      this.events.length >= watchLimits.pieceEventsMax
+    );
+  }
+
+  /** The revision being added is too long to share a response, and can still be removed. */
+  get isTooLongToJoin(): boolean {
+    const isLong = this.bytes > watchLimits.joinedRevisionsBytesMax;
+    return (
+      this.unread === undefined && (isLong || this.events.length >= watchLimits.pieceEventsMax)
+    );
+  }
+
+  /** Removes all but the first `count` events. Must not be used once there are unread events. */
+  keepFirst(count: number): void {
+    for (const { length } of this.events.splice(count)) this.bytes -= length;
+  }
+
+  add(kind: ResponseKind, logged: LoggedEvent, source: WatchSource): void {
+    if (this.bytes >= limits.replyReadBytes || this.events.length >= watchLimits.pieceEventsMax) {
+      const { event } = logged;
+      this.unread ??= new UnreadEvents(
+        kind.prevKv ? source.unreadAt(event.revision.main - 1) : undefined,
+      );
+      this.unread.add(event);
+      return;
+    }
+    const encoded = kind.prevKv ? logged.withPrevious(source) : logged.plain();
+    this.events.push(encoded);
+    this.bytes += encoded.length;
+  }
+
+  /** Yields the same events, prefetching the old values that `add` will read. */
+  ahead(events: Iterable<LoggedEvent>, source: WatchSource): Iterable<LoggedEvent> {
+    return withPreviousPrefetched(events, source, () => this.unread === undefined);
+  }
+}
+
+/** Encodes the events of one revision that pass the filters of `kind`. */
+export function encodeEvents(
+  kind: ResponseKind,
+  events: readonly LoggedEvent[],
+  source: WatchSource,
+): EncodedEvents {
+  const encoded = new EncodedEvents();
+  // The old values of a short revision were mostly fetched before, see `WatchHub.readAhead`.
+  const isLong = kind.prevKv && events.length > watchLimits.fetchedEventsMax;
+  const wanted = isLong ? encoded.ahead(passing(kind, events), source) : events;
+  for (const logged of wanted) if (passes(kind, logged)) encoded.add(kind, logged, source);
+  return encoded;
+}
+
+export function passes(kind: ResponseKind, logged: LoggedEvent): boolean {
+  return !(logged.event.type === "put" ? kind.noPut : kind.noDelete);
+}
+
+function passing(kind: ResponseKind, events: readonly LoggedEvent[]): LoggedEvent[] {
+  return events.filter((logged) => passes(kind, logged));
+}

@@ -1,0 +1,108 @@
+import * as fs from "node:fs";
+import { stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.js";
+import { BEHIND, FREE_STEP_BYTES, HeldFiles } from "./held-files.js";
+
+vi.mock("node:fs/promises", { spy: true });
+
+const SIZE_BYTES = 4 * FREE_STEP_BYTES;
+
+describe.skipIf(!isLinux)("held files", () => {
+  let directory: string;
+  let held: HeldFiles;
+  let path: string;
+  const cuts = spyOnHandles("truncate");
+  const sizes = () => cuts().mock.calls.map(([size]) => size / FREE_STEP_BYTES);
+
+  async function holdNew(name: string): Promise<string> {
+    const made = join(directory, name);
+    fs.writeFileSync(made, Buffer.alloc(SIZE_BYTES, 1));
+    await held.hold(made);
+    return made;
+  }
+
+  /** Resolves when the files have been looked at once more. */
+  async function freeAnother(): Promise<void> {
+    const other = await holdNew("other");
+    fs.rmSync(other);
+    await vi.waitFor(() => expect(openFilesIn(directory)).not.toContain("other"), PATIENCE);
+  }
+
+  beforeEach(async () => {
+    directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "kvorum-held-")));
+    held = new HeldFiles();
+    path = await holdNew("1.blob");
+  });
+  afterEach(async () => {
+    await held.close();
+    fs.rmSync(directory, { recursive: true });
+  });
+
+  test("one that was removed is freed in steps, and so is a later one", async () => {
+    fs.rmSync(path);
+    await vi.waitFor(() => expect(openFilesIn(directory)).toEqual([]), PATIENCE);
+    expect(sizes()).toEqual([3, 2, 1, 0]);
+    fs.rmSync(await holdNew("2.blob"));
+    await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0, 3, 2, 1, 0]), PATIENCE);
+  });
+
+  test("they are freed in large steps once much more was removed meanwhile", async () => {
+    const [second, later] = [await holdNew("2.blob"), await holdNew("3.blob")];
+    fs.truncateSync(second, 2 * BEHIND.stepBytes);
+    fs.truncateSync(later, BEHIND.bytes);
+    cuts().mockImplementationOnce(async () => fs.rmSync(later));
+    for (const file of [path, second]) fs.rmSync(file);
+    const expected = [3, 2, 1, 0, BEHIND.stepBytes / FREE_STEP_BYTES, 0];
+    await vi.waitFor(() => expect(sizes().slice(0, 6)).toEqual(expected), PATIENCE);
+  });
+
+  test("one that a copy of the store has stays whole until that is gone", async () => {
+    const link = join(directory, "copy");
+    fs.linkSync(path, link);
+    fs.rmSync(path);
+    await freeAnother();
+    expect(fs.statSync(link).size).toBe(SIZE_BYTES);
+    cuts().mockClear();
+    fs.rmSync(link);
+    await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0]), PATIENCE);
+  });
+
+  test("none is held where the file system counts no names", async () => {
+    vi.mocked(stat).mockResolvedValueOnce({ nlink: 0 } as fs.Stats);
+    await holdNew("2.blob");
+    expect(openFilesIn(directory)).toEqual(["1.blob"]);
+  });
+
+  test("one that NFS hides instead of removing it is let go", async () => {
+    fs.renameSync(path, join(directory, ".nfs000000000012ab3400000001"));
+    await vi.waitFor(() => expect(openFilesIn(directory)).toEqual([]), PATIENCE);
+    expect(sizes()).toEqual([]);
+  });
+
+  test("one that somebody still reads stays whole, and is let go", async () => {
+    const reader = fs.openSync(path, "r");
+    fs.rmSync(path);
+    await freeAnother();
+    expect(fs.fstatSync(reader).size).toBe(SIZE_BYTES);
+    fs.closeSync(reader);
+    expect(openFilesIn(directory)).toEqual([]);
+  });
+
+  test("one that can't be cut is let go, and the others are still held", async () => {
+    await holdNew("2.blob");
+    cuts().mockRejectedValueOnce(new Error("EIO"));
+    fs.rmSync(path);
+    await vi.waitFor(() => expect(openFilesIn(directory)).toEqual(["2.blob"]), PATIENCE);
+  });
+
+  test("a close leaves no file open and cuts none that is there", async () => {
+    await held.hold(path);
+    expect(openFilesIn(directory)).toEqual(["1.blob"]);
+    await held.close();
+    expect(openFilesIn(directory)).toEqual([]);
+    expect(fs.statSync(path).size).toBe(SIZE_BYTES);
+  });
+});

@@ -1,0 +1,114 @@
+import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
+import { bigintToBytes, MemoryFileSystem, utf8 } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import type { Snapshot } from "@kvorum/raft";
+import { expect, onTestFinished, test } from "vitest";
+import type { ApplyLoop, Install } from "../../apply/apply-loop.js";
+import { closeMember, type MemberParts, openMember } from "../../boot/open-member.js";
+import { wireSnapshots } from "../../member/wire-snapshots.js";
+import { hasReceived, installContext, saveReceivedDatabase } from "../../state/install-snapshot.js";
+import { ReceivedStores } from "../../state/received-stores.js";
+import { keyValueOf, recordsOf } from "../../state/testing/records-of.js";
+import { openDataDir } from "../../storage/data-dir.js";
+import { encodeMembership } from "../../storage/snap-files/membership-json.js";
+import { saveDatabase } from "../../storage/snapshot/save-snapshot.js";
+import { openingOf } from "../../testing/open-content.js";
+import type { Consensus } from "../consensus.js";
+import type { Peers } from "../peers.js";
+
+const INDEX = 50;
+const lock = async () => ({ release: async () => {} });
+const SNAPSHOT: Snapshot = {
+  data: encodeMembership({ members: [], removed: [], clusterVersion: undefined }),
+  metadata: {
+    ...{ index: INDEX, term: 3 },
+    confState: {
+      voters: [1n],
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    },
+  },
+};
+
+async function newMember(): Promise<MemberParts> {
+  const disk = new MemoryDisk();
+  const parts = await openMember({
+    ...(await openingOf(nodeClock, new MemoryDisk())).options,
+    ...{ name: "default", dataDir: "/data", fs: new MemoryFileSystem(), lockDirectory: lock },
+    engine: createMemoryEngine({ disk }),
+    initialCluster: () => new Map([["default", ["http://127.0.0.1:1"]]]),
+    ...{ initialClusterToken: "t", initialClusterState: "new" },
+  });
+  onTestFinished(() => closeMember(parts));
+  return parts;
+}
+
+/** The store of a leader that has authentication on. */
+async function leaderAt(index: number) {
+  const { opened, position } = await newMember();
+  opened.auth.records.setEnabled(true);
+  const key = Buffer.concat([bigintToBytes(2n), utf8("_"), bigintToBytes(0n)]);
+  opened.buffered.put("key", key, keyValueOf("v"));
+  position.current = { index, term: 3 };
+  return opened.buffered.view();
+}
+
+/** A member that has received a leader's store, and has saved its snapshot. */
+async function follower() {
+  const parts = await newMember();
+  const place = installContext(parts.options, parts.disk.dataDir);
+  const received = new ReceivedStores(place, 0);
+  const { taker, compactor } = wireSnapshots({
+    ...{ parts, received, consensus: {} as Consensus },
+    applyLoop: { install: (install: Install) => install() } as unknown as ApplyLoop,
+    peers: { connect() {}, membersChanged() {} } as unknown as Peers,
+  });
+  onTestFinished(async () => {
+    await Promise.all([compactor.stop(), taker.stop(), received.close()]);
+  });
+  await received.receive(INDEX, recordsOf(await leaderAt(INDEX)));
+  await taker.save(SNAPSHOT);
+  return { parts, place, received, taker };
+}
+
+test("an install brings the leader's users and position, and a start finds its store", async () => {
+  const { parts, taker } = await follower();
+  await taker.install(SNAPSHOT, new AbortController().signal);
+  expect(parts.opened.auth.isEnabled).toBe(true);
+  // The next commit writes it into the engine.
+  expect(parts.position.current).toEqual({ index: INDEX, term: 3 });
+  const { fs, dataDir, engine } = parts.options;
+  const found = await openDataDir({ fs, dataDir, engine: engine.name, lock });
+  expect(found.engineDirectory).toBe(parts.opened.engineDirectory);
+});
+
+test("a stop ends the reading of the new store, which the next start finds in place", async () => {
+  const { parts, taker } = await follower();
+  const before = parts.opened.engineDirectory;
+  const stop = AbortSignal.abort();
+  await expect(taker.install(SNAPSHOT, stop)).rejects.toBe(stop.reason);
+  expect(parts.opened.engineDirectory).toBe(before);
+  // The old store's last commit bears the snapshot's position, so no start may open it.
+  const { fs, dataDir, engine } = parts.options;
+  const found = await openDataDir({ fs, dataDir, engine: engine.name, lock });
+  expect(found.engineDirectory).not.toBe(before);
+});
+
+test("the store of a saved snapshot stays when Raft ignores the same one again", async () => {
+  const { place, received } = await follower();
+  await received.discard(INDEX);
+  expect(await hasReceived(place, INDEX)).toBe(true);
+});
+
+test("an install leaves what has arrived of later snapshots", async () => {
+  const { place, received, taker } = await follower();
+  await received.receive(INDEX + 1, recordsOf(await leaderAt(INDEX + 1)));
+  const spool = { fs: new MemoryFileSystem(), path: "/spool" };
+  const { chunks } = await saveDatabase(await leaderAt(INDEX + 2), spool);
+  await saveReceivedDatabase(place, { index: INDEX + 2, arrival: 1 }, chunks);
+  await taker.install(SNAPSHOT, new AbortController().signal);
+  const kept = await Promise.all([0, 1, 2].map((later) => hasReceived(place, INDEX + later)));
+  expect(kept).toEqual([false, true, true]);
+});

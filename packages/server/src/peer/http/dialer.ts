@@ -1,0 +1,133 @@
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type RequestOptions,
+  request as requestHttp,
+} from "node:http";
+import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import type { TcpSocketConnectOpts } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { type Clock, waitForSign } from "@kvorum/base";
+import type { DialTls } from "../../tls/dial-tls.js";
+import { peerLimits } from "../limits.js";
+import { PeerError } from "../peer-error.js";
+import { sharedLookup } from "./shared-lookup.js";
+
+export interface DialerOptions {
+  /** For https URLs; undefined: Node's certificate authorities, no certificate of its own. */
+  readonly tls: DialTls | undefined;
+  readonly clock: Clock;
+  /** Until the connection stands. */
+  readonly dialTimeoutMs: number;
+}
+
+export interface DialRequest {
+  /** "http://host:port", "https://…", "unix://path" or "unixs://path". */
+  readonly url: string;
+  /** Begins with "/". */
+  readonly path: string;
+  readonly method: "GET" | "POST";
+  readonly headers: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal | undefined;
+  /** How long the caller waits for an answer, if that is bounded. */
+  readonly timeoutMs?: number;
+  /** Takes the connection from here and gives it back; undefined: one of its own. */
+  readonly kept?: KeptConnections | undefined;
+}
+
+/**
+ * Connections that stay open between requests. A connection over TLS costs both sides many times
+ * what a small request does. The far end closes what stays idle.
+ */
+export class KeptConnections {
+  readonly #plain = new HttpAgent({ keepAlive: true });
+  // A resumed TLS session is not verified again, so sessions are never resumed.
+  readonly #secure = new HttpsAgent({ keepAlive: true, maxCachedSessions: 0 });
+
+  /** For Node's `agent` option. */
+  agentFor(isSecure: boolean): HttpAgent {
+    return isSecure ? this.#secure : this.#plain;
+  }
+
+  /** Ends them, those in use too. */
+  close(): void {
+    this.#plain.destroy();
+    this.#secure.destroy();
+  }
+}
+
+/**
+ * Opens HTTP/1.1 requests to peers. Each gets its own connection unless the caller passes `kept`.
+ * Streams need their own connection; repeated requests use kept ones.
+ */
+export class Dialer {
+  readonly #options: DialerOptions;
+
+  constructor(options: DialerOptions) {
+    this.#options = options;
+  }
+
+  /** The caller listens for "response" and "error". @throws Error for a URL that is none */
+  open({ url, path, method, headers, signal, kept, timeoutMs }: DialRequest): ClientRequest {
+    const target = targetOf(url);
+    const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
+      ...target.address,
+      path,
+      method,
+      headers,
+      lookup: sharedLookup,
+      autoSelectFamilyAttemptTimeout: this.#addressTimeoutMs(timeoutMs),
+      agent: kept?.agentFor(target.isSecure) ?? false,
+      ...(signal === undefined ? {} : { signal }),
+    };
+    const request = target.isSecure
+      ? requestHttps({ ...options, ...this.#options.tls?.options() })
+      : requestHttp(options);
+    if (target.isSecure) {
+      request.once("socket", (socket) => {
+        if (!request.reusedSocket) this.#options.tls?.attach?.(socket as TLSSocket);
+      });
+    }
+    this.#limitDial(request, url);
+    return request;
+  }
+
+  /** Time-out for each address of a name but the last. Node's default is too low for a far peer. */
+  #addressTimeoutMs(timeoutMs = Number.POSITIVE_INFINITY): number {
+    const { msMin, shareOfDial, shareOfCall } = peerLimits.addressTimeout;
+    const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);
+    return Math.round(Math.max(msMin, shareMs));
+  }
+
+  #limitDial(request: ClientRequest, url: string): void {
+    const { clock, dialTimeoutMs } = this.#options;
+    const timer = waitForSign(clock, dialTimeoutMs, () => {
+      request.destroy(new PeerError("TIMED_OUT", `dial ${url}: i/o timeout`));
+    });
+    request.once("socket", (socket) => {
+      if (request.reusedSocket) return timer.clear();
+      socket.setNoDelay(true);
+      socket.once("connect", () => timer.clear());
+    });
+    request.once("close", () => timer.clear());
+  }
+}
+
+interface Target {
+  readonly isSecure: boolean;
+  readonly address: RequestOptions;
+}
+
+/** Of an IPv6 address, as in `[fe80::1%25eth0]`; URL knows none. Source: RFC 6874. */
+const ZONE = /%25([^\]]+)(?=\])/;
+
+function targetOf(url: string): Target {
+  const unix = /^(unixs?):\/\/(.+)$/.exec(url);
+  if (unix) return { isSecure: unix[1] === "unixs", address: { socketPath: unix[2]! } };
+  const { protocol, hostname, port } = new URL(url.replace(ZONE, ""));
+  const zone = ZONE.exec(url)?.[1];
+  const isSecure = protocol === "https:";
+  // URL keeps an IPv6 address in brackets, which sockets don't know.
+  const host = hostname.replace(/^\[(.*)\]$/, "$1") + (zone === undefined ? "" : `%${zone}`);
+  return { isSecure, address: { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port) } };
+}

@@ -1,0 +1,166 @@
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { hexId, type Timer, waitForSign } from "@kvorum/base";
+import type { Message } from "@kvorum/raft";
+import { frameMessage } from "../codec/message-stream-codec.js";
+import { answerOf, readBody, toPeerError } from "../http/http-call.js";
+import { requestHeaders } from "../http/peer-headers.js";
+import type { PeerRoute } from "../http/peer-route.js";
+import { peerLimits } from "../limits.js";
+import { PeerError } from "../peer-error.js";
+import type { PeerHost } from "../peer-host.js";
+import { logRefusal, refusalOf } from "../pipeline.js";
+import { SNAPSHOT_PATHS, type SnapshotForm } from "./snapshot-form.js";
+
+/** A store to send. */
+export interface SnapshotContent {
+  readonly form: SnapshotForm;
+  /** As announced in the log; the bytes themselves end where `chunks` ends. */
+  readonly totalBytes: number;
+  readonly chunks: AsyncIterable<Buffer>;
+  /** Takes back the memory of a chunk that is sent; absent: it is left to the collector. */
+  readonly recycle?: (chunk: Buffer) => void;
+  /** Called once, when nothing more is read, whatever came of it. */
+  close(): void;
+}
+
+export interface SnapshotSenderOptions extends PeerRoute {
+  readonly host: PeerHost;
+}
+
+/**
+ * Posts a snapshot: the length-prefixed message, then the store, with backpressure from the
+ * receiver. Reports the outcome to the host; never throws.
+ */
+export async function sendSnapshot(
+  options: SnapshotSenderOptions,
+  message: Message,
+  content: SnapshotContent,
+): Promise<void> {
+  const { peerId, picker, status, cells, clock, logger, host } = options;
+  const startMs = clock.nowMs();
+  const fields = {
+    "snapshot-index": message.snapshot?.metadata.index ?? 0,
+    "remote-peer-id": hexId(peerId),
+    bytes: content.totalBytes,
+    size: readableSize(content.totalBytes),
+    // etcd's lines know no form: there is only one.
+    ...(content.form === "database" ? {} : { form: content.form }),
+  };
+  logger.info("sending database snapshot", fields);
+  cells.snapshotsSending.value++;
+  const url = picker.pick();
+  const failure = await attempt(options, { url, message, content });
+  cells.snapshotsSending.value--;
+  content.close();
+  if (failure === undefined) {
+    status.activate();
+    cells.sentBytes.value += content.totalBytes;
+    cells.snapshotSends.value++;
+    cells.snapshotSendSeconds.observe((clock.nowMs() - startMs) / 1000);
+    logger.info("sent database snapshot", fields);
+    host.reportSnapshot(message, true);
+    return;
+  }
+  logger.warn("failed to send database snapshot", { ...fields, error: failure });
+  if (url !== undefined) picker.markUnreachable(url);
+  // With the streams up, only another snapshot would mark the peer active again.
+  if (!options.hasStreams())
+    status.deactivate({ source: "sendMsgSnap", action: "post", reason: failure.message });
+  cells.sendFailures.value++;
+  cells.snapshotSendFailures.value++;
+  host.reportUnreachable(peerId);
+  host.reportSnapshot(message, false);
+  if (failure.code === "REMOVED") host.onRemoved();
+}
+
+/** What humans call it, in powers of 1000, as etcd's log lines do. */
+export function readableSize(bytes: number): string {
+  const units = ["B", "kB", "MB", "GB", "TB", "PB"];
+  if (bytes < 10) return `${bytes} B`;
+  const power = Math.min(units.length - 1, Math.floor(Math.log(bytes) / Math.log(1000)));
+  const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;
+  return `${value < 10 ? value.toFixed(1) : value.toFixed(0)} ${units[power]}`;
+}
+
+interface Delivery {
+  readonly url: string | undefined;
+  readonly message: Message;
+  readonly content: SnapshotContent;
+}
+
+async function attempt(
+  options: SnapshotSenderOptions,
+  { url, message, content }: Delivery,
+): Promise<PeerError | undefined> {
+  const { local, peerId, dialer, logger, signal } = options;
+  if (url === undefined) return new PeerError("UNREACHABLE", "the peer has no URL");
+  const path = SNAPSHOT_PATHS[content.form];
+  const headers = { ...requestHeaders(local), "Content-Type": "application/octet-stream" };
+  const target = { url, path, method: "POST", headers, signal } as const;
+  try {
+    const request = dialer.open(target);
+    request.setSocketKeepAlive(true, peerLimits.snapshotSilenceMs);
+    try {
+      const response = await upload(request, { head: frameMessage(message), content, options });
+      const body = await readBody(response, peerLimits.answerBytesMax);
+      const answer = { status: response.statusCode ?? 0, headers: response.headers, body };
+      const refusal = refusalOf(answer, `${url}${path}`);
+      if (refusal === undefined) return undefined;
+      logRefusal(refusal, { answer, logger, local, peerId });
+      // The receiver says why it could not save it; etcd leaves that out.
+      if (refusal.status !== 500) return refusal;
+      const reason = body.toString("utf8").trimEnd();
+      return new PeerError("REFUSED", `${refusal.message}: ${reason}`, { status: refusal.status });
+    } finally {
+      request.destroy();
+    }
+  } catch (error) {
+    return toPeerError(error, target);
+  }
+}
+
+async function upload(
+  request: ClientRequest,
+  {
+    head,
+    content,
+    options: { clock },
+  }: {
+    readonly head: Buffer;
+    readonly content: SnapshotContent;
+    readonly options: SnapshotSenderOptions;
+  },
+): Promise<IncomingMessage> {
+  let stall: Timer | undefined;
+  const watch = (limitMs: number) => {
+    stall?.clear();
+    const stop = () => request.destroy(new PeerError("TIMED_OUT", "i/o timeout"));
+    stall = waitForSign(clock, limitMs, stop);
+  };
+  // An answer that comes before the end is a refusal: the rest need not be sent.
+  const answer = answerOf(request);
+  answer.catch(() => {});
+  const isAnswered = answer.then(
+    () => true,
+    () => true,
+  );
+  try {
+    request.write(head);
+    for await (const chunk of content.chunks) {
+      if (request.destroyed) break;
+      watch(peerLimits.snapshotStallMs);
+      // After an error the kernel may still read the chunk, so it is not used again.
+      const sent = (error?: Error | null) => void (error ? undefined : content.recycle?.(chunk));
+      if (request.write(chunk, sent)) continue;
+      const drained = new Promise<boolean>((resolve) =>
+        request.once("drain", () => resolve(false)),
+      );
+      if (await Promise.race([drained, isAnswered])) break;
+    }
+    watch(peerLimits.snapshotAnswerTimeoutMs);
+    if (!request.destroyed) request.end();
+    return await answer;
+  } finally {
+    stall?.clear();
+  }
+}

@@ -1,0 +1,27 @@
+import { randomBytes } from "node:crypto";
+import { Writable } from "node:stream";
+import { expect, test } from "vitest";
+import { peerLimits } from "../limits.js";
+import { type Chunk, PacedChunks } from "./paced-chunks.js";
+
+test("a slow socket tells of its progress piece by piece, and gets all in order", async () => {
+  const writes: Buffer[] = [];
+  const socket = new Writable({
+    writev(parts, done) {
+      writes.push(Buffer.concat(parts.map(({ chunk }) => chunk)));
+      setImmediate(done);
+    },
+  });
+  const taken: Chunk[] = [];
+  const paced = new PacedChunks(socket, (chunk) => taken.push(chunk));
+  const sent = [[10], [7, 5_000_000, 3], ...Array(30).fill([200_000]), [1 << 21]].map((lengths) =>
+    lengths.map((length: number) => randomBytes(length)),
+  );
+  for (const parts of sent) paced.write({ parts, bytes: Buffer.concat(parts).length, messages: 2 });
+  const messages = () => taken.reduce((sum, chunk) => sum + chunk.messages, 0);
+  await expect.poll(messages).toBe(2 * sent.length);
+  const longest = Math.max(...writes.map(({ length }) => length));
+  expect(longest).toBeLessThan(2 * peerLimits.streamPieceBytes + 100);
+  const body = Buffer.concat(taken.flatMap(({ parts }) => parts));
+  expect(body.equals(Buffer.concat(sent.flat()))).toBe(true);
+});

@@ -1,0 +1,116 @@
+// Step 2 of the write path: the checks that every call passes before its handler.
+import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
+import type { Clock } from "@kvorum/base";
+import type { Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
+import { failRead, failUndecodable } from "../response/reply.js";
+import type { CallMetrics } from "./call-metrics.js";
+import type { OpenStreams } from "./open-streams.js";
+
+/** Facts about this member that decide whether a call may be served. */
+export interface Standing {
+  isLearner(): boolean;
+  hasLeader(): boolean;
+  readonly openStreams: OpenStreams;
+}
+
+const RANGE = "/etcdserverpb.KV/Range";
+
+/**
+ * A learner serves these calls, Range only when serializable. etcd refuses Defragment, but a learner
+ * above its quota raises NOSPACE for the whole cluster, and only a defragmentation shrinks its store.
+ */
+const LEARNER_METHODS: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Maintenance/Status",
+  "/etcdserverpb.Maintenance/Snapshot",
+  "/etcdserverpb.Maintenance/Defragment",
+  RANGE,
+]);
+
+export interface GuardOptions {
+  readonly standing: Standing;
+  readonly calls: CallMetrics;
+  readonly clock: Clock;
+}
+
+/**
+ * Wraps every method to count its calls, refuse them on a learner, note the client's version,
+ * honour its demand for a leader, and map what the handler throws to a status. An error that
+ * `failWith` has no status for is a broken invariant and ends the process.
+ */
+export function guardMethods(
+  methods: Iterable<[string, Method]>,
+  options: GuardOptions,
+): MethodTable {
+  const table = new Map<string, Method>();
+  for (const [path, method] of methods) table.set(path, guard(path, method, options));
+  return table;
+}
+
+function guard(path: string, method: Method, options: GuardOptions): Method {
+  const { standing, calls, clock } = options;
+  const allowedOnLearner = LEARNER_METHODS.has(path);
+  const observer = calls.observerOf(path, method.kind);
+  // A Range can wait for space in the connection's send buffer. A RangeStream can't: its client may
+  // want to read it before the replies that fill the buffer.
+  const isRefusedLast = path !== `${RANGE}Stream`;
+  const check = (call: UnaryCall | StreamCall): boolean => {
+    const { metadata } = call;
+    observer.begun(metadata.get("client-api-version"));
+    if (!allowedOnLearner && standing.isLearner()) throw apiError("notSupportedForLearner");
+    const needsLeader = metadata.get("hasleader") === "true";
+    if (needsLeader && !standing.hasLeader()) throw apiError("noLeader");
+    return needsLeader;
+  };
+  if (method.kind === "unary") {
+    const { handle } = method;
+    return {
+      kind: "unary",
+      observer,
+      isRefusedLast,
+      handle: (call, message) => {
+        call.startMs = clock.nowMs();
+        try {
+          check(call);
+          if (path === RANGE && standing.isLearner() && !isSerializable(message)) {
+            throw apiError("notSupportedForLearner");
+          }
+          handle(call, message);
+        } catch (error) {
+          failWith(call, error);
+        }
+      },
+    };
+  }
+  const { open } = method;
+  return {
+    kind: "stream",
+    isRefusedLast,
+    observer: {
+      received: () => observer.received(),
+      sent: (count) => observer.sent(count),
+      ended: (call, code) => {
+        standing.openStreams.delete(call as StreamCall);
+        observer.ended(call, code);
+      },
+    },
+    open: (call) => {
+      call.startMs = clock.nowMs();
+      try {
+        standing.openStreams.add(call, { needsLeader: check(call) });
+        open(call);
+      } catch (error) {
+        failWith(call, error);
+      }
+    },
+  };
+}
+
+function isSerializable(message: Buffer): boolean {
+  return decodeMessage(etcdserverpb.RangeRequest, message).serializable;
+}
+
+/** Fails a call with the error that its handler threw. */
+export function failWith(call: UnaryCall | StreamCall, error: unknown): void {
+  if (error instanceof WireError) failUndecodable(call, error);
+  else failRead(call, error);
+}

@@ -1,0 +1,97 @@
+// Step 2 of the write path, with authentication on: identifies the caller.
+import { createHash } from "node:crypto";
+import { apiError } from "@kvorum/api";
+import type { Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
+import type { AuthInfo } from "../../auth/auth-info.js";
+import type { AuthStore } from "../../auth/auth-store.js";
+import type { Logger } from "../../observe/logger.js";
+import { commonNameOf } from "../../tls/common-name.js";
+import { failWith } from "./guard.js";
+
+type Call = UnaryCall | StreamCall;
+type Found = AuthInfo | undefined;
+
+/** How many digits of a token's digest go into the server log. */
+const FINGERPRINT_DIGITS = 12;
+
+/**
+ * Identifies a caller by its token or its certificate. The services ask only while authentication
+ * is on, and at the same points as etcd, because clients can see the order of refusals.
+ */
+export class Identities {
+  readonly #auth: AuthStore;
+  readonly #takesCommonNames: boolean;
+  readonly #logger: Logger;
+  readonly #commonNames = new WeakMap<Peer, { readonly name: string | undefined }>();
+
+  constructor(options: {
+    readonly auth: AuthStore;
+    /** --client-cert-auth */
+    readonly takesCommonNames: boolean;
+    readonly logger: Logger;
+  }) {
+    this.#auth = options.auth;
+    this.#takesCommonNames = options.takesCommonNames;
+    this.#logger = options.logger;
+  }
+
+  /** False while authentication is off: callers need not be identified. */
+  get areNeeded(): boolean {
+    return this.#auth.isEnabled;
+  }
+
+  /**
+   * Calls `next` with the caller, or with undefined if the call has no credentials. It does so
+   * synchronously unless it must wait for a signature check or for a login to be applied. After
+   * such a wait, any error ends the call, including one from `next`.
+   * @throws ApiError invalidAuthToken, and what `next` throws
+   */
+  identify(call: Call, next: (who: Found) => void): void {
+    const found = this.of(call);
+    if (!(found instanceof Promise)) {
+      next(found);
+      return;
+    }
+    found.then(next).catch((error: unknown) => failWith(call, error));
+  }
+
+  /** @throws ApiError invalidAuthToken, or rejects with it */
+  of(call: Call): Found | Promise<Found> {
+    if (!this.areNeeded) return undefined;
+    const given = tokenOf(call);
+    if (given === undefined) return this.#byCertificate(call);
+    const holder = this.#auth.holderOf(given, call);
+    if (!(holder instanceof Promise)) return holder ?? this.#refuse(given);
+    return holder.then((late) => late ?? this.#refuse(given));
+  }
+
+  /** Whether the call's token names a login that this member has yet to apply. */
+  isAhead(call: Call): boolean {
+    const given = tokenOf(call);
+    return given !== undefined && this.#auth.isAhead(given);
+  }
+
+  #refuse(token: string): never {
+    const digest = createHash("sha256").update(token).digest("hex");
+    const fingerprint = digest.slice(0, FINGERPRINT_DIGITS);
+    this.#logger.warn("invalid auth token", { "token-fingerprint": fingerprint });
+    throw apiError("invalidAuthToken");
+  }
+
+  #byCertificate({ peer, metadata }: Call): Found {
+    if (!this.#takesCommonNames) return undefined;
+    // A gateway calls with its own certificate for all its clients.
+    if (metadata.get("grpcgateway-accept") !== undefined) return undefined;
+    let known = this.#commonNames.get(peer);
+    if (known === undefined) {
+      known = { name: commonNameOf(peer.socket) };
+      this.#commonNames.set(peer, known);
+    }
+    if (known.name === undefined) return undefined;
+    return { username: known.name, revision: this.#auth.revision };
+  }
+}
+
+function tokenOf({ metadata }: Call): string | undefined {
+  return metadata.get("token") ?? metadata.get("authorization");
+}

@@ -1,0 +1,63 @@
+import { type ApiErrorName, apiError } from "@kvorum/api";
+import type { Clock, Timer } from "@kvorum/base";
+import type { StreamCall } from "@kvorum/grpc";
+import { fail } from "../response/reply.js";
+
+/** Election time-outs without a leader after which streams that need one end. Source: etcd. */
+const LEADERLESS_TICKS_MAX = 3;
+
+/** A long-lived call: a stream, or the handle of a unary call that waits for other clients. */
+export type Lasting = Pick<StreamCall, "fail"> & Partial<Pick<StreamCall, "onCancel">>;
+
+/**
+ * The open calls that may never end by themselves. Those that require a leader are ended when the
+ * leader is lost, and all are ended when the member stops.
+ */
+export class OpenStreams {
+  readonly #streams = new Map<Lasting, { readonly needsLeader: boolean }>();
+  readonly #hasLeader: () => boolean;
+  readonly #timer: Timer;
+  #leaderlessTicks = 0;
+  #isStopped = false;
+
+  constructor(options: {
+    readonly clock: Clock;
+    readonly electionTimeoutMs: number;
+    readonly hasLeader: () => boolean;
+  }) {
+    this.#hasLeader = options.hasLeader;
+    this.#timer = options.clock.every(options.electionTimeoutMs, () => this.#checkLeader());
+  }
+
+  /** @throws ApiError "stopped" after the stop */
+  add(call: Lasting, options: { readonly needsLeader: boolean }): void {
+    if (this.#isStopped) throw apiError("stopped");
+    this.#streams.set(call, options);
+  }
+
+  delete(call: Lasting): void {
+    this.#streams.delete(call);
+  }
+
+  /** Ends all calls. Calls that never end would keep the server from draining. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer.clear();
+    this.#fail("stopped", () => true);
+  }
+
+  #checkLeader(): void {
+    this.#leaderlessTicks = this.#hasLeader() ? 0 : this.#leaderlessTicks + 1;
+    if (this.#leaderlessTicks < LEADERLESS_TICKS_MAX) return;
+    this.#fail("noLeader", ({ needsLeader }) => needsLeader);
+  }
+
+  #fail(error: ApiErrorName, isChosen: (options: { readonly needsLeader: boolean }) => boolean) {
+    for (const [call, options] of [...this.#streams]) {
+      if (!isChosen(options)) continue;
+      fail(call, apiError(error));
+      // Stop the handler's work for the call, as if the client had cancelled it.
+      call.onCancel?.();
+    }
+  }
+}

@@ -1,0 +1,21 @@
+import type { UnaryCall } from "@kvorum/grpc";
+import type { ProposalOwner } from "../../apply/pending-proposals.js";
+import { fail } from "../response/reply.js";
+
+/** How a call is answered once its proposal is applied. */
+export type Answer = Pick<ProposalOwner, "applied">;
+
+/**
+ * The owner of a proposal made for `call`. It passes errors to the call, and is over once the call
+ * is cancelled.
+ */
+export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
+  return {
+    client: call.peer,
+    get isOver() {
+      return call.cancelled;
+    },
+    applied,
+    failed: (error) => fail(call, error),
+  };
+}

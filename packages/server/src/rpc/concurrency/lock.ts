@@ -1,0 +1,102 @@
+import { apiError, type etcdserverpb, v3lockpb } from "@kvorum/api";
+import type { Method } from "@kvorum/grpc";
+import { KeyClaims } from "./key-claims.js";
+import {
+  foundBy,
+  KeyQueue,
+  leaseOf,
+  mayHaveRetried,
+  putOf,
+  type QueueServiceOptions,
+  rangeOf,
+  wasCreatedAt,
+} from "./key-queue.js";
+import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.js";
+
+/**
+ * v3lockpb.Lock: a lock is a queue of keys, one per contender. The first key is the holder's, and
+ * Unlock deletes it. Source: etcd's v3lock and concurrency.Mutex.
+ */
+export class LockService {
+  readonly #options: QueueServiceOptions;
+  readonly #keyClaims: KeyClaims;
+
+  constructor(options: QueueServiceOptions) {
+    this.#options = options;
+    this.#keyClaims = new KeyClaims(options.client);
+  }
+
+  methods(): [string, Method][] {
+    const { LockRequest, UnlockRequest } = v3lockpb;
+    const { openStreams } = this.#options;
+    return [
+      [
+        "/v3lockpb.Lock/Lock",
+        longLivedUnary(LockRequest, openStreams, (request, caller) => this.#lock(request, caller)),
+      ],
+      [
+        "/v3lockpb.Lock/Unlock",
+        longLivedUnary(UnlockRequest, undefined, (request, caller) =>
+          this.#unlock(request, caller),
+        ),
+      ],
+    ];
+  }
+
+  /** Answers at once if the caller holds the lock. A lease that asks again keeps its position. */
+  async #lock(request: v3lockpb.LockRequest, caller: LongLivedCaller): Promise<Uint8Array> {
+    const { client } = this.#options;
+    const lease = await leaseOf(client, caller, request.lease);
+    const queue = new KeyQueue(request.name, this.#options);
+    const key = queue.keyOf(lease);
+    return this.#keyClaims.use(key, caller, async (claim) => {
+      const joined = await client.txn(caller, {
+        compare: [wasCreatedAt(key, 0)],
+        success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
+        failure: [rangeOf({ key }), rangeOf(queue.first)],
+      });
+      const createRevision = joined.succeeded
+        ? joined.header!.revision
+        : foundBy(joined, 0)!.createRevision;
+      const mayBeTaken = mayHaveRetried(caller, request.lease);
+      const holder = foundBy(joined, 1);
+      const isFirst = holder === undefined || holder.createRevision === createRevision;
+      try {
+        const { header } = isFirst
+          ? joined
+          : await this.#wait(queue, caller, { key, createRevision });
+        claim.keep(createRevision);
+        return encodeLock({ header, key });
+      } catch (error) {
+        // While the holder is the same, no retry can have won.
+        const conditions = mayBeTaken ? [wasCreatedAt(holder!.key, holder!.createRevision)] : [];
+        claim.leave(createRevision, conditions);
+        throw error;
+      }
+    });
+  }
+
+  async #wait(
+    queue: KeyQueue,
+    caller: LongLivedCaller,
+    { key, createRevision }: { readonly key: Buffer; readonly createRevision: number },
+  ): Promise<etcdserverpb.RangeResponse> {
+    await queue.waitUntilFirst(caller, createRevision);
+    const found = await this.#options.client.range(caller, { key });
+    caller.signal.throwIfAborted();
+    // The lease has ended, or the key was deleted. A recreated key has a new position in the queue.
+    if (found.kvs[0]?.createRevision !== createRevision) throw apiError("sessionExpired");
+    return found;
+  }
+
+  async #unlock({ key }: v3lockpb.UnlockRequest, caller: LongLivedCaller): Promise<Uint8Array> {
+    const { header } = await this.#options.client.delete(caller, key);
+    return v3lockpb.UnlockResponse.encode({ header }).finish();
+  }
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+function encodeLock(response: v3lockpb.LockResponse): Uint8Array {
+  return v3lockpb.LockResponse.encode(response).finish();
+}

@@ -1,0 +1,145 @@
+import { ApiError, type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
+import type { Clock, Prng } from "@kvorum/base";
+import { type Method, Status, type StreamCall } from "@kvorum/grpc";
+import type { WatchHub, WatchStream } from "@kvorum/mvcc";
+import { type AuthInfo, NOBODY } from "../../auth/auth-info.js";
+import type { AuthStore } from "../../auth/auth-store.js";
+import type { ReadIndexQueue } from "../../consensus/read-index.js";
+import { failWith } from "../call/guard.js";
+import type { Identities } from "../call/identities.js";
+import { CallWatchOutput } from "./watch-output.js";
+
+export interface WatchServiceOptions {
+  readonly hub: WatchHub;
+  readonly auth: AuthStore;
+  readonly identities: Identities;
+  readonly reads: Pick<ReadIndexQueue, "wait">;
+  /** --max-request-bytes + 512 KiB */
+  readonly fragmentBytes: number;
+  /** --watch-progress-notify-interval; up to a tenth is added for each stream. */
+  readonly progressIntervalMs: number;
+  readonly prng: Prng;
+  readonly clock: Clock;
+}
+
+/** etcdserverpb.Watch: connects the hub's streams to the transport's streams. */
+export class WatchService {
+  readonly #options: WatchServiceOptions;
+
+  constructor(options: WatchServiceOptions) {
+    this.#options = options;
+  }
+
+  methods(): [string, Method][] {
+    return [["/etcdserverpb.Watch/Watch", { kind: "stream", open: (call) => this.#open(call) }]];
+  }
+
+  /** A client that half-closes keeps its watches; the stream ends when the client goes. */
+  #open(call: StreamCall): void {
+    const { hub, fragmentBytes, progressIntervalMs, prng, clock } = this.#options;
+    const output: CallWatchOutput = new CallWatchOutput({
+      call,
+      clock,
+      onDrained: () => stream.drained(),
+      onEnd: () => stream.close(),
+    });
+    const stream = hub.openStream({
+      output,
+      group: call.peer,
+      fragmentBytes,
+      progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
+    });
+    const end = (error: unknown) => {
+      output.end();
+      failWith(call, error);
+    };
+    call.onMessage = (message) => {
+      try {
+        const { requestUnion } = decodeMessage(etcdserverpb.WatchRequest, message);
+        switch (requestUnion?.$case) {
+          case "createRequest":
+            if (!this.#options.identities.areNeeded) stream.create(requestUnion.value);
+            else this.#createPermitted(call, { stream, end }, requestUnion.value);
+            break;
+          case "cancelRequest":
+            stream.cancel(requestUnion.value.watchId);
+            break;
+          case "progressRequest":
+            stream.requestProgress();
+            break;
+          default:
+            break;
+        }
+        call.isFeed = stream.canKeepPace;
+      } catch (error) {
+        end(error);
+      }
+    };
+  }
+
+  /**
+   * A refusal ends only this watch. UNAVAILABLE ends the stream, so that the client opens another.
+   */
+  #createPermitted(
+    call: StreamCall,
+    { stream, end }: { readonly stream: WatchStream; readonly end: (error: unknown) => void },
+    request: etcdserverpb.WatchCreateRequest,
+  ): void {
+    const { auth, identities } = this.#options;
+    const key = request.key.length === 0 ? LEAST_KEY : request.key;
+    const create = (who: AuthInfo = NOBODY) => {
+      const refusal = auth.accessRefusal(who, "read", { key, rangeEnd: request.rangeEnd });
+      stream.create(request, { denied: refusal && deniedText(refusal) });
+    };
+    const deny = (error: unknown) => {
+      if (!(error instanceof ApiError) || error.code === Status.UNAVAILABLE) throw error;
+      stream.create(request, { denied: statusText(error) });
+    };
+    try {
+      const found = identities.of(call);
+      if (!(found instanceof Promise)) {
+        create(found);
+        return;
+      }
+      // Later requests must not overtake this one.
+      call.pause();
+      found
+        .catch((error: unknown) => this.#identifyCaughtUp(call, error))
+        .then(create, deny)
+        .then(() => call.resume(), end);
+    } catch (error) {
+      deny(error);
+    }
+  }
+
+  /**
+   * The Go client never retries a refused watch, so a member that is merely behind must not report
+   * a token as invalid.
+   * @throws ApiError `refusal` if it was justified; UNAVAILABLE if the member can't catch up
+   */
+  async #identifyCaughtUp(call: StreamCall, refusal: unknown): Promise<AuthInfo | undefined> {
+    const { identities, reads } = this.#options;
+    if (!identities.isAhead(call)) throw refusal;
+    await new Promise<void>((ready, failed) => reads.wait({ ready, failed }));
+    // The token is from before a restore.
+    if (identities.isAhead(call)) throw refusal;
+    return identities.of(call);
+  }
+}
+
+const LEAST_KEY = Buffer.from([0]);
+
+function deniedText(refusal: ApiErrorName): string {
+  return statusText(apiError(refusal));
+}
+
+/** Formats a gRPC error as Go prints it. */
+function statusText({ code, message }: ApiError): string {
+  return `rpc error: code = ${CODE_NAMES[code] ?? code} desc = ${message}`;
+}
+
+const CODE_NAMES: Readonly<Record<number, string>> = {
+  3: "InvalidArgument",
+  7: "PermissionDenied",
+  16: "Unauthenticated",
+};
