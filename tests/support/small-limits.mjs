@@ -1,5 +1,4 @@
 import { isMainThread } from "node:worker_threads";
-import { SQLITE_FREE_LIST } from "../../packages/backends/dist/sqlite/limits.js";
 import { createPrng } from "../../packages/base/dist/index.js";
 import { defaultLimits as transportLimits } from "../../packages/grpc/dist/limits.js";
 import { leaseLimits } from "../../packages/mvcc/dist/lease/limits.js";
@@ -58,7 +57,6 @@ const SMALLEST = new Map([
     },
   ],
   [leaseLimits, { expiredPerPassMax: 1, deadEntriesMin: 1 }],
-  [SQLITE_FREE_LIST, { unsortedBytesMax: 1 }],
   [raftLimits, { deadSlotsMin: 1 }],
   [
     serverLimits,

@@ -255,9 +255,8 @@ export class SqliteBackend implements FastBackend {
     const host: DefragmentHost = {
       directory: dirname(this.#file),
       stat: () => this.#stat,
-      journalBytes: () => this.#walBytes(),
       ask: (work) => this.#write(() => this.#committer.ask(work)),
-      roomInJournal: (report) => this.#awaitWalSpace(report),
+      awaitWalSpace: (report) => this.#awaitWalSpace(report),
       finish: () => {
         this.#owesCheckpoint = this.#views.size > 0;
         return this.#checkpoint();

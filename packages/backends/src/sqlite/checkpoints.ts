@@ -63,12 +63,6 @@ export class Checkpoints {
     this.#timer?.clear();
   }
 
-  /** No checkpoint follows, and the WAL is kept for the next start. */
-  fail(error: unknown): void {
-    this.#failure = { error };
-    keepWal(this.#connection.name);
-  }
-
   /** @throws SQLite's error of the checkpoint that has failed */
   refuseAfterFailure(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
@@ -96,7 +90,9 @@ export class Checkpoints {
       connection.pragma(`wal_checkpoint(${mode})`);
       connection.pragma("busy_timeout = 10000");
     } catch (error) {
-      this.fail(error);
+      // No checkpoint follows, and the WAL is kept for the next start.
+      this.#failure = { error };
+      keepWal(connection.name);
     }
   }
 }

@@ -1,12 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { collectNow } from "../conformance/context.js";
 import { revisionKey } from "../conformance/model.js";
 import type { DefragmentProgress, Op } from "../port.js";
-import { openConnection } from "./connection.js";
-import { defragment } from "./defragment.js";
 import { engine } from "./engine.js";
 import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.js";
 
@@ -43,8 +41,8 @@ test("closing the store ends a defragmentation after the step under way", async 
 
 const RECORDS = 10_000;
 
-/** A store with an empty journal, of whose file the first half is free, unless `freed`. */
-async function halfFree(records = RECORDS, freed = records / 2) {
+/** A store with an empty journal, of whose file the first half is free. */
+async function halfFree(records = RECORDS) {
   const own = mkdtempSync(join(directory, "holes-"));
   const puts = Array.from(
     { length: records },
@@ -52,10 +50,10 @@ async function halfFree(records = RECORDS, freed = records / 2) {
   );
   const filling = await engine.open({ directory: own });
   await filling.commit(puts);
-  await filling.commit(puts.slice(0, freed).map((op) => ({ ...op, value: undefined })));
+  await filling.commit(puts.slice(0, records / 2).map((op) => ({ ...op, value: undefined })));
   await filling.close();
   const sizeOf = (suffix: string): number => statSync(join(own, `data.sqlite${suffix}`)).size;
-  return { store: await engine.open({ directory: own }), sizeOf, file: join(own, "data.sqlite") };
+  return { store: await engine.open({ directory: own }), sizeOf };
 }
 
 test("free pages before the used ones are given back, with a short journal meanwhile", async () => {
@@ -111,50 +109,4 @@ test("what it frees beside a view is given back behind that, without a write", a
   await expect.poll(() => store.stat().sizeBytes).toBeLessThanOrEqual(before.sizeInUseBytes);
   expect(sizeOf("") + sizeOf("-wal")).toBeLessThanOrEqual(before.sizeInUseBytes);
   await store.close();
-});
-
-test("much free space is sorted first, beside reads and commits", async () => {
-  const { store, file } = await halfFree(18_000, 17_000);
-  const usedPages = store.stat().sizeInUseBytes / 4_096;
-  let isOver = false;
-  const oneStep = store.defragment(({ doneBytes }) => {
-    isOver = doneBytes > 0;
-    if (isOver) throw new Error("enough");
-  });
-  const ended = expect(oneStep).rejects.toThrow("enough");
-  while (!isOver) {
-    const commit = store.commit([{ bucket: "meta", key: Buffer.from("k"), value: Buffer.of(1) }]);
-    expect(store.get("key", revisionKey(17_999, 0))).toHaveLength(9_000);
-    expect(await collectNow(store, "key")).toHaveLength(1_000);
-    await commit;
-  }
-  await ended;
-  await store.close();
-  // The used pages at the end need places at the start, which SQLite lists last.
-  const firstTrunk = readFileSync(file).readUInt32BE(32);
-  expect(firstTrunk).toBeLessThan(usedPages);
-  const connection = openConnection(file);
-  expect(connection.pragma("integrity_check", { simple: true })).toBe("ok");
-  connection.close();
-});
-
-test.each([
-  { freeMib: 100, freedMibAStep: 0, sorts: 0 },
-  { freeMib: 600, freedMibAStep: 0, sorts: 1 },
-  { freeMib: 600, freedMibAStep: 1, sorts: 3 },
-])("$freeMib MiB free, $freedMibAStep more a step: $sorts sorts", async (each) => {
-  const stat = { sizeBytes: (1_000 + each.freeMib) << 20, sizeInUseBytes: 1_000 << 20 };
-  let [sorts, steps] = [0, 0];
-  const ask = async (work: string) => {
-    if (work === "sort") return void (steps > 0 && sorts++);
-    steps++;
-    stat.sizeBytes -= 2 << 20;
-    stat.sizeInUseBytes -= each.freedMibAStep << 20;
-  };
-  const pass = async () => {};
-  // Another program keeps the journal long during the first step.
-  const journalBytes = () => (steps === 0 ? 1e9 : 0);
-  const host = { directory, stat: () => stat, journalBytes, ask };
-  await defragment({ ...host, roomInJournal: pass, finish: pass }, pass);
-  expect(sorts).toBe(each.sorts);
 });

@@ -4,15 +4,6 @@
  */
 export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
 
-export const SQLITE_FREE_LIST = {
-  /** Source: a step took 380 ms with 6 GB unsorted, which makes 8 ms for this much. */
-  unsortedBytesMax: 128 << 20,
-  /** The list's size as a fraction of the free space, with pages of 4 KiB. */
-  share: 1 / 1000,
-  /** The list is not sorted if the WAL is longer: readers would wait while SQLite rereads it. */
-  journalBytesMax: 64 << 20,
-} as const;
-
 /** The WAL size above which those steps wait for views to close, and how often they poll. */
 export const SQLITE_VACUUM_WAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;

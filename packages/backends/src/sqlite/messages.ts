@@ -14,8 +14,6 @@ export type Work =
   | "open"
   /** Gives one step of free pages back. */
   | "vacuum"
-  /** Sorts the free pages for those steps, unless the WAL is very long. */
-  | "sort"
   /** Checkpoints the WAL, and truncates both it and the file. */
   | "checkpoint";
 

@@ -14,14 +14,11 @@ import { PagedTables } from "./format/paged-tables.js";
 import { prefetchVacuum } from "./format/prefetch-vacuum.js";
 import {
   SQLITE_CACHE_KIB,
-  SQLITE_FREE_LIST,
   SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
   SQLITE_WAL_BYTES,
 } from "./limits.js";
 import type { Work, WriterData } from "./messages.js";
-import { sortedFreeList } from "./repair/free-list.js";
-import { JournalWriter } from "./repair/journal-writer.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 import { prepareTables, SPLIT_BUCKET } from "./tables.js";
 
@@ -35,7 +32,6 @@ if (values === "zstd") loadZstd();
 interface Writer {
   readonly connection: Connection;
   readonly checkpoints: Checkpoints;
-  readonly journal: JournalWriter;
   readonly write: PackedWriter;
   readonly begin: Statement;
   readonly commit: Statement;
@@ -94,23 +90,9 @@ function maintain(writer: Writer, work: Work): void {
       checkpoints.around(() => connection.exec(`PRAGMA incremental_vacuum(${pages})`));
       left -= pages;
     }
-  } else if (work === "sort") {
-    sortFreePages(writer);
   } else if (work === "checkpoint") {
     checkpoints.empty();
     checkpoints.refuseAfterFailure();
-  }
-}
-
-function sortFreePages({ connection, checkpoints, journal, pageBytes }: Writer): void {
-  // Ensures that SQLite's WAL is not empty.
-  checkpoints.around(() => connection.exec("PRAGMA incremental_vacuum(1)"));
-  const framesMax = SQLITE_FREE_LIST.journalBytesMax / pageBytes;
-  try {
-    checkpoints.around(() => journal.commit(sortedFreeList, framesMax));
-  } catch (error) {
-    checkpoints.fail(error);
-    throw error;
   }
 }
 
@@ -154,7 +136,6 @@ function openWriter(): Writer {
   return {
     connection,
     checkpoints: new Checkpoints(connection, nodeClock),
-    journal: new JournalWriter(connection),
     write: openPackedWriter(connection, values),
     begin: connection.prepare("BEGIN IMMEDIATE"),
     commit: connection.prepare("COMMIT"),

@@ -21,11 +21,6 @@ export class RunningSum {
     this.#second = bytes.readInt32BE(at + 4);
   }
 
-  write(bytes: Buffer, at: number): void {
-    bytes.writeInt32BE(this.#first, at);
-    bytes.writeInt32BE(this.#second, at + 4);
-  }
-
   /** Adds the frame at `start`, without its salts and its own sum. */
   addFrame(bytes: Buffer, start: number, pageBytes: number): void {
     this.add(bytes, start, FRAME_SALTS_AT);

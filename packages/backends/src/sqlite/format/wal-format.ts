@@ -15,8 +15,3 @@ export const FRAME_HEADER_BYTES = 24;
 export const FRAME_SALTS_AT = 8;
 export const FRAME_COMMIT_AT = 4;
 export const FRAME_SUM_AT = 16;
-
-/** The WAL index (`-shm`) begins with two copies of a header. This byte of the second is 1. */
-export const INDEX_COPY_IS_INIT_AT = 60;
-/** In the first copy, in the machine's byte order. */
-export const INDEX_FRAME_COUNT_AT = 16;

@@ -2,15 +2,12 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
 import { FrameIndex } from "./frame-index.js";
-import { RunningSum } from "./running-sum.js";
 import {
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
-  FRAME_SUM_AT,
   WAL_HEADER_BYTES,
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
-  WAL_SUM_AT,
 } from "./wal-format.js";
 
 /** A view's pages in SQLite's WAL: for each page, the newest frame that the view sees. */
@@ -68,25 +65,6 @@ export class WalFrames {
     const length = readSync(this.#descriptor, target, offset, this.#pageBytes, position);
     if (length < this.#pageBytes) throw this.#damaged(position);
     return true;
-  }
-
-  /**
-   * Compares the checksums of the header and of all frames that were found.
-   * @returns the last frame
-   * @throws BackendError "CORRUPT"
-   */
-  checkedLast(header: Buffer): Buffer {
-    const sum = RunningSum.of(header);
-    sum.add(header, 0, WAL_SUM_AT);
-    if (!sum.equals(header, WAL_SUM_AT)) throw this.#damaged(0);
-    const frame = Buffer.alloc(FRAME_HEADER_BYTES + this.#pageBytes);
-    for (let i = 0; i < this.#frameCount; i++) {
-      const at = this.#startOf(i);
-      const length = readSync(this.#descriptor, frame, 0, frame.length, at);
-      sum.addFrame(frame, 0, this.#pageBytes);
-      if (length < frame.length || !sum.equals(frame, FRAME_SUM_AT)) throw this.#damaged(at);
-    }
-    return frame;
   }
 
   close(): void {
