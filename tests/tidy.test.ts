@@ -350,6 +350,31 @@ describe("files", () => {
   });
 });
 
+describe("the engines' private formats", () => {
+  test("format/ changes no file", () => {
+    const writers = /\b(f?truncate|link|rename|rm|unlink|write|writeFile)(Sync)?\b/;
+    const wrong = shipped
+      .filter(({ path }) => path.includes("/format/"))
+      .filter(({ text }) =>
+        [...text.matchAll(/^import (?!type )([^;]*) from "([^"]+)"/gm)].some(
+          ([, names, from]) =>
+            from!.includes("/repair/") || (from!.startsWith("node:fs") && writers.test(names!)),
+        ),
+      );
+    expect(wrong.map(({ path }) => path)).toEqual([]);
+  });
+
+  test("the manual names the installed versions, so an update gets format/ and repair/ checked", () => {
+    const page = readFileSync(join(root, "docs/internals/storage-formats.md"), "utf8");
+    const known = [...page.matchAll(/^\| \w+ \| `([^`]+)` ([\d.]+) \|/gm)];
+    const pinned = ["backends", "rocksdb"]
+      .map((name) => readFileSync(join(root, "packages", name, "package.json"), "utf8"))
+      .join();
+    expect(known).toHaveLength(4);
+    for (const [, name, version] of known) expect(pinned).toContain(`"${name}": "${version}"`);
+  });
+});
+
 describe("lists of paths", () => {
   test.each(Object.entries({ QUICK, RUNTIME, ISOLATED }))(
     "%s in tests/support/tiers.ts names files that exist",

@@ -8,7 +8,7 @@ import type { FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { LEVELDB_WRITE_BUFFER_BYTES } from "../limits.js";
 import type { DefragmentProgress, Op } from "../port.js";
-import type { Backlog } from "./backlog.js";
+import type { Backlog } from "./format/backlog.js";
 import { boundsOfParts, type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { engine } from "./engine.js";
 import { readLogs } from "./format/log-cursor.js";

@@ -12,7 +12,7 @@ import {
 } from "../limits.js";
 import { checkRoom } from "../os/check-free-space.js";
 import type { DefragmentProgress } from "../port.js";
-import type { Backlog } from "./backlog.js";
+import type { Backlog } from "./format/backlog.js";
 import type { StoredRange } from "./format/record-cursor.js";
 import type { LiveFiles } from "./format/version-edit.js";
 import { FIRST_KEY, LAST_KEY } from "./key-codec.js";

@@ -1,6 +1,6 @@
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { SentError } from "../scan/scan-messages.js";
-import type { Backlog } from "./backlog.js";
+import type { Backlog } from "./format/backlog.js";
 import type { LiveTable } from "./format/version-edit.js";
 import type { LinkedTables } from "./repair/table-links.js";
 

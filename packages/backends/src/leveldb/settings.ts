@@ -1,5 +1,6 @@
 import { VALUE_SETTINGS } from "../compression/value-encoding.js";
 import { readSettings, type SettingValues } from "../define/settings.js";
+import { READER_SETTINGS } from "../lifecycle/open-with-fallback.js";
 import { BackendError } from "../port.js";
 
 /**
@@ -18,8 +19,11 @@ const BLOCK_BYTES = { least: 1 << 10, most: 4 << 20 };
 export function settingsOf(
   given: Readonly<Record<string, string>>,
 ): LeveldbSettings & SettingValues<typeof VALUE_SETTINGS> {
-  const settings = readSettings({ ...SETTINGS, ...VALUE_SETTINGS }, given);
-  if (settings.block >= BLOCK_BYTES.least && settings.block <= BLOCK_BYTES.most) return settings;
+  const { block, values } = readSettings(
+    { ...SETTINGS, ...VALUE_SETTINGS, ...READER_SETTINGS },
+    given,
+  );
+  if (block >= BLOCK_BYTES.least && block <= BLOCK_BYTES.most) return { block, values };
   const text = `its setting "block" is a size from 1KiB to 4MiB, not "${given.block}"`;
   throw new BackendError("ENGINE", text);
 }

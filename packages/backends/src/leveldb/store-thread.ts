@@ -5,7 +5,7 @@ import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BackendError } from "../port.js";
 import { ScanThread } from "../scan/scan-thread.js";
 import type { VerifyMessage } from "../scan/serve-verification.js";
-import type { Backlog } from "./backlog.js";
+import type { Backlog } from "./format/backlog.js";
 import type { StoredRange } from "./format/record-cursor.js";
 import { type LiveTable, withBuffers } from "./format/version-edit.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";

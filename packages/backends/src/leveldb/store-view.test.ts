@@ -17,7 +17,7 @@ import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import { writeSealed } from "../checksum/record-checksum.js";
 import { noise } from "../conformance/model.js";
 import { BatchMemory } from "../scan/batch-memory.js";
-import { holdFiles } from "./format/held-files.js";
+import { holdFiles } from "./repair/held-files.js";
 import { Manifest } from "./format/manifest.js";
 import { StoreFiles } from "./format/store-files.js";
 import { storedKey } from "./key-codec.js";

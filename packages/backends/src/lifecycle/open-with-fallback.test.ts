@@ -55,3 +55,18 @@ test.each([
   expect(store.get("key", key)).toEqual(value);
   await store.close();
 });
+
+test.each(["lmdb", "leveldb", "sqlite"])("%s?reader=library opens the same store", async (name) => {
+  const directory = join(parent, `${name}-chosen`);
+  const warn = vi.fn();
+  isOtherForm = false;
+  for (const [i, reader] of ["library", "direct", "library"].entries()) {
+    const store = await (await loadEngine(`${name}?reader=${reader}`)).open({ directory, warn });
+    // Only the direct readers can say where a record lies.
+    expect("readAhead" in store).toBe(reader === "direct");
+    for (let n = 0; n < i; n++) expect(store.get("key", Buffer.of(n))).toHaveLength(5_000);
+    await store.commit([{ bucket: "key", key: Buffer.of(i), value: Buffer.alloc(5_000, i) }]);
+    await store.close();
+  }
+  expect(warn).not.toHaveBeenCalled();
+});

@@ -1,5 +1,8 @@
 import { type Backend, BackendError, type Engine, type OpenOptions } from "../port.js";
 
+/** Who scans and checks a store's files: Kvorum's own readers in `format/`, or the library. */
+export const READER_SETTINGS = { reader: ["direct", "library"] } as const;
+
 export interface KnownFormat {
   /** @throws BackendError "ENGINE" if the files are not in the known format */
   open(options: OpenOptions): Promise<Backend>;
@@ -7,14 +10,14 @@ export interface KnownFormat {
   byLibrary(): Promise<{ readonly engine: Engine }>;
   /** The library's name, for the warning. */
   readonly library: string;
-  /** The engine's settings, which the fallback gets too. */
+  /** The engine's validated settings. The fallback gets all but `reader`. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
 /**
  * Opens a store whose files are written by a library but read directly by Kvorum, which takes a
  * fraction of the time. Another version of the library may write a different format. Then the
- * library does the reading, and this is logged.
+ * library does the reading, and this is logged. The setting `reader=library` asks for that.
  * @throws BackendError "ENGINE" with the remedy, when the library can't read them either
  */
 export async function openWithFallback(
@@ -22,13 +25,18 @@ export async function openWithFallback(
   format: KnownFormat,
 ): Promise<Backend> {
   const { directory, warn } = options;
+  const { reader, ...settings } = format.settings ?? {};
+  const loadFallback = async (): Promise<Engine> => {
+    const { engine } = await format.byLibrary();
+    return engine.configure?.(settings) ?? engine;
+  };
+  if (reader === "library") return (await loadFallback()).open(options);
   try {
     return await format.open(options);
   } catch (error) {
     if (!(error instanceof BackendError && error.code === "ENGINE")) throw error;
-    const { engine } = await format.byLibrary();
-    const configured = engine.configure?.(format.settings ?? {}) ?? engine;
-    const store = await configured.open(options).catch(() => undefined);
+    // If the library fails too, the first error is the one that names the remedy.
+    const store = await (await loadFallback()).open(options).catch(() => undefined);
     if (store === undefined) throw error;
     warn?.(
       `${directory} is not in the form that Kvorum reads by itself, so ${format.library} does it, ` +

@@ -3,7 +3,7 @@ import { readSettings } from "../define/settings.js";
 import type { FastEngine, FillingStore } from "../fast-paths.js";
 import type { Backend, Engine, OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
-import { type KnownFormat, openWithFallback } from "./open-with-fallback.js";
+import { type KnownFormat, openWithFallback, READER_SETTINGS } from "./open-with-fallback.js";
 
 export interface PagedEngineParts
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,
@@ -13,13 +13,13 @@ export interface PagedEngineParts
   readonly openToFill: (options: OpenOptions, values: ValueEncoding) => Promise<FillingStore>;
 }
 
-/** An engine whose store is one file of pages, and whose only setting is `values`. */
+/** An engine whose store is one file of pages, with the settings `values` and `reader`. */
 export function pagedEngine(
   parts: PagedEngineParts,
   settings: Readonly<Record<string, string>> = {},
 ): FastEngine {
   const { open, openToFill, byLibrary, library, ...declared } = parts;
-  const { values } = readSettings(VALUE_SETTINGS, settings);
+  const { values } = readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, settings);
   const form: KnownFormat = {
     open: (options) => open(options, values),
     byLibrary,

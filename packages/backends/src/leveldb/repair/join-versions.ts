@@ -1,7 +1,7 @@
 import { assert } from "@kvorum/base";
 import { BUCKET_IDS } from "../../checksum/bucket-id.js";
 import { CheckedBlocks } from "../format/checked-blocks.js";
-import { holdFiles } from "../format/held-files.js";
+import { holdFiles } from "./held-files.js";
 import { Manifest } from "../format/manifest.js";
 import { RecordMerge, type StoredRange } from "../format/record-cursor.js";
 import { StoreFiles } from "../format/store-files.js";

@@ -7,13 +7,13 @@ import { noise, revisionKey } from "../../conformance/model.js";
 import { engine } from "../engine.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "../key-codec.js";
 import { openStore } from "../open-store.js";
-import { linkTables, releaseLinks, removeLinks } from "../repair/table-links.js";
+import { linkTables, releaseLinks, removeLinks } from "./table-links.js";
 import { StoreView } from "../store-view.js";
-import { readLiveFiles } from "./read-live-files.js";
-import type { StoredRange } from "./record-cursor.js";
-import type { StoreFiles } from "./store-files.js";
+import { readLiveFiles } from "../format/read-live-files.js";
+import type { StoredRange } from "../format/record-cursor.js";
+import type { StoreFiles } from "../format/store-files.js";
 import { UnverifiedTables } from "./unverified-tables.js";
-import type { LiveTable } from "./version-edit.js";
+import type { LiveTable } from "../format/version-edit.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-unverified-"));
 const directory = join(parent, "store");

@@ -17,8 +17,8 @@ import { engine } from "../engine.js";
 import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
 import { openStore } from "../open-store.js";
 import { type HeldFiles, holdFiles } from "./held-files.js";
-import { Manifest } from "./manifest.js";
-import { StoreFiles } from "./store-files.js";
+import { Manifest } from "../format/manifest.js";
+import { StoreFiles } from "../format/store-files.js";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-held-"));
 afterAll(() => rmSync(parent, { recursive: true }));

@@ -1,5 +1,5 @@
-import { EstimatedSize, filesBytes } from "../lifecycle/estimated-size.js";
-import { Manifest } from "./format/manifest.js";
+import { EstimatedSize, filesBytes } from "../../lifecycle/estimated-size.js";
+import { Manifest } from "./manifest.js";
 
 /**
  * Tables count by the manifest. It and LevelDB's notes grow with each write until the next start.

@@ -1,7 +1,7 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { REPLACE_MEMBER } from "@kvorum/base";
 import { BackendError } from "../../port.js";
-import { RunningSum } from "./running-sum.js";
+import { RunningSum } from "../format/running-sum.js";
 import {
   FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
@@ -11,8 +11,8 @@ import {
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
   WAL_SUM_AT,
-} from "./wal-format.js";
-import { WalPages } from "./wal-pages.js";
+} from "../format/wal-format.js";
+import { WalPages } from "../format/wal-pages.js";
 
 const MAGIC = 0x377f0682;
 

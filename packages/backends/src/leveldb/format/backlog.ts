@@ -5,9 +5,9 @@ import {
   LEVELDB_PACE_MS_OF_BYTE,
   LEVELDB_PACE_MS_OF_BYTE_MAX,
   LEVELDB_PACE_PAUSE_MS_MAX,
-} from "../limits.js";
-import { Levels } from "./format/levels.js";
-import type { LiveFiles } from "./format/version-edit.js";
+} from "../../limits.js";
+import { Levels } from "./levels.js";
+import type { LiveFiles } from "./version-edit.js";
 
 /** Source: LevelDB's kL0_CompactionTrigger. */
 const LEVEL_0_TABLES = 4;

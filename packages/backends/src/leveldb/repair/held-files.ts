@@ -5,10 +5,10 @@ import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../../lim
 import { BackendError } from "../../port.js";
 import { FIRST_KEY } from "../key-codec.js";
 import type { LeveldbStore } from "../open-store.js";
-import { linkReplaced, removeLinks } from "../repair/table-links.js";
-import type { OpenLog } from "./log-format.js";
-import { fileNumber, type Manifest } from "./manifest.js";
-import type { LiveFiles, LiveTable } from "./version-edit.js";
+import { linkReplaced, removeLinks } from "./table-links.js";
+import type { OpenLog } from "../format/log-format.js";
+import { fileNumber, type Manifest } from "../format/manifest.js";
+import type { LiveFiles, LiveTable } from "../format/version-edit.js";
 
 /** The files of a store at one moment; they can be read until they are let go. */
 export interface HeldFiles {
