@@ -350,7 +350,12 @@ describe("files", () => {
   });
 });
 
-describe("the engines' private formats", () => {
+describe("native calls and the engines' private formats", () => {
+  test("one file loads koffi", () => {
+    const loaders = shipped.filter(({ text }) => text.includes('("koffi")'));
+    expect(loaders.map(({ path }) => path)).toEqual(["packages/base/src/node/native-calls.ts"]);
+  });
+
   test("format/ changes no file", () => {
     const writers = /\b(f?truncate|link|rename|rm|unlink|write|writeFile)(Sync)?\b/;
     const wrong = shipped

@@ -47,7 +47,9 @@ export { type DecodedPem, decodePem, type PemContent } from "./pem/decode-pem.js
 export { type DerElement, DerTag, derChildren, readDer } from "./pem/der.js";
 export { createPrng, type Prng } from "./prng.js";
 export { REPLACE_MEMBER } from "./replace-member.js";
-export { ProcessorPace } from "./scheduling/processor-pace.js";
+export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduling/meters.js";
+export { Pacer } from "./scheduling/pacer.js";
+export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.js";
 export { pause, turn } from "./scheduling/turn.js";
 export { TurnShare } from "./scheduling/turn-share.js";
 export { waitForSign } from "./scheduling/wait-for-sign.js";

@@ -5,6 +5,7 @@ export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
 export { nodeFileSystem } from "./node/file-system.js";
 export { freeBytesAt } from "./node/free-bytes.js";
 export { memoryLimitBytes } from "./node/memory-limit.js";
+export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";
 export { findReplacedText } from "./node/replaced-text.js";
 export { ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signal-echo.js";
 export { BEFORE_THREAD, isOutOfThreads, startThread } from "./node/start-thread.js";

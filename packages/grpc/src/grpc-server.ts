@@ -119,6 +119,16 @@ export class GrpcServer {
     return { connections: this.#connections.size, ...this.#counters };
   }
 
+  /** What the connections hold of the budgets that they share. */
+  usedBytes(): Readonly<Record<"responses" | "uploads" | "socketBacklog", number>> {
+    const { queued, uploadRoom, turns } = this.#context;
+    return {
+      responses: queued.bytes,
+      uploads: uploadRoom.usedBytes,
+      socketBacklog: turns.heldBytes,
+    };
+  }
+
   #schedule(connection: Flushable): void {
     if (this.#dirty.push(connection) === 1) this.#context.clock.soon(() => this.#flushAll());
   }

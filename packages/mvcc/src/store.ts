@@ -84,7 +84,7 @@ export class Store implements WatchSource {
       rests: new RemainingKeyCounts(restored.index),
       turnShare: new TurnShare(clock, () => state.currentRevision + state.keyReads),
       keyReads: 0,
-      largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare),
+      largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare, clock),
       txnListsBytesMax,
       slab: new Slab(),
       counters,
@@ -334,6 +334,12 @@ export class Store implements WatchSource {
   /** The counts themselves, for the store that takes this one's place. */
   get counters(): StoreCounters {
     return this.#state.counters;
+  }
+
+  /** The memory that the value cache holds. */
+  get cachedBytes(): number {
+    const { latest, cache } = this.#state.reader;
+    return latest.usedBytes + cache.usedBytes;
   }
 
   stat(): StoreStat {

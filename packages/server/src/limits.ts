@@ -26,7 +26,7 @@ export const serverLimits = {
   proposalsWaitingMax: 100_000,
   /** Membership changes that this member's clients wait for. More get "too many requests". */
   confChangesWaitingMax: 1_000,
-  /** Limit on the bytes of queued proposals; see `memorySharesOf`. */
+  /** Limit on the bytes of queued proposals; see `memoryBudgetsOf`. */
   proposalsQueuedBytesMax: 256 * 1024 * 1024,
   /**
    * Budget for this member's large in-flight proposals, as a fraction of the queued bytes limit.

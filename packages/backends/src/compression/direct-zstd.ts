@@ -1,5 +1,5 @@
-import { createRequire } from "node:module";
 import { isMainThread } from "node:worker_threads";
+import { loadNativeLibrary } from "@kvorum/base/node";
 import { BackendError } from "../port.js";
 import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
 
@@ -85,10 +85,9 @@ interface Prepared {
 
 /** Only functions of the stable interface, which all versions 1.x share. Source: zstd.h. */
 function loadLibrary() {
-  const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
   const ofSystem = process.platform === "darwin" ? "libzstd.1.dylib" : "libzstd.so.1";
   // Never both: the system's functions would call those of Node's other version.
-  const library = koffi.load(process.versions.zstd === undefined ? ofSystem : null);
+  const library = loadNativeLibrary(process.versions.zstd === undefined ? ofSystem : null);
   const buffers = "(void *, void *, size_t, const void *, size_t, const void *)";
   return {
     createCCtx: library.func("void *ZSTD_createCCtx()"),

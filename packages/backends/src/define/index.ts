@@ -1,5 +1,6 @@
 export { REPLACE_MEMBER } from "@kvorum/base";
 export { nativeError } from "../os/native-library.js";
+export { type ReclaimOptions, reclaimFile } from "../os/reclaim-file.js";
 export {
   type Backend,
   BackendError,

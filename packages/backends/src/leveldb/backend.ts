@@ -33,11 +33,11 @@ import { ThreadView } from "../scan/thread-view.js";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
 import { BlockHints } from "./format/block-hints.js";
 import { BlockIndexes } from "./format/block-indexes.js";
-import { UnverifiedTables } from "./repair/unverified-tables.js";
+import { sizeOfStore } from "./format/store-size.js";
 import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./repair/table-links.js";
-import { sizeOfStore } from "./format/store-size.js";
+import { UnverifiedTables } from "./repair/unverified-tables.js";
 import { StoreThread } from "./store-thread.js";
 
 export const CAPABILITIES: Capabilities = {

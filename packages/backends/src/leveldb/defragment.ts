@@ -195,8 +195,8 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
-      const restRatio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_SLEEP_RATIO;
-      if (i + 1 < parts.length) await steps.rest(tookMs * restRatio);
+      const ratio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_SLEEP_RATIO;
+      if (i + 1 < parts.length) await steps.pace(tookMs, ratio);
     }
     await work.finish?.();
   } finally {

@@ -17,11 +17,11 @@ import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import { writeSealed } from "../checksum/record-checksum.js";
 import { noise } from "../conformance/model.js";
 import { BatchMemory } from "../scan/batch-memory.js";
-import { holdFiles } from "./repair/held-files.js";
 import { Manifest } from "./format/manifest.js";
 import { StoreFiles } from "./format/store-files.js";
 import { storedKey } from "./key-codec.js";
 import { type LeveldbStore, openStore } from "./open-store.js";
+import { holdFiles } from "./repair/held-files.js";
 import { StoreView } from "./store-view.js";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

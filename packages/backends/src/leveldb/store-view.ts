@@ -9,8 +9,8 @@ import type { ServedView } from "../scan/serve-scans.js";
 import type { ServedVerification } from "../scan/serve-verification.js";
 import { RecordMerge } from "./format/record-cursor.js";
 import type { StoreFiles } from "./format/store-files.js";
-import type { UnverifiedTables } from "./repair/unverified-tables.js";
 import { storedRange } from "./key-codec.js";
+import type { UnverifiedTables } from "./repair/unverified-tables.js";
 
 const NAMES_TABLE = /\d{6}\.ldb\b/;
 

@@ -7,19 +7,19 @@ import type { Bucket } from "../port.js";
 import type { SentError } from "../scan/scan-messages.js";
 import { sentError, serveScans } from "../scan/serve-scans.js";
 import { serveVerification } from "../scan/serve-verification.js";
-import { type Backlog, backlogOf, CommitThrottle } from "./format/backlog.js";
 import { BatchWriter } from "./batch-writer.js";
 import { boundsOfParts } from "./defragment.js";
-import { holdFiles } from "./repair/held-files.js";
+import { type Backlog, backlogOf, CommitThrottle } from "./format/backlog.js";
 import { Manifest } from "./format/manifest.js";
 import { StoreFiles } from "./format/store-files.js";
 import { unusedShare } from "./format/unused-share.js";
-import { UnverifiedTables } from "./repair/unverified-tables.js";
 import type { LiveTable } from "./format/version-edit.js";
 import { LAST_KEY } from "./key-codec.js";
 import type { StoreThreadData, ThreadAnswer, ThreadRequest } from "./messages.js";
 import { openStore } from "./open-store.js";
+import { holdFiles } from "./repair/held-files.js";
 import type { LinkedTables } from "./repair/table-links.js";
+import { UnverifiedTables } from "./repair/unverified-tables.js";
 import { StoreView, type TableVerification } from "./store-view.js";
 
 /** The worker thread for commits and scans. It shares the LevelDB that the store has opened. */

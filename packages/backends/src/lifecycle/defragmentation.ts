@@ -1,3 +1,4 @@
+import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BackendError } from "../port.js";
 
@@ -8,7 +9,7 @@ import { BackendError } from "../port.js";
 export class Defragmentation {
   readonly #path: string;
   #isEnded = false;
-  #wake = () => {};
+  readonly #pacer = new Pacer("defragmentation", nodeClock);
   #inFlight: Promise<void> | undefined;
 
   /** @param path what to name in the "CLOSED" error */
@@ -41,20 +42,18 @@ export class Defragmentation {
 
   /** Sleeps to leave disk and CPU to requests; wakes early if the store is closed. */
   async rest(durationMs: number): Promise<void> {
-    if (this.#isEnded) return;
-    await new Promise<void>((resolve) => {
-      const timer = nodeClock.after(durationMs, resolve);
-      this.#wake = () => {
-        timer.clear();
-        resolve();
-      };
-    });
+    if (!this.#isEnded) await this.#pacer.sleep(durationMs);
+  }
+
+  /** As `Pacer.pace`, and wakes early like `rest`. */
+  pace(workMs: number, ratio: number): Promise<void> {
+    return this.rest(this.#pacer.sleepMsAfter(workMs, ratio));
   }
 
   /** Allows no more steps; resolves when the running one has ended. */
   async end(): Promise<void> {
     this.#isEnded = true;
-    this.#wake();
+    this.#pacer.wake();
     await this.#inFlight?.catch(() => {});
   }
 }

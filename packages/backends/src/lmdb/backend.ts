@@ -1,3 +1,5 @@
+import { Semaphore } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { unsealCopy } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
 import { commitInParts } from "../commit/commit-in-parts.js";
@@ -10,7 +12,6 @@ import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { Health } from "../lifecycle/health.js";
 import { IdleCheck } from "../lifecycle/idle-check.js";
-import { Places } from "../lifecycle/semaphore.js";
 import { LMDB_DELETED_BYTES_MAX, VIEWS_MAX } from "../limits.js";
 import {
   BackendError,
@@ -58,7 +59,7 @@ export class LmdbBackend implements FastBackend {
   readonly #health: Health;
   readonly #coldReads: ColdReads;
   readonly #views = new Set<LmdbView>();
-  readonly #viewSlots = new Places(VIEWS_MAX);
+  readonly #viewSlots = new Semaphore("engine_views", VIEWS_MAX, nodeClock);
   readonly #threadData: ScanThreadData;
   #startedThread: ScanThread | undefined;
   #startedCommits: Commits | undefined;
@@ -150,7 +151,7 @@ export class LmdbBackend implements FastBackend {
   }
 
   async view(): Promise<View> {
-    await this.#viewSlots.take();
+    await this.#viewSlots.acquire();
     let view: LmdbView;
     try {
       this.#health.check();
@@ -161,11 +162,11 @@ export class LmdbBackend implements FastBackend {
         verification: this.#verification,
         onClose: (closed) => {
           this.#views.delete(closed);
-          this.#viewSlots.giveBack();
+          this.#viewSlots.release();
         },
       });
     } catch (error) {
-      this.#viewSlots.giveBack();
+      this.#viewSlots.release();
       throw error;
     }
     this.#views.add(view);

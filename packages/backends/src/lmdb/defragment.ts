@@ -1,4 +1,5 @@
 import { type FileHandle, open, rename } from "node:fs/promises";
+import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { toBackendError } from "../errors/backend-errors.js";
 import { explainWrite } from "../errors/write-error.js";
@@ -108,6 +109,7 @@ async function copyInSteps(
   onProgress: (progress: DefragmentProgress) => void,
 ): Promise<void> {
   const totalBytes = statOf(host.environment).sizeInUseBytes;
+  const pacer = new Pacer("defragmentation", nodeClock);
   let doneBytes = 0;
   let copiedBytes = 0;
   let syncedBytes = 0;
@@ -127,9 +129,7 @@ async function copyInSteps(
     const tookMs = performance.now() - startMs;
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
     doneBytes = Math.min(totalBytes, copied!.pagesBytes);
-    if (!isComplete && !isHurried) {
-      await new Promise<void>((resolve) => nodeClock.after(tookMs * LMDB_SLEEP_RATIO, resolve));
-    }
+    if (!isComplete && !isHurried) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
   }
   onProgress({ doneBytes: totalBytes, totalBytes });
 }

@@ -1,7 +1,7 @@
 import { closeSync, openSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { systemCode } from "@kvorum/base";
-import { linuxFunction } from "./linux-function.js";
+import { linuxFunction } from "@kvorum/base/node";
 
 /** Source: statfs(2). */
 const BTRFS = 0x9123683e;

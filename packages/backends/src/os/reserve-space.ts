@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
 import { promisify } from "node:util";
-import { linuxFunction } from "./linux-function.js";
+import { linuxFunction } from "@kvorum/base/node";
 
 type Allocate = (descriptor: number, mode: 0, offset: 0, bytes: number) => Promise<number>;
 

@@ -1,6 +1,6 @@
 import { openSync, readSync } from "node:fs";
 import { messageOf } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { linuxFunction, nodeClock } from "@kvorum/base/node";
 import {
   READ_AHEAD_GAP,
   READ_AHEAD_KEYS_MAX,
@@ -8,7 +8,6 @@ import {
   READ_AHEAD_LEVELS_MAX,
   READ_AHEAD_PAGES_MAX,
 } from "../limits.js";
-import { linuxFunction } from "../os/linux-function.js";
 import { type Hint, HintWindow } from "./hint-window.js";
 
 /** A file of pages, which are counted from 0. */

@@ -1,4 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
+import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { SentError } from "./scan-messages.js";
 import { sentError } from "./serve-scans.js";
@@ -31,6 +32,7 @@ export function serveVerification(
   { steps, restRatio = 0 }: VerificationSteps,
 ): ServedVerification {
   const send = (message: VerifyMessage): void => port.postMessage(message);
+  const pacer = new Pacer("verification", nodeClock);
   let pauses = 0;
   let isHeld = false;
   const step = (): void => {
@@ -42,7 +44,7 @@ export function serveVerification(
       if (next.done) return;
       if (next.value !== undefined) send({ kind: "verified", bucket: next.value });
       if (restRatio === 0) setImmediate(step);
-      else nodeClock.after((nodeClock.nowMs() - startMs) * restRatio, step);
+      else void pacer.pace(nodeClock.nowMs() - startMs, restRatio).then(step);
     } catch (error) {
       send({ kind: "damaged", error: sentError(error, file) });
     }

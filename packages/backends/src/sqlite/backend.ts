@@ -1,6 +1,6 @@
 import { closeSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { asBuffer } from "@kvorum/base";
+import { asBuffer, Semaphore } from "@kvorum/base";
 import { memoryLimitBytes, nodeClock } from "@kvorum/base/node";
 import { corruptRecord, unseal } from "../checksum/record-checksum.js";
 import { checkOps } from "../commit/check-ops.js";
@@ -11,7 +11,6 @@ import type { CommitInParts, FastBackend } from "../fast-paths.js";
 import { Defragmentation } from "../lifecycle/defragmentation.js";
 import { Health } from "../lifecycle/health.js";
 import { IdleCheck } from "../lifecycle/idle-check.js";
-import { Places } from "../lifecycle/semaphore.js";
 import { VIEWS_MAX } from "../limits.js";
 import {
   type BackendStat,
@@ -88,7 +87,7 @@ export class SqliteBackend implements FastBackend {
   readonly #smallBytesMax = Math.min(SQLITE_MMAP_BYTES, memoryLimitBytes() * SQLITE_CACHED_SHARE);
   #pagedTables: PagedTables | undefined;
   readonly #views = new Set<ThreadView>();
-  readonly #viewSlots = new Places(VIEWS_MAX);
+  readonly #viewSlots = new Semaphore("engine_views", VIEWS_MAX, nodeClock);
   #stat: BackendStat;
   #reading = false;
   #writesInFlight = 0;
@@ -168,7 +167,7 @@ export class SqliteBackend implements FastBackend {
   }
 
   async view(): Promise<View> {
-    await this.#viewSlots.take();
+    await this.#viewSlots.acquire();
     try {
       await this.#shortenWal();
       this.#health.check();
@@ -180,14 +179,14 @@ export class SqliteBackend implements FastBackend {
         health: this.#health,
         onClose: (closed) => {
           this.#views.delete(closed);
-          this.#viewSlots.giveBack();
+          this.#viewSlots.release();
         },
         onReleased: () => this.#finishDefragmentation(),
       });
       this.#views.add(view);
       return view;
     } catch (error) {
-      this.#viewSlots.giveBack();
+      this.#viewSlots.release();
       throw error;
     }
   }

@@ -1,4 +1,5 @@
 import type { Clock } from "../clock.js";
+import { Pacer } from "../scheduling/pacer.js";
 import type { File, FileSystem } from "./file-system.js";
 
 /**
@@ -64,30 +65,30 @@ export async function removeInSteps(options: RemoveInStepsOptions): Promise<void
   }
 }
 
-/** As in `RemoveInStepsOptions`. */
-interface Pace {
+export interface FreeInStepsOptions {
+  /** Times the sleeps. Without it there are none. */
   readonly clock?: Clock | undefined;
+  /** Asked before each step; once true, what is left stays for the caller's close. */
   readonly isHurried?: () => boolean | Promise<boolean>;
+  readonly stepBytes?: number;
 }
 
 /**
- * Truncates a durably unlinked file in steps. The caller closes it, which frees any remainder.
+ * Truncates an unlinked file in steps. The caller closes it, which frees any remainder. The work is
+ * the disk's, so the sleeps ignore a CPU limit.
  * @throws the file system's errors
  */
 export async function freeInSteps(
-  file: File,
+  file: Pick<File, "truncate" | "nameCount">,
   sizeBytes: number,
-  { clock, isHurried }: Pace,
+  { clock, isHurried, stepBytes = FREE_STEP_BYTES }: FreeInStepsOptions,
 ): Promise<void> {
   if (((await file.nameCount?.()) ?? 0) > 0) return;
+  const pacer = clock && new Pacer("file_reclaim", clock);
   for (let left = sizeBytes; left > 0 && !(await isHurried?.()); ) {
     const startMs = clock?.nowMs() ?? 0;
-    left = Math.max(0, left - FREE_STEP_BYTES);
+    left = Math.max(0, left - stepBytes);
     await file.truncate(left);
-    if (clock !== undefined) await sleep(clock, (clock.nowMs() - startMs) * SLEEP_RATIO);
+    await pacer?.sleep((clock!.nowMs() - startMs) * SLEEP_RATIO);
   }
-}
-
-function sleep(clock: Clock, durationMs: number): Promise<void> {
-  return new Promise((resolve) => void clock.after(durationMs, resolve));
 }

@@ -65,6 +65,10 @@ export class LatestRecords {
     return this.#count;
   }
 
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
   /** Looks the key `bytes[start, end)` up. @returns whether its record is here; see `bytes` */
   find(bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#count === 0) return false;

@@ -36,6 +36,7 @@ export class ValueCache {
   #young = new Map<number, Uint8Array>();
   #old = new Map<number, Uint8Array>();
   #youngBytes = 0;
+  #oldBytes = 0;
   readonly #repeats: RepeatedReads;
   /** The young map also takes records that are unlikely to be read again. */
   #isOpenToAll = true;
@@ -47,6 +48,10 @@ export class ValueCache {
     this.#readBytesMax = readBytes;
     this.#isWatched = isWatched;
     this.#repeats = new RepeatedReads(readBytes);
+  }
+
+  get usedBytes(): number {
+    return this.#recentBytes + this.#youngBytes + this.#oldBytes;
   }
 
   /** Owns the generation from now on. */
@@ -73,6 +78,7 @@ export class ValueCache {
     this.#young = new Map();
     this.#old = new Map();
     this.#youngBytes = 0;
+    this.#oldBytes = 0;
     this.#isOpenToAll = true;
     this.#deniedBytes = 0;
   }
@@ -122,6 +128,7 @@ export class ValueCache {
     if (!this.#fits(bytes)) {
       this.#isOpenToAll = !mayEvict || this.#old.size === 0;
       this.#old = this.#young;
+      this.#oldBytes = this.#youngBytes;
       this.#young = new Map();
       this.#youngBytes = 0;
     }

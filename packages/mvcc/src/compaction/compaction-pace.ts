@@ -1,4 +1,4 @@
-import { ProcessorPace, pause, turn } from "@kvorum/base";
+import { Pacer, turn } from "@kvorum/base";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 
@@ -24,7 +24,7 @@ interface Asked {
 export class CompactionPace {
   readonly #state: StoreState;
   readonly #job: Asked;
-  readonly #cpuThrottle: ProcessorPace;
+  readonly #pacer: Pacer;
   /** Once the total bytes put exceed this, the compaction ignores the CPU limit. */
   readonly #throttledUpToBytes: number;
   /** Counts at the start: all records ever put, and those that hold no key's newest value. */
@@ -39,7 +39,7 @@ export class CompactionPace {
   constructor(state: StoreState, job: Asked) {
     this.#state = state;
     this.#job = job;
-    this.#cpuThrottle = new ProcessorPace(state.clock);
+    this.#pacer = new Pacer("compaction", state.clock);
     const { totalPut, heldBytes } = state.records.sizes;
     const { bytes, storeShare } = limits.limitedCompaction;
     this.#throttledUpToBytes = totalPut.bytes + Math.max(bytes, storeShare * heldBytes);
@@ -84,8 +84,8 @@ export class CompactionPace {
   /** Throttles to the CPU limit after `workMs` of work in all threads; less so when behind. */
   async keepWithinLimit(workMs: number): Promise<void> {
     if (this.#state.records.sizes.totalPut.bytes > this.#throttledUpToBytes) return;
-    const sleepMs = this.#cpuThrottle.restMs(workMs * this.#slack());
-    if (sleepMs > 0) await pause(this.#state.clock, sleepMs);
+    const sleepMs = this.#pacer.cpuSleepMs(workMs * this.#slack());
+    if (sleepMs > 0) await this.#pacer.sleep(sleepMs);
   }
 
   /** Yields to the event loop once. The time this takes counts towards the next pause. */
@@ -98,7 +98,7 @@ export class CompactionPace {
     const delayMs = Math.max(0, wantedMs - this.#lateMs);
     const startMs = clock.nowMs();
     if (delayMs === 0) await turn(clock);
-    else await pause(clock, delayMs);
+    else await this.#pacer.sleep(delayMs);
     const lateMs = this.#lateMs + clock.nowMs() - startMs - wantedMs;
     this.#lateMs = Math.max(0, Math.min(limits.compactionLateMsMax, lateMs));
   }

@@ -1,4 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
 import { op, putOf, rangeOf, txnOf } from "../testing/requests.js";
@@ -41,7 +42,7 @@ test("large reads go on one at a time, and hold up no small one", async () => {
 });
 
 test("a read that has become small again gives up its place", () => {
-  const reads = new LargeReads(10);
+  const reads = new LargeReads(10, new SimulatedClock());
   const both = [{ heldBytes: 11 }, { heldBytes: 11 }];
   expect(both.map((read) => reads.admits(read))).toEqual([true, false]);
   both[0]!.heldBytes = 0;

@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.js";
-import { BEHIND, FREE_STEP_BYTES, HeldFiles } from "./held-files.js";
+import { BEHIND_BYTES, HeldFiles } from "./held-files.js";
 
 vi.mock("node:fs/promises", { spy: true });
 
+const [FREE_STEP_BYTES, URGENT_STEP_BYTES] = [2 << 20, 32 << 20];
 const SIZE_BYTES = 4 * FREE_STEP_BYTES;
 
 describe.skipIf(!isLinux)("held files", () => {
@@ -51,11 +52,11 @@ describe.skipIf(!isLinux)("held files", () => {
 
   test("they are freed in large steps once much more was removed meanwhile", async () => {
     const [second, later] = [await holdNew("2.blob"), await holdNew("3.blob")];
-    fs.truncateSync(second, 2 * BEHIND.stepBytes);
-    fs.truncateSync(later, BEHIND.bytes);
+    fs.truncateSync(second, 2 * URGENT_STEP_BYTES);
+    fs.truncateSync(later, BEHIND_BYTES);
     cuts().mockImplementationOnce(async () => fs.rmSync(later));
     for (const file of [path, second]) fs.rmSync(file);
-    const expected = [3, 2, 1, 0, BEHIND.stepBytes / FREE_STEP_BYTES, 0];
+    const expected = [3, 2, 1, 0, URGENT_STEP_BYTES / FREE_STEP_BYTES, 0];
     await vi.waitFor(() => expect(sizes().slice(0, 6)).toEqual(expected), PATIENCE);
   });
 

@@ -1,23 +1,13 @@
 import type { BigIntStats } from "node:fs";
 import { type FileHandle, open, readdir, readlink, stat } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { reclaimFile } from "@kvorum/backends/define";
 
 /** Between two looks at which of the files were removed. */
 const LOOK_MS = 1_000;
-/**
- * Freed at once. RocksDB's own `DeleteScheduler` frees in steps, too; the library does not offer
- * it.
- */
-export const FREE_STEP_BYTES = 2 * 1024 * 1024;
-/** The sleep after each step, as a multiple of the time that it took. */
-const REST_RATIO = 2;
 
-/**
- * Freeing is behind once this much more was removed since it began. It then takes larger steps and
- * does not sleep. Source: one of RocksDB's largest files; with small steps alone 3.7 GB piled up in
- * 70 s.
- */
-export const BEHIND = { bytes: 256 * 1024 * 1024, stepBytes: 32 * 1024 * 1024 } as const;
+/** Reclaiming is urgent once this much more was removed since it began: one of the largest files. */
+export const BEHIND_BYTES = 256 * 1024 * 1024;
 
 const OPEN_FILES = "/proc/self/fd";
 
@@ -31,6 +21,7 @@ interface Removed {
  * Keeps large files open, so that the OS does not free their space when RocksDB removes them, and
  * then frees the space in steps. The end of a compaction removes gigabytes, and on a file system
  * that discards each freed block the member's WAL would wait behind that. For Linux.
+ * RocksDB's own `DeleteScheduler` does the same, but the library does not offer it.
  *
  * A file is truncated only if it has no links left and is open nowhere else in the process. That
  * spares files shared with a copy of the store, and files that RocksDB still reads after somebody
@@ -86,11 +77,13 @@ export class HeldFiles {
 
   async #free(removed: readonly Removed[]): Promise<void> {
     const uses = await countOpenFiles();
+    const { signal } = this.#closed;
     let isBehind = false;
     for (const file of removed) {
       if (uses.get(identityOf(file.stats)) !== 1) continue;
-      isBehind ||= (await this.#bytesRemovedSince(removed)) >= BEHIND.bytes;
-      await this.#cut(file, { isBehind });
+      isBehind ||= (await this.#bytesRemovedSince(removed)) >= BEHIND_BYTES;
+      const sizeBytes = Number(file.stats.size);
+      await reclaimFile(file.handle, { sizeBytes, isUrgent: isBehind, signal });
     }
   }
 
@@ -105,21 +98,6 @@ export class HeldFiles {
     const closed = paths.map((path) => this.#handles.get(path)?.close());
     for (const path of paths) this.#handles.delete(path);
     await Promise.allSettled(closed);
-  }
-
-  /** Like Kvorum's `removeInSteps`, which is not in the public API and needs a file with a name. */
-  async #cut(
-    { handle, stats }: Removed,
-    { isBehind }: { readonly isBehind: boolean },
-  ): Promise<void> {
-    const { signal } = this.#closed;
-    for (let left = Number(stats.size); left > 0; ) {
-      const startMs = performance.now();
-      left = Math.max(0, left - (isBehind ? BEHIND.stepBytes : FREE_STEP_BYTES));
-      await handle.truncate(left);
-      const restMs = isBehind ? 0 : (performance.now() - startMs) * REST_RATIO;
-      await delay(restMs, undefined, { signal, ref: false });
-    }
   }
 }
 

@@ -1,3 +1,5 @@
+import type { QueueMeter } from "@kvorum/base";
+
 /** One client's queue, oldest first. The items before `head` have been taken. */
 interface Line<T> {
   items: (T | undefined)[];
@@ -20,10 +22,15 @@ export class FairQueue<T, Client extends object = object> {
    */
   #cursor: Iterator<[Client, Line<T>], undefined> | undefined;
   #size = 0;
+  readonly #meter: QueueMeter | undefined;
   readonly #isGivenUp: (item: T) => boolean;
 
-  /** @param isGivenUp selects a suspended client's items to drop whenever its queue has doubled */
-  constructor(isGivenUp: (item: T) => boolean = () => false) {
+  /**
+   * @param isGivenUp selects a suspended client's items to drop whenever its queue has doubled
+   * @param meter is told `size`
+   */
+  constructor(isGivenUp: (item: T) => boolean = () => false, meter?: QueueMeter) {
+    this.#meter = meter;
     this.#isGivenUp = isGivenUp;
   }
 
@@ -45,7 +52,7 @@ export class FairQueue<T, Client extends object = object> {
     const line = this.#lines.get(client);
     if (line === undefined) this.#lines.set(client, { items: [item], head: 0 });
     else line.items.push(item);
-    this.#size++;
+    this.#resize(1);
   }
 
   /**
@@ -59,7 +66,7 @@ export class FairQueue<T, Client extends object = object> {
     this.#lines.delete(client);
     if (sitsOut?.(client)) {
       this.#suspended.set(client, line);
-      this.#size -= lengthOf(line);
+      this.#resize(-lengthOf(line));
       return undefined;
     }
     const item = this.#shift(line);
@@ -81,7 +88,7 @@ export class FairQueue<T, Client extends object = object> {
     const line = this.#suspended.get(client)!;
     this.#suspended.delete(client);
     this.#lines.set(client, line);
-    this.#size += lengthOf(line);
+    this.#resize(lengthOf(line));
   }
 
   /** Removes stale items from the head of each client's queue, and passes them to `onDropped`. */
@@ -96,6 +103,11 @@ export class FairQueue<T, Client extends object = object> {
     }
   }
 
+  #resize(change: number): void {
+    this.#size += change;
+    this.#meter?.set(this.#size);
+  }
+
   #sweep(line: Line<T>): void {
     line.items = line.items.slice(line.head).filter((item) => !this.#isGivenUp(item!));
     line.head = 0;
@@ -105,7 +117,7 @@ export class FairQueue<T, Client extends object = object> {
   #shift(line: Line<T>): T {
     const item = line.items[line.head]!;
     line.items[line.head++] = undefined;
-    this.#size--;
+    this.#resize(-1);
     if (line.head >= TRIM_ITEMS && line.head * 2 >= line.items.length) {
       line.items.splice(0, line.head);
       line.head = 0;

@@ -8,7 +8,7 @@ const caller = (peer: object = {}) => ({ peer, cancelled: false });
 /** Reads that take `ms` of processor time each. */
 function serve(ms: number) {
   const clock = new SimulatedClock();
-  const reads = new WorkQueue(clock);
+  const reads = new WorkQueue("reads", clock);
   const begun: string[] = [];
   const ask = (name: string, call = caller(), room?: ConnectionRoom) => {
     const found = reads.run(
@@ -144,7 +144,7 @@ test("among clients with short work a newcomer waits for about one piece of each
 
 test("work that throws uses up the turn like any other", async () => {
   const clock = new SimulatedClock();
-  const turns = new WorkQueue(clock);
+  const turns = new WorkQueue("reads", clock);
   const call = { peer: {}, cancelled: false };
   const refused = () => {
     clock.stall(20);

@@ -1,4 +1,4 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, QueueMeter, type QueueName } from "@kvorum/base";
 import type { ConnectionRoom } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
@@ -43,16 +43,19 @@ const TRIALS_MS = 50;
  */
 export class WorkQueue {
   readonly #clock: Clock;
-  readonly #waiting: Lines = new FairQueue(({ call }) => call.cancelled);
+  readonly #waiting: Lines;
   /** Work that may be short. It waits only for time in a turn, not for a slot. */
-  readonly #untried: Lines = new FairQueue(({ call }) => call.cancelled);
+  readonly #untried: Lines;
   #inFlight = 0;
   #spentMs = 0;
   #quantumMs = 0;
   #isScheduled = false;
 
-  constructor(clock: Clock) {
+  constructor(name: QueueName, clock: Clock) {
     this.#clock = clock;
+    const isCancelled = ({ call }: Waiting): boolean => call.cancelled;
+    this.#waiting = new FairQueue(isCancelled, new QueueMeter(name, clock));
+    this.#untried = new FairQueue(isCancelled, new QueueMeter(name, clock));
   }
 
   /** True if the load is so low that even a short job may take a slot and several turns. */

@@ -1,7 +1,15 @@
 // Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
 
 import { type ApiError, type DecodedProposal, decodeProposal, type WriteTaker } from "@kvorum/api";
-import { assert, type Clock, Fifo, type LogIndex, type Term, violated } from "@kvorum/base";
+import {
+  assert,
+  type Clock,
+  Fifo,
+  type LogIndex,
+  type Term,
+  throttledMs,
+  violated,
+} from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { serverLimits } from "../limits.js";
 import type { AppliedResponse } from "./applied-response.js";
@@ -192,8 +200,16 @@ export class ApplyLoop {
 
   #continueLater(soon: boolean): void {
     this.#waiting = true;
-    if (soon) this.#options.clock.soon(this.#run);
-    else this.#options.clock.after(1, this.#run);
+    const { clock } = this.#options;
+    if (soon) {
+      clock.soon(this.#run);
+      return;
+    }
+    const startMs = clock.nowMs();
+    clock.after(1, () => {
+      throttledMs.apply += clock.nowMs() - startMs;
+      this.#run();
+    });
   }
 
   #applyEntry(entry: Entry): void {

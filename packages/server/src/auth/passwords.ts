@@ -1,7 +1,7 @@
 import { ApiError, apiError } from "@kvorum/api";
-import { messageOf } from "@kvorum/base";
+import { messageOf, Semaphore, type Waiter } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
-import { JobSemaphore, type Waiter } from "../admission/job-semaphore.js";
 import { bcrypt } from "./bcrypt.js";
 import { authLimits } from "./limits.js";
 import { type PasswordJob, PasswordThread } from "./password-thread.js";
@@ -17,7 +17,7 @@ import { type PasswordJob, PasswordThread } from "./password-thread.js";
  */
 export class Passwords {
   readonly #cost: number;
-  readonly #room = new JobSemaphore(authLimits.passwordsAtOnceMax);
+  readonly #semaphore = new Semaphore("passwords", authLimits.passwordsAtOnceMax, nodeClock);
   /** Begun when they are first needed, kept until `close`. */
   readonly #idle: PasswordThread[] = [];
   readonly #busy = new Set<PasswordThread>();
@@ -36,7 +36,7 @@ export class Passwords {
     if (Buffer.byteLength(password) > authLimits.passwordBytesMax)
       throw apiError("passwordTooLong");
     const job = { kind: "hash", password, cost: this.#cost } as const;
-    return asWrittenByGo(String(await this.#inTurn(job, waiter)));
+    return asWrittenByGo(String(await this.#runQueued(job, waiter)));
   }
 
   /**
@@ -46,7 +46,7 @@ export class Passwords {
   async matches(password: string, hashed: Uint8Array, waiter?: Waiter): Promise<boolean> {
     // The library reads a hash from a string only when it is well-formed.
     const text = Buffer.from(hashed).toString("latin1");
-    return (await this.#inTurn({ kind: "matches", password, hashed: text }, waiter)) === true;
+    return (await this.#runQueued({ kind: "matches", password, hashed: text }, waiter)) === true;
   }
 
   /** Ends the threads. What is under way or waits fails. */
@@ -56,9 +56,10 @@ export class Passwords {
   }
 
   /** @throws ApiError tooManyRequests | stopped; status UNKNOWN when no thread is available */
-  async #inTurn(job: PasswordJob, waiter: Waiter | undefined): Promise<string | boolean> {
-    if (this.#room.size >= authLimits.passwordsWaitingMax) throw apiError("tooManyRequests");
-    const result = await this.#room.run(() => this.#work(job), waiter);
+  async #runQueued(job: PasswordJob, waiter: Waiter | undefined): Promise<string | boolean> {
+    if (this.#semaphore.queueLength >= authLimits.passwordsWaitingMax)
+      throw apiError("tooManyRequests");
+    const result = await this.#semaphore.run(() => this.#work(job), waiter);
     if (result === undefined) throw apiError("canceled");
     return result;
   }

@@ -36,6 +36,8 @@ export interface ConsensusOptions {
   readonly onFault: (error: unknown) => void;
   /** This member leads and sent a heartbeat later than it should, by this much. */
   readonly onLateHeartbeat: (to: MemberId, exceededMs: number) => void;
+  /** Reports how late each tick ran, which is the delay of the event loop. */
+  readonly onTick?: (lateMs: number) => void;
   /** Since when another member has been connected, on the clock's `nowMs`; undefined: it isn't. */
   readonly connectedSinceMs: (id: MemberId) => number | undefined;
   /** All members, this one included. */
@@ -125,8 +127,12 @@ export class Consensus {
   start(): void {
     const { clock, heartbeatIntervalMs, initialElectionTickAdvance } = this.#options;
     const first = initialElectionTickAdvance ? new FirstElection(this.#options) : undefined;
+    let lastTickMs = clock.nowMs();
     this.#timers.push(
       clock.every(heartbeatIntervalMs, () => {
+        const nowMs = clock.nowMs();
+        this.#options.onTick?.(Math.max(0, nowMs - lastTickMs - heartbeatIntervalMs));
+        lastTickMs = nowMs;
         this.node.tick();
         first?.tick();
         this.#arriving.tick();

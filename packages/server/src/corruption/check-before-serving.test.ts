@@ -1,5 +1,5 @@
+import type { Waiter } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { Waiter } from "../admission/job-semaphore.js";
 import { checkBeforeServing } from "./check-before-serving.js";
 
 test("a signal ends both the question to a peer and the own hash", async () => {

@@ -1,5 +1,4 @@
-import type { ClusterId, MemberId } from "@kvorum/base";
-import { waiterOf } from "../admission/job-semaphore.js";
+import { type ClusterId, type MemberId, waiterOf } from "@kvorum/base";
 import type { Cluster } from "../cluster/cluster.js";
 import type { MemberOptions } from "../member-options.js";
 import type { OpenedStore } from "../state/open-store.js";

@@ -1,7 +1,13 @@
 import { setMaxListeners } from "node:events";
 import { etcdserverpb, ProposalField } from "@kvorum/api";
-import { goDuration, hexId, type MemberId, rethrowInvariant, type Timer } from "@kvorum/base";
-import { waiterOf } from "../admission/job-semaphore.js";
+import {
+  goDuration,
+  hexId,
+  type MemberId,
+  rethrowInvariant,
+  type Timer,
+  waiterOf,
+} from "@kvorum/base";
 import type { Consensus } from "../consensus/consensus.js";
 import { proposeOnce } from "../consensus/proposals/propose-once.js";
 import type { MemberOptions } from "../member-options.js";

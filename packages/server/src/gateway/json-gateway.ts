@@ -67,9 +67,9 @@ export class JsonGateway {
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue(options.clock);
+    this.#turns = new WorkQueue("json_requests", options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
-    this.#bodyTurns = new WorkQueue(options.clock);
+    this.#bodyTurns = new WorkQueue("json_bodies", options.clock);
     this.#uploadBudget = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);
@@ -93,6 +93,11 @@ export class JsonGateway {
   /** The calls' traffic, in bytes of gRPC messages, because etcd's gateway is a gRPC client. */
   stat(): Readonly<Traffic> {
     return this.#traffic;
+  }
+
+  /** What large requests hold of their budget. */
+  get uploadBytes(): number {
+    return this.#uploadBudget.usedBytes;
   }
 
   /**

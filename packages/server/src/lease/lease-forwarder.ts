@@ -1,5 +1,12 @@
-import { type Clock, hexId, type LeaseId, type MemberId, messageOf } from "@kvorum/base";
-import { JobSemaphore, type Waiter } from "../admission/job-semaphore.js";
+import {
+  type Clock,
+  hexId,
+  type LeaseId,
+  type MemberId,
+  messageOf,
+  Semaphore,
+  type Waiter,
+} from "@kvorum/base";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
 import { KeptConnections } from "../peer/http/dialer.js";
@@ -37,13 +44,18 @@ export class LeaseForwarder {
   readonly #kept = new KeptConnections();
   readonly #picker = new UrlPicker([]);
   /** For questions about single leases. Bounded by clients' calls and `keepAlivesOpenMax`. */
-  readonly #room = new JobSemaphore(serverLimits.leaseQuestionsMax);
+  readonly #semaphore: Semaphore;
   readonly #batches: RenewalBatches;
   /** Assumed of each new leader, until it answers that it doesn't accept batches. */
   #takesBatches = true;
 
   constructor(options: LeaseForwarderOptions) {
     this.#options = options;
+    this.#semaphore = new Semaphore(
+      "lease_forwards",
+      serverLimits.leaseQuestionsMax,
+      options.clock,
+    );
     this.#batches = new RenewalBatches({
       clock: options.clock,
       send: (ids, deadlineMs) => this.#ask(deadlineMs, (at) => this.#renewMany(at, ids)),
@@ -54,7 +66,7 @@ export class LeaseForwarder {
     const ttlSeconds = this.#takesBatches ? await this.#batches.renew(id, deadlineMs) : 0;
     if (ttlSeconds === undefined) return undefined;
     if (ttlSeconds > 0) return { kind: "renewed", ttlSeconds };
-    return this.#inTurn(deadlineMs, (at) => this.#options.peerClient.leaseKeepAlive(at, id));
+    return this.#askQueued(deadlineMs, (at) => this.#options.peerClient.leaseKeepAlive(at, id));
   }
 
   timeToLive(
@@ -63,14 +75,14 @@ export class LeaseForwarder {
     caller?: Waiter,
   ): Promise<LeaseTimeToLiveAnswer | undefined> {
     const { peerClient } = this.#options;
-    return this.#inTurn(deadlineMs, (at) => peerClient.leaseTimeToLive(at, asked), caller);
+    return this.#askQueued(deadlineMs, (at) => peerClient.leaseTimeToLive(at, asked), caller);
   }
 
   /** Aborts the requests in flight and closes the connections. Later requests reconnect. */
   hangUp(): void {
     this.#kept.close();
     this.#takesBatches = true;
-    this.#room.places = serverLimits.leaseQuestionsMax;
+    this.#semaphore.slots = serverLimits.leaseQuestionsMax;
   }
 
   async #renewMany(target: Target, ids: readonly LeaseId[]): Promise<readonly number[]> {
@@ -79,14 +91,15 @@ export class LeaseForwarder {
     return ttls ?? ids.map(() => 0);
   }
 
-  #inTurn<Answer>(deadlineMs: number, question: Question<Answer>, caller?: Waiter) {
-    const room = this.#room;
-    return room.run(async () => {
+  #askQueued<Answer>(deadlineMs: number, question: Question<Answer>, caller?: Waiter) {
+    const semaphore = this.#semaphore;
+    return semaphore.run(async () => {
       const answer = await this.#ask(deadlineMs, question);
-      // While others wait each answer adds a place, so the connections double with each round trip.
-      const mayGrow = room.size > 0 && room.places < serverLimits.leaseQuestionsGrownMax;
-      if (!this.#options.hasSpareDescriptors()) room.places = serverLimits.leaseQuestionsMax;
-      else if (answer !== undefined && mayGrow) room.places++;
+      // While others wait each answer adds a slot, so the connections double with each round trip.
+      const mayGrow =
+        semaphore.queueLength > 0 && semaphore.slots < serverLimits.leaseQuestionsGrownMax;
+      if (!this.#options.hasSpareDescriptors()) semaphore.slots = serverLimits.leaseQuestionsMax;
+      else if (answer !== undefined && mayGrow) semaphore.slots++;
       return answer;
     }, caller);
   }

@@ -25,7 +25,7 @@ export class PrimaryLeases {
 
   constructor(options: PrimaryLeasesOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue(options.clock);
+    this.#turns = new WorkQueue("lease_lists", options.clock);
   }
 
   /** Gives a lease its full time again. */

@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { Semaphore } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { serverLimits } from "../limits.js";
 import type { Logger } from "../observe/logger.js";
 import { readFileLimit } from "./file-limit.js";
@@ -23,26 +25,30 @@ export type Caller = "client" | "member";
  * backlog; when too many wait already it is refused.
  */
 export class ConnectionLimit {
-  readonly #shared: Places;
-  readonly #ofMembers = new Places(serverLimits.memberConnectionsKept);
+  readonly #shared: Semaphore;
+  readonly #ofMembers = new Semaphore("connections", serverLimits.memberConnectionsKept, nodeClock);
   readonly #onShortage = new Set<() => void>();
 
   /** @param shared how many connections are served beside those kept for members */
   constructor(shared: number) {
-    this.#shared = new Places(shared);
+    this.#shared = new Semaphore("connections", shared, nodeClock);
   }
 
   /**
-   * Calls `serve` as soon as there is a place for `socket`, which holds it until it is closed.
+   * Calls `serve` as soon as there is a slot for `socket`, which holds it until it is closed.
    * @returns false when too many wait for one: `socket` is to be closed
    */
   admit(socket: Socket, caller: Caller, serve: () => void): boolean {
-    const places = caller === "member" && this.#ofMembers.hasFree ? this.#ofMembers : this.#shared;
-    if (places.hasFree) {
-      places.give(socket, serve);
-    } else {
-      if (places.waiting >= serverLimits.waitingConnectionsMax) return false;
-      places.keepWaiting(socket, serve);
+    const isReserved = caller === "member" && this.#ofMembers.free > 0;
+    const semaphore = isReserved ? this.#ofMembers : this.#shared;
+    const begin = (): void => {
+      socket.once("close", () => semaphore.release());
+      serve();
+    };
+    if (semaphore.tryAcquire()) begin();
+    else {
+      if (semaphore.queueLength >= serverLimits.waitingConnectionsMax) return false;
+      socket.once("close", semaphore.enqueue(begin));
       for (const makeRoom of this.#onShortage) makeRoom();
     }
     return true;
@@ -63,57 +69,16 @@ export class ConnectionLimit {
   }
 }
 
-/** Connections that are served at one time, and those that wait for it, in their order. */
-class Places {
-  #free: number;
-  readonly #waiting = new Map<Socket, () => void>();
-
-  constructor(count: number) {
-    this.#free = count;
-  }
-
-  get hasFree(): boolean {
-    return this.#free > 0;
-  }
-
-  get free(): number {
-    return this.#free;
-  }
-
-  get waiting(): number {
-    return this.#waiting.size;
-  }
-
-  give(socket: Socket, serve: () => void): void {
-    this.#free--;
-    socket.once("close", () => this.#takeBack());
-    serve();
-  }
-
-  keepWaiting(socket: Socket, serve: () => void): void {
-    this.#waiting.set(socket, serve);
-    socket.once("close", () => this.#waiting.delete(socket));
-  }
-
-  #takeBack(): void {
-    this.#free++;
-    const [next] = this.#waiting;
-    if (next === undefined) return;
-    this.#waiting.delete(next[0]);
-    this.give(...next);
-  }
-}
-
 let ofProcess: ConnectionLimit | undefined;
 
 /** The limit that all members in this process share, as they share its descriptors. */
 export function connectionLimitOfProcess(logger: Logger): ConnectionLimit {
-  ofProcess ??= new ConnectionLimit(sharedPlaces(readFileLimit(), logger));
+  ofProcess ??= new ConnectionLimit(sharedSlots(readFileLimit(), logger));
   return ofProcess;
 }
 
 /** Under a very low limit clients get a share of it, and less is kept back. */
-function sharedPlaces(fileLimit: number, logger: Logger): number {
+function sharedSlots(fileLimit: number, logger: Logger): number {
   const { descriptorsKept, clientShareMin } = serverLimits;
   const share = Math.ceil(fileLimit * clientShareMin);
   if (fileLimit - descriptorsKept >= share) return fileLimit - descriptorsKept;

@@ -304,6 +304,7 @@ export class Member {
       onLogging: (entries) => this.#parts.opened.watchHub.readAhead(writtenKeys(entries)),
       send: (messages) => this.#peers.send(messages),
       isSnapshotAhead: (id) => this.#peers.isSnapshotAhead(id),
+      onTick: (lateMs) => options.metrics.histograms.eventLoopDelay.observe(lateMs / 1000),
       onLateHeartbeat: (to, exceededMs) => this.#log.lateHeartbeat(to, exceededMs),
       snapshots: {
         save: (snapshot) => {

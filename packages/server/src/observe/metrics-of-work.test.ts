@@ -174,3 +174,22 @@ test.each([
   const askStatus = async () => (await fetch(url, { method: "POST", body: "{}", headers })).text();
   expect(await countedBy(name, askStatus)).toBe(1);
 });
+
+test("the page shows where requests wait", async () => {
+  const waited = 'kvorum_queue_wait_seconds_total{queue="passwords"}';
+  const before = await page();
+  // More than there are threads for bcrypt.
+  await Promise.all(
+    Array.from({ length: 6 }, (_, i) => ask("auth/user/add", { name: `u${i}`, password: "p" })),
+  );
+  await ask("kv/put", { key: base64("cached"), value: base64("v") });
+  await ask("kv/range", { key: base64("cached") });
+  const after = await page();
+  expect(after.get(waited)).toBeGreaterThan(before.get(waited)!);
+  expect(after.get('kvorum_queue_length{queue="passwords"}')).toBe(0);
+  const used = after.get('kvorum_memory_budget_used_bytes{budget="value_cache"}');
+  expect(used).toBeGreaterThan(0);
+  expect(used).toBeLessThan(after.get('kvorum_memory_budget_bytes{budget="value_cache"}')!);
+  const ticks = async () => (await page()).get("kvorum_event_loop_delay_seconds_count");
+  await expect.poll(ticks).toBeGreaterThan(0);
+});

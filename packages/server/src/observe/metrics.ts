@@ -17,6 +17,7 @@ import {
 import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.js";
 import { figureFamilies, type NodeFigures } from "./node-figures.js";
 import { processFamilies } from "./process-metrics.js";
+import { type BudgetUse, resourceFamilies } from "./resource-metrics.js";
 import {
   createServerHistograms,
   RequestHistograms,
@@ -49,6 +50,7 @@ export interface MetricsOptions {
   /** Both are called once for each fetched page. */
   readonly figures: () => NodeFigures;
   readonly facts: () => NodeFacts;
+  readonly budgets?: () => readonly BudgetUse[];
 }
 
 /**
@@ -86,6 +88,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     alarmsFamily(() => facts),
     gatesFamily(options.featureGates),
     ...figureFamilies(() => figures),
+    ...resourceFamilies(options.budgets ?? (() => [])),
     ...families,
     ...requests.families(),
     ...Object.values(labelled),

@@ -22,6 +22,7 @@ const table = [
   ["compactionTotalMs", "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", exponentialBounds(100, { factor: 2, count: 14 }), "Milliseconds of a whole compaction."],
   ["indexCompactionPauseMs", "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", exponentialBounds(0.5, { factor: 2, count: 14 }), "Milliseconds the index's compaction held up requests."],
   ["leaseTtl", "etcd_debugging_lease_ttl_total", exponentialBounds(1, { factor: 2, count: 24 }), "TTLs of granted leases in seconds."],
+  ["eventLoopDelay", "kvorum_event_loop_delay_seconds", disk, "How late each Raft tick ran."],
 ] as const;
 
 export type HistogramName = (typeof table)[number][0];

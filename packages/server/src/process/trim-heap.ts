@@ -1,5 +1,5 @@
-import { createRequire } from "node:module";
 import { messageOf } from "@kvorum/base";
+import { loadNativeLibrary } from "@kvorum/base/node";
 
 /**
  * Returns the free pages inside the C library's heap to the system, which otherwise gets back only
@@ -10,8 +10,7 @@ import { messageOf } from "@kvorum/base";
 export function trimHeap(): string | undefined {
   if (process.platform !== "linux") return `${process.platform} has no malloc_trim`;
   try {
-    const koffi = createRequire(import.meta.url)("koffi") as typeof import("koffi");
-    koffi.load(null).func("int malloc_trim(size_t)")(0);
+    loadNativeLibrary(null).func("int malloc_trim(size_t)")(0);
     return undefined;
   } catch (error) {
     return messageOf(error).split("\n", 1)[0];

@@ -204,7 +204,7 @@ describe("a lease", () => {
       timeToLive: async () => atLeader ?? new Promise(() => heard.push("listed")),
     };
     const replier = { currentRevision: () => 1 };
-    const permissionCheckQueue = new WorkQueue(new SimulatedClock());
+    const permissionCheckQueue = new WorkQueue("reads", new SimulatedClock());
     const options = { opened, identities, refusals, authority, replier, permissionCheckQueue };
     const service = new LeaseService(options as unknown as LeaseServiceOptions);
     return new Map(service.methods()).get(`/etcdserverpb.Lease/${name}`)!;

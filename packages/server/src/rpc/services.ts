@@ -64,7 +64,7 @@ export interface WiredServices {
 export function wireServices(options: ServicesOptions): WiredServices {
   const { member, opened, consensus, ids } = options;
   const { proposer, reads } = consensus;
-  const readQueue = new WorkQueue(member.clock);
+  const readQueue = new WorkQueue("reads", member.clock);
   const replier = new Replier({
     clock: member.clock,
     turnShare: { soon: (callback) => opened.store.turnShare.soon(callback) },
@@ -150,8 +150,9 @@ function keyServices(
     requestBytesMax: member.requestBytesMax,
   });
   const lease = new LeaseService({
+    clock: member.clock,
     readQueue,
-    permissionCheckQueue: new WorkQueue(member.clock),
+    permissionCheckQueue: new WorkQueue("permission_checks", member.clock),
     opened,
     identities,
     refusals,

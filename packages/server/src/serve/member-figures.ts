@@ -3,6 +3,8 @@ import type { Member } from "../member/member.js";
 import { alarmName } from "../member/member-status.js";
 import type { NodeFacts } from "../observe/metrics.js";
 import type { NodeFigures } from "../observe/node-figures.js";
+import type { BudgetUse } from "../observe/resource-metrics.js";
+import type { MemoryBudgets } from "./memory-budgets.js";
 
 /** The single numbers of the metrics page, from the counters of the member's parts. */
 export function figuresOf(member: Member): NodeFigures {
@@ -67,6 +69,22 @@ export function figuresOf(member: Member): NodeFigures {
     slowApplies: counts.slowApplies,
     snapshotApplies: counts.snapshotsInstalling,
   };
+}
+
+/** How much of each memory budget is in use. `txn_lists` is per request, and so has no line. */
+export function budgetUseOf(member: Member, budgets: MemoryBudgets): BudgetUse[] {
+  const { store, buffered } = member.store;
+  const transport = member.grpc.usedBytes();
+  const rows: readonly (readonly [string, number, number])[] = [
+    ["value_cache", store.cachedBytes, budgets.value_cache],
+    ["write_buffer", buffered.bufferedBytes, budgets.write_buffer],
+    ["proposals", member.consensus.proposer.queuedRequestBytes, budgets.proposals],
+    ["responses", transport.responses, budgets.responses],
+    ["uploads", transport.uploads, budgets.uploads],
+    ["json_uploads", member.gateway.uploadBytes, budgets.uploads],
+    ["socket_backlog", transport.socketBacklog, budgets.socket_backlog],
+  ];
+  return rows.map(([name, usedBytes, limitBytes]) => ({ name, usedBytes, limitBytes }));
 }
 
 /** What the metrics page says in words; before the member has started, only the versions. */

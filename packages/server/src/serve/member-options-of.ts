@@ -13,7 +13,7 @@ import type { Logger } from "../observe/logger.js";
 import { PeerClient } from "../peer/peer-client.js";
 import { createDialTls, type DialTls } from "../tls/dial-tls.js";
 import { readConfiguredFile } from "../tls/watched-files.js";
-import { memorySharesOf, sharedMemoryBytes } from "./memory-shares.js";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 
 /** What a member is given by its host, beside the configuration. */
 export interface HostParts
@@ -98,7 +98,7 @@ function consensusOptions({ member, raft }: Config) {
 }
 
 function storeOptions({ member, backend, compaction, featureGates }: Config) {
-  const shares = memorySharesOf(sharedMemoryBytes());
+  const budgets = memoryBudgetsOf(sharedMemoryBytes(), backend.cacheBytes);
   return {
     dataDir: member.dataDir,
     walDir: member.walDir,
@@ -107,11 +107,15 @@ function storeOptions({ member, backend, compaction, featureGates }: Config) {
     commitIntervalMs: backend.commitIntervalMs,
     commitDelayMsMax: backend.commitDelayMsMax,
     commitOpsMax: backend.commitOpsMax,
-    valueCacheBytes: backend.cacheBytes ?? shares.valueCacheBytes,
-    bufferedBytesPressure: shares.bufferedBytesPressure,
-    proposalsQueuedBytesMax: shares.proposalsQueuedBytesMax,
-    transportLimits: shares.transport,
-    txnListsBytesMax: shares.txnListsBytesMax,
+    valueCacheBytes: budgets.value_cache,
+    bufferedBytesPressure: budgets.write_buffer,
+    proposalsQueuedBytesMax: budgets.proposals,
+    transportLimits: {
+      sharedQueueBytes: budgets.responses,
+      uploadsBytesMax: budgets.uploads,
+      backlogsBytesMax: budgets.socket_backlog,
+    },
+    txnListsBytesMax: budgets.txn_lists,
     ...compaction,
     ...(featureGates.LeaseCheckpoint
       ? {

@@ -23,9 +23,10 @@ import { settleAutoTls } from "../tls/auto-tls.js";
 import type { V2Api } from "../v2/v2-api.js";
 import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
 import type { ConversionDisplay } from "./convert-at-start.js";
-import { factsOf, figuresOf } from "./member-figures.js";
+import { budgetUseOf, factsOf, figuresOf } from "./member-figures.js";
 import { healthOf, healthWhileConverting } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 import { StartLog } from "./start-log.js";
 import { startMember } from "./start-member.js";
 import { type MemberUi, uiOfMember } from "./ui-of-member.js";
@@ -101,12 +102,14 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     for (const port of peerPorts) port.close();
   };
   let member: Member | undefined;
+  const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
   const metrics = createMetrics({
     services: SERVICES,
     extensive: config.metrics.extensive,
     featureGates: config.featureGates,
     clock: nodeClock,
     figures: () => (member === undefined ? {} : figuresOf(member)),
+    budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });
   const { onFault, onRemoved, signal } = options;

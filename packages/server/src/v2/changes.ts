@@ -1,6 +1,5 @@
 import { ApiError, apiError } from "@kvorum/api";
-import type { Clock, Timer } from "@kvorum/base";
-import { JobSemaphore, waiterOf } from "../admission/job-semaphore.js";
+import { type Clock, Semaphore, type Timer, waiterOf } from "@kvorum/base";
 import type { Logger } from "../observe/logger.js";
 import type { V2Access } from "./access.js";
 import { charactersOf, type V2Event } from "./event.js";
@@ -31,7 +30,7 @@ export class Changes {
   readonly #options: ChangesOptions;
   readonly #expiry: Timer;
   readonly #fairness: Fairness;
-  readonly #turns = new JobSemaphore(1);
+  readonly #mutex: Semaphore;
   #expired = 0;
   #isExpiring = false;
   /** Why the last removal failed, as it was logged. */
@@ -40,6 +39,7 @@ export class Changes {
 
   constructor(options: ChangesOptions) {
     this.#options = options;
+    this.#mutex = new Semaphore("v2_changes", 1, options.clock);
     this.#fairness = new Fairness(options.replica);
     this.#expiry = options.clock.every(v2Limits.expiryCheckMs, () => {
       if (!this.#isExpiring) void this.#expire();
@@ -62,13 +62,13 @@ export class Changes {
    * @returns the event, once this member's reads reflect it. @throws V2Error | ApiError
    */
   async make(request: KeyRequest, giveUp: AbortController): Promise<V2Event> {
-    if (this.#turns.size >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
+    if (this.#mutex.queueLength >= v2Limits.changesWaitingMax) throw apiError("tooManyRequests");
     const { access, clock } = this.#options;
     const timer = clock.after(access.requestTimeoutMs, () => giveUp.abort(apiError("timeout")));
     try {
       const decide = (basis: Basis) => [decideChange(basis, request)];
       const { signal } = giveUp;
-      const events = await this.#turns.run(() => this.#commit(decide, signal), waiterOf(signal));
+      const events = await this.#mutex.run(() => this.#commit(decide, signal), waiterOf(signal));
       if (events === undefined) throw signal.reason;
       return events[0]!;
     } finally {
@@ -133,7 +133,7 @@ export class Changes {
   /** @param count the most in one transaction */
   async #removeExpired(count: number): Promise<void> {
     try {
-      while (await this.#turns.run(() => this.#removeInTurn(count)));
+      while (await this.#mutex.run(() => this.#removeInTurn(count)));
     } catch (error) {
       // A low --max-txn-ops or --max-request-bytes may still admit a smaller transaction.
       const isTooLarge = error instanceof ApiError && error.code === INVALID_ARGUMENT;
@@ -148,7 +148,7 @@ export class Changes {
    * @returns whether it ended with a removal
    */
   async #removeInTurn(count: number): Promise<boolean> {
-    for (let left = Math.min(this.#turns.size, v2Limits.expiryWritesMax - 1); ; left--) {
+    for (let left = Math.min(this.#mutex.queueLength, v2Limits.expiryWritesMax - 1); ; left--) {
       const events = await this.#commit((basis) => this.#nextExpiries(basis, count));
       if (events.length === 0) return false;
       this.#expired += events.length;

@@ -36,7 +36,7 @@ export class KeysPage {
 
   constructor(options: KeysPageOptions) {
     this.#options = options;
-    this.#turns = new WorkQueue(options.clock);
+    this.#turns = new WorkQueue("v2_reads", options.clock);
   }
 
   stop(): void {

@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { revisionKey } from "../../conformance/model.js";
+import { storedKey } from "../key-codec.js";
 import { backlogOf, CommitThrottle } from "./backlog.js";
 import type { LiveFiles } from "./version-edit.js";
-import { storedKey } from "../key-codec.js";
 
 const MIB = 2 ** 20;
 

@@ -1,8 +1,8 @@
 import { readSync } from "node:fs";
 import { basename } from "node:path";
 import type { SentFile } from "../../filestream/write-pieces.js";
-import type { CheckedBlocks } from "./checked-blocks.js";
 import type { HeldFiles } from "../repair/held-files.js";
+import type { CheckedBlocks } from "./checked-blocks.js";
 import { Levels } from "./levels.js";
 import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";
 import type { OpenLog } from "./log-format.js";

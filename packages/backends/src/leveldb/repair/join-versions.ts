@@ -1,13 +1,13 @@
 import { assert } from "@kvorum/base";
 import { BUCKET_IDS } from "../../checksum/bucket-id.js";
 import { CheckedBlocks } from "../format/checked-blocks.js";
-import { holdFiles } from "./held-files.js";
 import { Manifest } from "../format/manifest.js";
 import { RecordMerge, type StoredRange } from "../format/record-cursor.js";
 import { StoreFiles } from "../format/store-files.js";
 import type { LiveFiles, LiveTable } from "../format/version-edit.js";
 import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
 import type { LeveldbStore } from "../open-store.js";
+import { holdFiles } from "./held-files.js";
 
 /** All buckets but that of revisions, which is nearly all of a store. */
 const SMALL_BUCKETS: readonly StoredRange[] = [

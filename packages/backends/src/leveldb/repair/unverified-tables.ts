@@ -1,6 +1,5 @@
 import { rmdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import type { LinkedTables } from "./table-links.js";
 import { BlockIndexes } from "../format/block-indexes.js";
 import { CheckedBlocks } from "../format/checked-blocks.js";
 import { Levels } from "../format/levels.js";
@@ -8,6 +7,7 @@ import type { StoredRange } from "../format/record-cursor.js";
 import { TableFiles, tableName } from "../format/table-files.js";
 import { checkBlocks, verifyTables } from "../format/verify-tables.js";
 import { type LiveTable, withBuffers } from "../format/version-edit.js";
+import type { LinkedTables } from "./table-links.js";
 
 /**
  * The tables that a store was opened with, until the large part of each has been checked. LevelDB

@@ -4,8 +4,8 @@ import { missingFile } from "../../errors/missing-file.js";
 import { syncDirectory } from "../../os/directory.js";
 import { loadTryLock } from "../../os/load-try-lock.js";
 import { BackendError } from "../../port.js";
-import { verifyWal } from "./verify-wal.js";
 import { READERS_LOCK } from "../readers-lock.js";
+import { verifyWal } from "./verify-wal.js";
 
 /**
  * Makes sure, before SQLite opens a store that was not closed, that the disk has what SQLite will

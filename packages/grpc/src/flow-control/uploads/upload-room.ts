@@ -45,6 +45,10 @@ export class UploadRoom {
     this.#bytesMax = bytesMax;
   }
 
+  get usedBytes(): number {
+    return this.#bytes;
+  }
+
   get isFull(): boolean {
     return this.#bytes >= this.#bytesMax;
   }

@@ -1,4 +1,4 @@
-import { pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
+import { Pacer, rethrowInvariant, type Timer, turn } from "@kvorum/base";
 import { isLoss } from "../../error.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
@@ -20,7 +20,7 @@ import {
   isDueBeforeStop,
   type Standing,
 } from "./due-work.js";
-import { limits, pauseAfter } from "./limits.js";
+import { limits } from "./limits.js";
 import { TombstoneLog } from "./tombstone-log.js";
 import { writeCheckpoint } from "./write-checkpoint.js";
 
@@ -290,12 +290,16 @@ export class Checkpointer {
     const put = records.sizes.totalPut;
     await records.flush();
     const factor = goesFirst ? limits.firstPauseFactor : limits.pauseFactor / 2 ** this.#passedOver;
+    const pacer = new Pacer("checkpoint", clock);
     // The waits for the file don't count as work: on a busy member they are most of the time.
     const slice = async (work: () => void): Promise<boolean> => {
       const sliceStartMs = clock.nowMs();
       work();
+      const workMs = clock.nowMs() - sliceStartMs;
+      // A compaction waits for one that goes first, so that one ignores the CPU limit.
+      const sleepMs = goesFirst ? workMs * factor : pacer.sleepMsAfter(workMs, factor);
       if (this.#stopDeadlineMs !== undefined) await turn(clock);
-      else await pause(clock, pauseAfter(clock.nowMs() - sliceStartMs, factor));
+      else await pacer.sleep(Math.min(limits.pauseMsMax, sleepMs));
       return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;

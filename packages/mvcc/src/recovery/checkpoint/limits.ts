@@ -103,8 +103,3 @@ export const limits = {
   /** Bytes that a start reads at once. */
   readBytes: 4 * 1024 ** 2,
 } as const;
-
-/** In milliseconds, as `workMs` is. */
-export function pauseAfter(workMs: number, factor: number): number {
-  return Math.min(limits.pauseMsMax, workMs * factor);
-}

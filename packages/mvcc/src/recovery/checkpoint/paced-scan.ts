@@ -1,4 +1,4 @@
-import { type Clock, ProcessorPace, pause } from "@kvorum/base";
+import { type Clock, Pacer } from "@kvorum/base";
 import type { RecordStore } from "../../buffer/record-store.js";
 import { BatchCursor } from "../../record/batch-cursor.js";
 import { checkedView } from "../../record/checked-view.js";
@@ -31,19 +31,19 @@ export async function* pacedScan(options: PacedScanOptions): AsyncGenerator<Batc
   const { clock, pauseFactor, isStopped } = options;
   for (let start = encodeRevisionKey(options.from, 0); !isStopped(); ) {
     const startMs = clock.nowMs();
-    const pace = new ProcessorPace(clock);
+    const pacer = new Pacer("background_scan", clock);
     let sleptMs = 0;
     const next = yield* scanSome(options, start, async () => {
-      const sleepMs = pauseFactor() > 0 ? pace.restMs(limits.batchWorkMs) : 0;
+      const sleepMs = pauseFactor() > 0 ? pacer.cpuSleepMs(limits.batchWorkMs) : 0;
       sleptMs += sleepMs;
-      if (sleepMs > 0) await pause(clock, sleepMs);
+      if (sleepMs > 0) await pacer.sleep(sleepMs);
       return sleptMs < limits.pauseMsMax;
     });
     if (next === undefined) return;
     start = next;
     let leftMs = Math.max(sleptMs, (clock.nowMs() - startMs - sleptMs) * pauseFactor());
     for (; leftMs > 0 && !isStopped(); leftMs -= limits.pauseMsMax) {
-      await pause(clock, Math.min(leftMs, limits.pauseMsMax));
+      await pacer.sleep(Math.min(leftMs, limits.pauseMsMax));
     }
   }
 }

@@ -1,4 +1,5 @@
 import { type ApiError, ProposalField } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { ProposalQueue } from "./proposal-queue.js";
 
@@ -11,7 +12,7 @@ function waiting(client: object, failed: (error: ApiError) => void = () => {}) {
 }
 
 test("a full queue refuses who has something in it, and takes the first request of another", () => {
-  const queue = new ProposalQueue(REQUESTS * request.length);
+  const queue = new ProposalQueue(REQUESTS * request.length, new SimulatedClock());
   const [busy, calm] = [{}, {}];
   for (let i = 0; i < REQUESTS; i++) queue.add(waiting(busy));
   expect(() => queue.add(waiting(busy))).toThrow("etcdserver: too many requests");
@@ -26,7 +27,7 @@ test("a full queue refuses who has something in it, and takes the first request 
 });
 
 test("who gave up makes room, and counts as a failure, as in etcd", () => {
-  const queue = new ProposalQueue(REQUESTS * request.length);
+  const queue = new ProposalQueue(REQUESTS * request.length, new SimulatedClock());
   const client = {};
   const errors: string[] = [];
   const asked = Array.from({ length: REQUESTS }, () =>

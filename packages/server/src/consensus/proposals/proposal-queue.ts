@@ -1,4 +1,5 @@
 import { type ApiErrorName, apiError, type ProposalField, type ProposalUser } from "@kvorum/api";
+import { type Clock, QueueMeter } from "@kvorum/base";
 import { FairQueue } from "../../admission/fair-queue.js";
 import { isUnwanted, type ProposalOwner } from "../../apply/pending-proposals.js";
 import { serverLimits } from "../../limits.js";
@@ -19,16 +20,22 @@ export interface WaitingRequest {
  * separate lanes, and within each, clients are served round-robin.
  */
 export class ProposalQueue {
-  readonly #small = new FairQueue<WaitingRequest>();
-  readonly #large = new FairQueue<WaitingRequest>();
+  readonly #small: FairQueue<WaitingRequest>;
+  readonly #large: FairQueue<WaitingRequest>;
   readonly #bytesMax: number;
   #bytes = 0;
   /** How many requests failed without being proposed, including those whose clients gave up. */
   failedCount = 0;
 
   /** @param bytesMax limit on the bytes of queued requests */
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, clock: Clock) {
     this.#bytesMax = bytesMax;
+    this.#small = new FairQueue(undefined, new QueueMeter("proposals", clock));
+    this.#large = new FairQueue(undefined, new QueueMeter("proposals", clock));
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get size(): number {

@@ -76,7 +76,7 @@ export class Proposer {
     this.#options = options;
     this.#queuedBytesMax = options.queuedBytesMax ?? serverLimits.proposalsQueuedBytesMax;
     this.#inFlightBytesMax = this.#queuedBytesMax * serverLimits.proposalsInFlightFraction;
-    this.#waiting = new ProposalQueue(this.#queuedBytesMax);
+    this.#waiting = new ProposalQueue(this.#queuedBytesMax, options.clock);
     const isPending = (id: number) => this.#pending.ownerOf(id) !== undefined;
     const bytesMax = this.#queuedBytesMax * serverLimits.proposalsKeptShare;
     this.#sent = new SentProposals({ isPending, bytesMax });
@@ -180,6 +180,11 @@ export class Proposer {
   /** True while requests are queued behind the in-flight proposals. */
   get hasQueuedRequests(): boolean {
     return this.#waiting.size > 0;
+  }
+
+  /** Bytes of those requests. */
+  get queuedRequestBytes(): number {
+    return this.#waiting.bytes;
   }
 
   /** Bytes waiting to be handed to the core. */

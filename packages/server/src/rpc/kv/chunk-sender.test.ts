@@ -10,7 +10,7 @@ import { ChunkSender } from "./chunk-sender.js";
 function member() {
   const seen = { nowMs: 0, open: 0 };
   const clock = { ...nodeClock, nowMs: () => seen.nowMs };
-  const readQueue = new WorkQueue(clock);
+  const readQueue = new WorkQueue("reads", clock);
   const stream = ({ sortSteps = 0, isRead = true } = {}) => {
     function* open() {
       seen.open++;

@@ -4,7 +4,7 @@ import { WorkQueue } from "../../admission/work-queue.js";
 import { StoreRead } from "./store-read.js";
 
 test("only the first reads under way share their turns, so that places stay free", () => {
-  const readQueue = new WorkQueue(new SimulatedClock());
+  const readQueue = new WorkQueue("reads", new SimulatedClock());
   const options = { readQueue, opened: {}, identities: { areNeeded: false } };
   const shares: boolean[] = [];
   const read = (_store: unknown, _request: unknown, reader: { sharesTurns: boolean }) => {

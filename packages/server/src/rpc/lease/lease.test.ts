@@ -13,7 +13,7 @@ test("long lists of leases take turns, and none is made for a caller that has go
   };
   const service = new LeaseService({
     opened: { auth: { anonymousRefusal() {} }, lessor: { leases } },
-    ...{ identities: {}, replier: { withHeader() {} }, readQueue: new WorkQueue(clock) },
+    ...{ identities: {}, replier: { withHeader() {} }, readQueue: new WorkQueue("reads", clock) },
   } as unknown as LeaseServiceOptions);
   const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseLeases")!;
   const calls = [1, 2, 3].map(() => ({ peer: {}, cancelled: false, respond() {} }));
@@ -47,7 +47,7 @@ function checking(identity: () => unknown) {
       timeToLive() {},
     },
     replier: { withHeader() {}, currentRevision() {} },
-    permissionCheckQueue: new WorkQueue(clock),
+    permissionCheckQueue: new WorkQueue("reads", clock),
   } as unknown as LeaseServiceOptions);
   /** As one client, in one burst. */
   const ask = (name: string, ids: number[]) => {

@@ -1,5 +1,5 @@
 import { apiError, decodeMessage, etcdserverpb, limits, ProposalField } from "@kvorum/api";
-import { assert, type LeaseId } from "@kvorum/base";
+import { assert, type Clock, type LeaseId } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../admission/work-queue.js";
 import { refuse } from "../../auth/auth-applier.js";
@@ -29,6 +29,7 @@ const {
 } = etcdserverpb;
 
 export interface LeaseServiceOptions {
+  readonly clock: Clock;
   readonly opened: OpenedStore;
   readonly readQueue: WorkQueue;
   /**
@@ -52,10 +53,11 @@ const NO_BYTES = new Uint8Array(0);
 /** etcdserverpb.Lease */
 export class LeaseService {
   readonly #options: LeaseServiceOptions;
-  readonly #listTurns = new ReplyFetchLimiter();
+  readonly #listFetches: ReplyFetchLimiter;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
+    this.#listFetches = new ReplyFetchLimiter(options.clock);
   }
 
   methods(): [string, Method][] {
@@ -162,7 +164,7 @@ export class LeaseService {
       else refuse(this.#options.opened.auth.anonymousRefusal(who));
       const asked = { ...request, deadlineMs: this.#options.authority.deadlineMs() };
       const respond = () => this.#respondTimeToLive(call, asked, who);
-      if (request.keys) this.#listTurns.run(call, respond);
+      if (request.keys) this.#listFetches.run(call, respond);
       else respond().catch(failCall);
     };
     this.#identifiedInTurn(call, answerFor, failCall);

@@ -1,4 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import { serverLimits } from "../../limits.js";
 import { LeaseService, type LeaseServiceOptions } from "./lease.js";
@@ -24,6 +25,7 @@ test("a lease's keys are fetched no faster than their client reads them", async 
   let deadlineMs = 7_000;
   const timeToLive = vi.fn(async () => undefined);
   const service = new LeaseService({
+    clock: new SimulatedClock(),
     ...{
       identities: {},
       authority: { timeToLive, deadlineMs: () => deadlineMs },

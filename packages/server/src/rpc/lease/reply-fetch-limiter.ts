@@ -1,3 +1,4 @@
+import { type Clock, Semaphore } from "@kvorum/base";
 import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
 import { serverLimits } from "../../limits.js";
 import { failWith } from "../call/guard.js";
@@ -6,22 +7,19 @@ import { roomOf } from "../response/read-admission.js";
 /** Fetches a reply and queues it. A rejection fails the call. */
 type Answer = () => Promise<void>;
 
-/** The calls of one connection. */
-interface Line {
-  readonly room: ConnectionRoom;
-  /** Oldest first; bounded by the connection's open streams. */
-  readonly waiting: Map<UnaryCall, Answer>;
-  underWay: number;
-  awaitsRoom: boolean;
-}
-
 /**
  * Limits how many long replies each connection fetches at once, for example from the leader. Such a
  * reply enters the send buffer only later, so the buffer's backpressure misses those in flight.
  * `WorkQueue` doesn't fit here: work that waits for a leader would take the slots of all reads.
  */
 export class ReplyFetchLimiter {
-  readonly #lines = new WeakMap<ConnectionRoom, Line>();
+  readonly #clock: Clock;
+  /** Each queue is bounded by the connection's open streams. */
+  readonly #semaphores = new WeakMap<ConnectionRoom, Semaphore>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /**
    * Runs `answer` once the connection has a free slot and buffer space. Owns the call's `onCancel`.
@@ -32,36 +30,19 @@ export class ReplyFetchLimiter {
       void answerOrFail(call, answer);
       return;
     }
-    const line = this.#lines.get(room) ?? {
-      room,
-      waiting: new Map(),
-      underWay: 0,
-      awaitsRoom: false,
+    const semaphore =
+      this.#semaphores.get(room) ??
+      new Semaphore("lease_replies", serverLimits.fetchedRepliesMax, this.#clock);
+    this.#semaphores.set(room, semaphore);
+    const begin = async (): Promise<void> => {
+      while (room.isShort && !call.cancelled) {
+        await new Promise<void>((resolve) => room.whenFree(resolve));
+      }
+      await (call.cancelled ? undefined : answerOrFail(call, answer));
+      semaphore.release();
     };
-    this.#lines.set(room, line);
-    line.waiting.set(call, answer);
-    call.onCancel = () => line.waiting.delete(call);
-    void advance(line);
-  }
-}
-
-async function advance(line: Line): Promise<void> {
-  const { room, waiting } = line;
-  while (waiting.size > 0 && line.underWay < serverLimits.fetchedRepliesMax && !line.awaitsRoom) {
-    const [call, answer] = waiting.entries().next().value!;
-    if (call.cancelled) waiting.delete(call);
-    else if (room.isShort) {
-      line.awaitsRoom = true;
-      await new Promise<void>((resolve) => room.whenFree(resolve));
-      line.awaitsRoom = false;
-    } else {
-      waiting.delete(call);
-      line.underWay++;
-      void answerOrFail(call, answer).then(() => {
-        line.underWay--;
-        return advance(line);
-      });
-    }
+    if (semaphore.tryAcquire()) void begin();
+    else call.onCancel = semaphore.enqueue(() => void begin());
   }
 }
 

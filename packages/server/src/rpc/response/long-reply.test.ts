@@ -7,7 +7,7 @@ import { expect, test, vi } from "vitest";
 import { WorkQueue } from "../../admission/work-queue.js";
 import { sendLongReply } from "./long-reply.js";
 
-const readQueue = new WorkQueue(nodeClock);
+const readQueue = new WorkQueue("reads", nodeClock);
 
 test("replies that may go on together are read in several turns", async () => {
   const BATCH_MS = 20;
@@ -25,7 +25,7 @@ test("replies that may go on together are read in several turns", async () => {
     },
   };
   const gap: Gap = { at: 1, tag: 0x12, unread };
-  const [end, turns] = [vi.fn(), new WorkQueue(clock)];
+  const [end, turns] = [vi.fn(), new WorkQueue("reads", clock)];
   const sent = Array.from({ length: 30 }, () => {
     const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
     const call = { cancelled: false, peer: {}, respondInPieces } as unknown as UnaryCall;
@@ -54,7 +54,7 @@ test("a reply that waits keeps nothing of what it has sent", async () => {
   const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
   const pieces = { cancelled: false, writePieces, onCancel: () => {} };
   const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
-  const options = { clock: nodeClock, turns: new WorkQueue(nodeClock), readQueue };
+  const options = { clock: nodeClock, turns: new WorkQueue("reads", nodeClock), readQueue };
   const sent = sendLongReply(call, [{ at: 0, tag: 0x12, unread }], options);
   await new Promise<void>((resolve) => nodeClock.soon(resolve));
   setFlagsFromString("--expose-gc");
@@ -79,7 +79,7 @@ test.each([false, true])(
       respondParts,
     };
     const reply = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
-    const options = { clock: nodeClock, turns: new WorkQueue(nodeClock), readQueue };
+    const options = { clock: nodeClock, turns: new WorkQueue("reads", nodeClock), readQueue };
     const sent = sendLongReply(call as unknown as UnaryCall, reply, options);
     const counts = () =>
       [unread.keep, batches, respondParts, release].map((f) => f.mock.calls.length);

@@ -16,7 +16,7 @@ const TERM = 3;
 
 const header = new HeaderEncoder({ clusterId: 7n as ClusterId, memberId: 8n as MemberId });
 const clock = new SimulatedClock();
-const readQueue = new WorkQueue(clock);
+const readQueue = new WorkQueue("reads", clock);
 const replier = new Replier({ clock, readQueue, header, term: () => TERM, revision: () => 900 });
 
 /** Collects what is sent, whichever way it goes. */

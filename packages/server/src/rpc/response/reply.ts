@@ -55,7 +55,7 @@ export class Replier {
     readonly revision: () => MainRevision;
   }) {
     const { clock, turnShare = clock, readQueue } = options;
-    this.#long = { clock: turnShare, readQueue, turns: new WorkQueue(clock) };
+    this.#long = { clock: turnShare, readQueue, turns: new WorkQueue("long_replies", clock) };
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;

@@ -1,4 +1,4 @@
-import { type Clock, ProcessorPace } from "@kvorum/base";
+import { type Clock, Pacer } from "@kvorum/base";
 import {
   SNAPSHOT_BUSY_MS,
   SNAPSHOT_REST_BYTES,
@@ -21,19 +21,18 @@ export async function* giveWay(
   chunks: AsyncIterable<Buffer>,
   { clock, requests }: GiveWayOptions,
 ): AsyncGenerator<Buffer, void, undefined> {
-  const pace = new ProcessorPace(clock);
+  const pacer = new Pacer("snapshot", clock);
   const isBusy = watchRequests({ clock, requests }, SNAPSHOT_BUSY_MS);
   let bytes = 0;
   for await (const chunk of chunks) {
     bytes += chunk.length;
     yield chunk;
-    const rests = isBusy();
+    const mustSleep = isBusy();
     if (bytes < SNAPSHOT_REST_BYTES) continue;
     bytes %= SNAPSHOT_REST_BYTES;
-    if (!rests) continue;
-    const limitedMs = Math.min(SNAPSHOT_REST_MS_MAX, pace.restMs(SNAPSHOT_WORK_MS));
-    const restMs = Math.max(SNAPSHOT_REST_MS, limitedMs);
-    await new Promise<void>((resolve) => clock.after(restMs, resolve));
+    if (!mustSleep) continue;
+    const limitedMs = Math.min(SNAPSHOT_REST_MS_MAX, pacer.cpuSleepMs(SNAPSHOT_WORK_MS));
+    await pacer.sleep(Math.max(SNAPSHOT_REST_MS, limitedMs));
   }
 }
 

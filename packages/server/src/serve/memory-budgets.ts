@@ -1,0 +1,56 @@
+import { getHeapStatistics } from "node:v8";
+import { memoryLimitBytes } from "@kvorum/base/node";
+import { transportLimits } from "@kvorum/grpc";
+import { mvccLimits } from "@kvorum/mvcc";
+import { serverLimits } from "../limits.js";
+
+/**
+ * A member's memory budgets: each is a fraction of the memory, up to a bound. The cache is only for
+ * speed, so it is small where memory is scarce: with 256 MB, the keys, the code and the threads of
+ * a store of 100,000 keys take more than half.
+ *
+ * Two more budgets follow `proposals`: a leader's uncommitted entries (`uncommittedShare`), and the
+ * entries that a follower gets out of order. So the sum is above the whole memory. That overcommit
+ * is intended: several budgets count the same request at different stages, and fill only under
+ * different kinds of overload.
+ */
+const BUDGETS = {
+  /** Records that were written or read lately. */
+  value_cache: { fraction: 1 / 10, bytesMax: mvccLimits.valueCacheBytes },
+  /** Changes that wait for the engine; applying is throttled as it fills. */
+  write_buffer: { fraction: 1 / 16, bytesMax: mvccLimits.bufferedBytesPressure },
+  /** Requests that wait to be proposed; more are refused. */
+  proposals: { fraction: 1 / 8, bytesMax: serverLimits.proposalsQueuedBytesMax },
+  /** The send queues of all connections. */
+  responses: { fraction: 1 / 8, bytesMax: transportLimits.sharedQueueBytes },
+  /** Large requests in flight. The JSON gateway has as much again. */
+  uploads: { fraction: 1 / 16, bytesMax: transportLimits.uploadsBytesMax },
+  /** Bytes that were read from sockets and not yet parsed. */
+  socket_backlog: { fraction: 1 / 8, bytesMax: transportLimits.backlogsBytesMax },
+  /** What one transaction's ranges may list; it then reads no further range. */
+  txn_lists: { fraction: 1 / 8, bytesMax: Number.POSITIVE_INFINITY },
+} as const;
+
+/** In bytes. */
+export type MemoryBudgets = Readonly<Record<keyof typeof BUDGETS, number>>;
+
+/** Node gives the heap at least this part of the memory, unless --max-old-space-size says less. */
+const HEAP_SHARE = 4;
+
+/**
+ * The memory that caches and buffers take their budgets from: the limit, or less if the heap is small.
+ */
+export function sharedMemoryBytes(heapLimitBytes = getHeapStatistics().heap_size_limit): number {
+  return Math.min(memoryLimitBytes(), heapLimitBytes * HEAP_SHARE);
+}
+
+/** @param cacheBytes --cache-bytes, if given */
+export function memoryBudgetsOf(memoryBytes: number, cacheBytes?: number): MemoryBudgets {
+  const budgets = Object.fromEntries(
+    Object.entries(BUDGETS).map(([name, { fraction, bytesMax }]) => [
+      name,
+      Math.min(bytesMax, Math.floor(memoryBytes * fraction)),
+    ]),
+  ) as MemoryBudgets;
+  return { ...budgets, value_cache: cacheBytes ?? budgets.value_cache };
+}
