@@ -1,11 +1,11 @@
 import { bytesToLatin1, type File } from "@kvorum/base";
+import { crc32c } from "@kvorum/base/checksum";
 import { BackendError } from "../port.js";
 import { checkBoltFile } from "./check.js";
 import { formatError } from "./format.js";
 import { keyOfRecord } from "./key-of-record.js";
 import { KeySet } from "./key-set.js";
 import { type BoltFile, readBoltFile } from "./read.js";
-import { RunCrc } from "./run-crc.js";
 
 /** What `etcdutl snapshot status` reports. */
 export interface SnapshotStatus {
@@ -89,4 +89,42 @@ async function storageVersion(bolt: BoltFile): Promise<string> {
     }
   }
   return "";
+}
+
+/**
+ * CRC-32C over many small slices. Contiguous slices, such as the keys and values of a leaf page,
+ * are hashed as one run, because a call into the library costs as much as hashing 4 KiB.
+ */
+class RunCrc {
+  #crc = 0;
+  #memory: ArrayBufferLike | undefined;
+  #start = 0;
+  #end = 0;
+
+  /** The piece must not change before `digest`. */
+  add(piece: Uint8Array): void {
+    if (piece.length === 0) return;
+    const start = piece.byteOffset;
+    if (piece.buffer === this.#memory && start === this.#end) {
+      this.#end = start + piece.length;
+      return;
+    }
+    this.#flush();
+    this.#memory = piece.buffer;
+    this.#start = start;
+    this.#end = start + piece.length;
+  }
+
+  /** The checksum of all pieces so far. */
+  digest(): number {
+    this.#flush();
+    return this.#crc;
+  }
+
+  #flush(): void {
+    if (this.#memory === undefined) return;
+    const run = Buffer.from(this.#memory, this.#start, this.#end - this.#start);
+    this.#crc = crc32c(run, this.#crc);
+    this.#memory = undefined;
+  }
 }

@@ -1,10 +1,16 @@
+import { types } from "node:util";
 import { formatOf, VALUE_SETTINGS, type ValueEncoding } from "../compression/value-encoding.js";
 import { toEngineError } from "../errors/backend-errors.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
-import type { Backend, Capabilities, Engine, OpenOptions } from "../port.js";
+import {
+  type Backend,
+  BackendError,
+  type Capabilities,
+  type Engine,
+  type OpenOptions,
+} from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { DefinedBackend } from "./backend.js";
-import { checkStore } from "./check-store.js";
 import { removeCopies } from "./copied-view.js";
 import type { EngineDefinition, Store } from "./definition.js";
 import { withLongKeys } from "./long-keys.js";
@@ -108,4 +114,28 @@ async function open(
     await store?.close?.();
     throw toEngineError(error, directory);
   }
+}
+
+/**
+ * Rejects the mistakes that an engine's author can make in plain JavaScript. They would otherwise
+ * show up as corrupt records, as a full quota, or not at all.
+ * @throws BackendError "ENGINE"
+ */
+function checkStore(name: string, store: Store): void {
+  const mistake = mistakeIn(store);
+  if (mistake !== undefined) throw new BackendError("ENGINE", `the engine ${name}: ${mistake}`);
+}
+
+function mistakeIn(store: Store): string | undefined {
+  for (const method of ["get", "write", "scan"] as const) {
+    if (typeof store?.[method] !== "function") return `open must return a store with ${method}`;
+  }
+  if (types.isGeneratorFunction(store.write)) return "write is a generator, and would never run";
+  if ("defragment" in store && store.compact === undefined) {
+    return "its store has defragment, which is never called: name it compact";
+  }
+  if (store.stat === undefined) return undefined;
+  const stat = store.stat();
+  if (Number.isFinite(stat?.sizeBytes) && Number.isFinite(stat.sizeInUseBytes)) return undefined;
+  return "stat must return the numbers { sizeBytes, sizeInUseBytes }, and no promise";
 }

@@ -3,7 +3,6 @@ import { corruptPage } from "../errors/corrupt-page.js";
 import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BackendError, BUCKETS, type Bucket } from "../port.js";
 import type { ReadAhead } from "../prefetch/read-ahead.js";
-import { ChangedKeys } from "./changed-keys.js";
 import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "./environment.js";
 import { leavesBytes, TreeScan } from "./format/tree-scan.js";
 import { readTables } from "./format/verify.js";
@@ -215,4 +214,22 @@ const APPEND = { append: true };
 /** The least key that is greater. */
 function above(key: Buffer | undefined): Buffer | undefined {
   return key && Buffer.concat([key, Buffer.alloc(1)]);
+}
+
+/** A set of keys in their stored encoding. */
+class ChangedKeys {
+  readonly #keys = new Map<string, { readonly bucket: Bucket; readonly key: Buffer }>();
+
+  /** Copies the key. */
+  add(bucket: Bucket, key: Buffer): void {
+    const id = `${bucket}:${key.latin1Slice(0, key.length)}`;
+    if (!this.#keys.has(id)) this.#keys.set(id, { bucket, key: Buffer.from(key) });
+  }
+
+  /** Hands over the keys and begins anew. */
+  take(): readonly { readonly bucket: Bucket; readonly key: Buffer }[] {
+    const keys = [...this.#keys.values()];
+    this.#keys.clear();
+    return keys;
+  }
 }

@@ -1,15 +1,14 @@
 import type { MessagePort } from "node:worker_threads";
-import { assert } from "@kvorum/base";
+import { assert, REPLACE_MEMBER } from "@kvorum/base";
 import { buildPages } from "../boltfile/build-pages.js";
 import { ChunkMemory } from "../boltfile/chunk-memory.js";
 import { toBackendError } from "../errors/backend-errors.js";
 import { type SentFile, writePieces } from "../filestream/write-pieces.js";
-import type { PackedRecords, PagesLayout } from "../packed-formats.js";
-import type { Bucket, ScanRange } from "../port.js";
+import type { ExpectedRecords, PackedRecords, PagesLayout } from "../packed-formats.js";
+import { BackendError, type Bucket, type ScanRange } from "../port.js";
 import { allowsSealed } from "../recordstream/codings.js";
 import { writeBlocks } from "../recordstream/write-blocks.js";
 import { BatchMemory } from "./batch-memory.js";
-import { countedScan } from "./counted-scan.js";
 import { PackedBatch } from "./packed-batch.js";
 import type { ScanAnswer, ScanRequest, SentError } from "./scan-messages.js";
 
@@ -220,4 +219,42 @@ async function* batchesOf(
 export function sentError(error: unknown, file: string): SentError {
   const { code, message } = toBackendError(error, file);
   return { code, message };
+}
+
+/**
+ * Passes on the batches of a full scan, and fails before the end if records are missing. So output
+ * built from an incomplete scan never looks complete.
+ * @throws (while iterating) BackendError "CORRUPT"
+ */
+async function* countedScan(
+  batches: AsyncIterable<PackedBatch>,
+  expected: readonly ExpectedRecords[],
+): AsyncGenerator<PackedBatch, void> {
+  const parts = expected.map(({ end, countMin }) => ({ end, lacking: countMin }));
+  for await (const batch of batches) {
+    let before = 0;
+    for (const part of parts) {
+      const below = countBelow(batch.packed, part.end);
+      part.lacking -= below - before;
+      before = below;
+    }
+    yield batch;
+  }
+  const lost = parts.reduce((sum, { lacking }) => sum + Math.max(0, lacking), 0);
+  if (lost === 0) return;
+  throw new BackendError(
+    "CORRUPT",
+    `the engine has lost ${lost} of its records; ${REPLACE_MEMBER}`,
+  );
+}
+
+function countBelow({ count, bytes, bounds }: PackedRecords, end: Uint8Array): number {
+  let low = 0;
+  for (let high = count; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const key = bytes.subarray(bounds[3 * middle], bounds[3 * middle + 1]);
+    if (Buffer.compare(key, end) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -2,6 +2,7 @@ import {
   type ChannelCredentials,
   connectivityState,
   type Client as GrpcClient,
+  status,
 } from "@grpc/grpc-js";
 import type { Clock, Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -10,10 +11,10 @@ import type { ClientOptions } from "../client-options.js";
 import { limits } from "../limits.js";
 import type { Call } from "./call.js";
 import { credentials } from "./credentials.js";
+import { deferCancel } from "./defer-cancel.js";
 import { isDialing, stateOf, watchLosses } from "./dialing.js";
 import { type Endpoint, mayMove, parseEndpoint } from "./endpoint.js";
 import { closeChannel, openChannel } from "./open-channel.js";
-import { probe } from "./probe.js";
 
 const { IDLE, READY } = connectivityState;
 
@@ -274,4 +275,22 @@ export class Connections {
 function clearDialTimer(connection: Connection): void {
   connection.dialTimer?.clear();
   connection.dialTimer = undefined;
+}
+
+/** Members answer it without a token or a leader. An empty request asks about the whole server. */
+const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
+const EMPTY = Buffer.alloc(0);
+
+/**
+ * Checks that a member is alive, so that no user call has to find out by waiting at a frozen one.
+ * @param onAlive also called for a refusal: a proxy may not know the method
+ */
+function probe(channel: GrpcClient, onAlive: () => void): { cancel(): void } {
+  const asIs = (bytes: Buffer) => bytes;
+  const deadline = nodeClock.wallMs() + limits.probeTimeoutMs;
+  const call = channel.makeUnaryRequest(HEALTH_CHECK, asIs, asIs, EMPTY, { deadline }, (error) => {
+    if (error?.code !== status.DEADLINE_EXCEEDED) onAlive();
+  });
+  deferCancel(call);
+  return call;
 }

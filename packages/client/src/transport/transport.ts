@@ -6,6 +6,7 @@ import {
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
+import type { etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import {
@@ -14,6 +15,7 @@ import {
   canceledError,
   closedError,
   deadlineError,
+  silentError,
   TOO_MANY_PINGS,
 } from "../client-error.js";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.js";
@@ -24,13 +26,11 @@ import { hasTimedOut, isAnswer, mayRetry, type Safety, whyLate } from "../retry/
 import { RetryThrottle } from "../retry/retry-throttle.js";
 import { Authenticator } from "./authenticator.js";
 import { type Call, grpcOptions } from "./call.js";
-import { chooseChannel } from "./choose-channel.js";
 import { Connections, type Use } from "./connections.js";
 import { deferCancel } from "./defer-cancel.js";
-import { hasRefused } from "./dialing.js";
+import { hasRefused, isDialing, isShutDown, whileDialing } from "./dialing.js";
 import { listenForAbort, stopListening } from "./listen-for-abort.js";
 import type { Method } from "./method.js";
-import { needsLeader } from "./needs-leader.js";
 import { unlessAborted } from "./unless-aborted.js";
 
 /** Options of a call that is forwarded for another client. */
@@ -390,4 +390,60 @@ interface Cancellable {
 interface Attempt {
   readonly metadata: Metadata;
   readonly call: Call;
+}
+
+/**
+ * Picks the channel for an attempt. With several endpoints, it picks one that has connected or
+ * refused, so that the call does not wait for a silent one. Nothing is sent meanwhile.
+ * @throws ClientError
+ */
+async function chooseChannel(
+  call: Call,
+  use: Use,
+  { clock, connections }: { readonly clock: Clock; readonly connections: Connections },
+): Promise<GrpcClient> {
+  const hasChoice = connections.hasChoice(call.endpoint);
+  const { deadlineMs = Number.POSITIVE_INFINITY } = call;
+  for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
+    // After the dial timeout, prefer any established connection to a pending one.
+    const isPatient = waitedMs < limits.dialTimeoutMs;
+    const channel = connections.pick(call.endpoint, isPatient ? use : "call", call.isBusy);
+    if (!hasChoice || !isDialing(channel)) return channel;
+    await whileDialing(channel, Math.min(limits.nextDialMs, deadlineMs - clock.nowMs()));
+    if (connections.isClosed) throw closedError();
+    if (isShutDown(channel)) continue;
+    if (!isDialing(channel)) return channel;
+    connections.wasSlow(channel);
+    if (call.signal?.aborted) throw canceledError(call.signal.reason);
+    // grpc-js then fails the call with its own deadline error.
+    if (clock.nowMs() >= deadlineMs) return channel;
+    if (call.deadlineMs === undefined && waitedMs >= limits.connectTimeoutMs) throw silentError();
+  }
+}
+
+const OF_ONE_MEMBER = /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$/;
+
+/**
+ * Whether a member without a leader should refuse the request at once, so that it fails over. False
+ * for requests that a member answers alone, which are needed to rescue a cluster without a quorum.
+ */
+function needsLeader(path: string, request: unknown): boolean {
+  switch (path) {
+    case "/etcdserverpb.KV/Range":
+    case "/etcdserverpb.KV/RangeStream":
+      return !(request as etcdserverpb.RangeRequest).serializable;
+    case "/etcdserverpb.KV/Txn":
+      return !isSerializable(request as etcdserverpb.TxnRequest);
+    case "/etcdserverpb.Cluster/MemberList":
+      return (request as etcdserverpb.MemberListRequest).linearizable;
+    default:
+      return !OF_ONE_MEMBER.test(path);
+  }
+}
+
+/** Source: etcd, IsTxnSerializable. */
+function isSerializable({ success, failure }: etcdserverpb.TxnRequest): boolean {
+  return [...success, ...failure].every(
+    ({ request }) => request?.$case === "requestRange" && request.value.serializable,
+  );
 }

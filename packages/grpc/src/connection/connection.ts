@@ -2,11 +2,19 @@ import type { Socket } from "node:net";
 import { type Timer, waitForSign } from "@kvorum/base";
 import { ConnectionWindow } from "../flow-control/connection-window.js";
 import { StreamWindows } from "../flow-control/stream-windows.js";
-import { Flag, STREAM_ID_MAX } from "../http2/frame.js";
+import { Flag, INITIAL_WINDOW_BYTES, Setting, STREAM_ID_MAX } from "../http2/frame.js";
 import { FrameParser } from "../http2/frame-parser.js";
-import { writeGoAway, writePing, writeResetStream } from "../http2/frame-writer.js";
+import {
+  writeGoAway,
+  writePing,
+  writeResetStream,
+  writeSettings,
+  writeWindowUpdate,
+} from "../http2/frame-writer.js";
 import { ErrorCode, Http2Error } from "../http2/http2-error.js";
+import type { Output } from "../http2/output.js";
 import type { Http2Handler } from "../http2-exchange.js";
+import { initialWindowBytesOf } from "../limits.js";
 import { SendBudget } from "../send/send-budget.js";
 import { Sender } from "../send/sender.js";
 import type { ServerContext } from "../server-context.js";
@@ -17,9 +25,7 @@ import type { Stream } from "../stream/stream.js";
 import { StreamTable } from "../stream/stream-table.js";
 import type { Method, Peer } from "../types.js";
 import { FloodGuard } from "./flood-guard.js";
-import { formatAddress } from "./format-address.js";
 import { FrameReceiver } from "./frame-receiver.js";
-import { writeGreeting } from "./greeting.js";
 import { Keepalive } from "./keepalive.js";
 import { PingAnswers } from "./ping-answers.js";
 import type { Backlog, Reader, ReadFrom } from "./read-scheduler.js";
@@ -371,4 +377,30 @@ export class Connection implements Reader {
     this.#timer?.clear();
     this.#timer = undefined;
   }
+}
+
+/** "host:port", an IPv6 host in brackets, as Go prints it. */
+function formatAddress(socket: Socket): string {
+  const { remoteAddress, remotePort } = socket;
+  if (remoteAddress === undefined) return "@";
+  return remoteAddress.includes(":")
+    ? `[${remoteAddress}]:${remotePort}`
+    : `${remoteAddress}:${remotePort}`;
+}
+
+/** Writes the server's preface: its settings and the connection window. */
+function writeGreeting(
+  output: Output,
+  { limits, concurrentStreamsMax }: Pick<ServerContext, "limits" | "concurrentStreamsMax">,
+): void {
+  const settings: [number, number][] = [
+    [Setting.INITIAL_WINDOW_SIZE, initialWindowBytesOf(limits)],
+    [Setting.MAX_FRAME_SIZE, limits.receiveFrameBytesMax],
+    [Setting.HEADER_TABLE_SIZE, limits.headerTableBytes],
+    [Setting.MAX_HEADER_LIST_SIZE, limits.headerListBytesMax],
+    [Setting.MAX_CONCURRENT_STREAMS, Math.min(concurrentStreamsMax, limits.openStreamsMax)],
+  ];
+  writeSettings(output, settings);
+  const growBytes = limits.connectionWindowBytes - INITIAL_WINDOW_BYTES;
+  if (growBytes > 0) writeWindowUpdate(output, 0, growBytes);
 }

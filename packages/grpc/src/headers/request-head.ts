@@ -1,7 +1,6 @@
 import type { FieldList } from "../http2/hpack/decoder.js";
 import type { MethodResolver } from "../method-resolver.js";
-import { type Method, Status } from "../types.js";
-import { FieldMetadata } from "./field-metadata.js";
+import { type Metadata, type Method, Status } from "../types.js";
 import { type FieldKind, fieldProblem, isValidValue, knownField } from "./field-rules.js";
 import type { Refusal } from "./grpc-status.js";
 import { parseGrpcTimeout } from "./grpc-timeout.js";
@@ -200,5 +199,42 @@ function readGrpcFields(
     if (encoding === "gzip") head.encoding = "gzip";
     head.method = resolver.resolve(head.path);
     if (head.method === undefined) head.refusal = resolver.refuse(head.path);
+  }
+}
+
+const NONE: readonly string[] = [];
+
+/** Request metadata over the decoded header list, without the pseudo-headers at its beginning. */
+class FieldMetadata implements Metadata {
+  readonly #fields: FieldList;
+  readonly #start: number;
+
+  constructor(fields: FieldList, start: number) {
+    this.#fields = fields;
+    this.#start = start;
+  }
+
+  get(name: string): string | undefined {
+    const fields = this.#fields;
+    for (let i = this.#start; i < fields.length; i += 2) {
+      if (fields[i] === name) return fields[i + 1];
+    }
+    return undefined;
+  }
+
+  getAll(name: string): readonly string[] {
+    const fields = this.#fields;
+    let values: string[] | undefined;
+    for (let i = this.#start; i < fields.length; i += 2) {
+      if (fields[i] !== name) continue;
+      values ??= [];
+      values.push(fields[i + 1]!);
+    }
+    return values ?? NONE;
+  }
+
+  *entries(): IterableIterator<readonly [name: string, value: string]> {
+    const fields = this.#fields;
+    for (let i = this.#start; i < fields.length; i += 2) yield [fields[i]!, fields[i + 1]!];
   }
 }

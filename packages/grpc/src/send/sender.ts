@@ -1,4 +1,4 @@
-import { ResponseHeaders } from "../headers/response-headers.js";
+import { ResponseHeaders, statusFields } from "../headers/response-headers.js";
 import {
   Flag,
   FRAME_BYTES_MIN,
@@ -15,10 +15,8 @@ import type { TransportLimits } from "../limits.js";
 import type { ServerContext, TransportCounters } from "../server-context.js";
 import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.js";
 import type { Stream, StreamSender } from "../stream/stream.js";
-import type { FrameSpace, MessagePart, SplicedMessage } from "../types.js";
-import { prefixOf, writePrefix } from "./message-prefix.js";
+import { type FrameSpace, type MessagePart, type SplicedMessage, Status } from "../types.js";
 import { SendQueue } from "./send-queue.js";
-import { writeEnd } from "./write-end.js";
 
 /** A frame starts a new chunk when the current one has less free space than this. */
 const FREE_BYTES_MIN = 4 * 1024;
@@ -387,4 +385,42 @@ function isFeed(stream: Stream): boolean {
 
 function windowOverflow(): Http2Error {
   return new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "flow-control window overflow");
+}
+
+/** Appends what gRPC puts before a message: a zero for "not compressed", then its length. */
+function writePrefix(output: Output, length: number): void {
+  output.reserve(MESSAGE_PREFIX_BYTES);
+  const { bytes, offset } = output;
+  bytes[offset] = 0;
+  bytes[offset + 1] = length >>> 24;
+  bytes[offset + 2] = length >>> 16;
+  bytes[offset + 3] = length >>> 8;
+  bytes[offset + 4] = length;
+  output.offset = offset + MESSAGE_PREFIX_BYTES;
+}
+
+/** The same prefix in its own buffer, for a queued message. */
+function prefixOf(length: number): Buffer {
+  const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
+  prefix[0] = 0;
+  prefix.writeUInt32BE(length, 1);
+  return prefix;
+}
+
+/** Writes a stream's last frame: the trailers of a call, or the end of a plain response. */
+function writeEnd(output: Output, headers: ResponseHeaders, stream: Stream): void {
+  if (stream.plainBody !== undefined) {
+    if (stream.headSent) writeFrameHeader(output, 0, FrameType.DATA, Flag.END_STREAM, stream.id);
+    else headers.writeTrailers(output, stream.id, [[":status", "500"]]);
+  } else if (stream.headSent && stream.statusCode === Status.OK) {
+    headers.writeTrailersOk(output, stream.id);
+  } else {
+    const refusal = stream.headSent ? undefined : stream.head.refusal;
+    const fields = statusFields({
+      code: stream.statusCode,
+      message: stream.statusMessage,
+      httpStatus: stream.headSent ? undefined : (refusal?.httpStatus ?? 200),
+    });
+    headers.writeTrailers(output, stream.id, fields.concat(refusal?.fields ?? []));
+  }
 }

@@ -1,4 +1,5 @@
-import { Fifo, type GatheredBytes } from "@kvorum/base";
+import { gunzipSync } from "node:zlib";
+import { Fifo, type GatheredBytes, messageOf } from "@kvorum/base";
 import type { ConnectionWindow } from "../flow-control/connection-window.js";
 import type { StreamWindows } from "../flow-control/stream-windows.js";
 import { createExchange, type Http2Handler } from "../http2-exchange.js";
@@ -6,7 +7,6 @@ import { PREALLOCATE_FRACTION } from "../limits.js";
 import type { Sender } from "../send/sender.js";
 import type { ServerContext } from "../server-context.js";
 import { Status } from "../types.js";
-import { inflateMessage } from "./gzip.js";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.js";
 import type { Stream } from "./stream.js";
 
@@ -253,3 +253,22 @@ export const NO_REQUEST_MESSAGE =
   "cardinality violation: received no request message from non-client-streaming RPC";
 const SECOND_REQUEST_MESSAGE =
   "cardinality violation: received multiple request messages for non-client-streaming RPC";
+
+/** How an inflation ended. */
+type Inflated =
+  | { readonly kind: "ok"; readonly message: Buffer }
+  | { readonly kind: "too-large" }
+  | { readonly kind: "corrupt"; readonly reason: string };
+
+/**
+ * Inflates one gzip'd message, never beyond `bytesMax`. It blocks, which is why the bound matters:
+ * one message at the default bound takes a few milliseconds at worst.
+ */
+function inflateMessage(message: Buffer, bytesMax: number): Inflated {
+  try {
+    return { kind: "ok", message: gunzipSync(message, { maxOutputLength: Math.max(1, bytesMax) }) };
+  } catch (error) {
+    if (error instanceof RangeError) return { kind: "too-large" };
+    return { kind: "corrupt", reason: messageOf(error) };
+  }
+}

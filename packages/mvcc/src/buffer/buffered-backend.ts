@@ -3,6 +3,7 @@ import type { Clock, Timer } from "@kvorum/base";
 import { MvccError } from "../error.js";
 import { failedRead } from "../failed-read.js";
 import { limits } from "../limits.js";
+import { BatchCursor } from "../record/batch-cursor.js";
 import { type RecordLocation, SlabPool } from "../record/record-arena.js";
 import { RecordSizes } from "../record/record-sizes.js";
 import {
@@ -17,8 +18,6 @@ import type { BufferedBackendOptions } from "./buffered-backend-options.js";
 import { CommitBounds } from "./commit-bounds.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { CommitScaler } from "./commit-scaler.js";
-import { emptyView } from "./empty-view.js";
-import { entriesOf } from "./entries-of.js";
 import type { RecordStore } from "./record-store.js";
 import { WriteGeneration } from "./write-generation.js";
 import { WriteThrottle } from "./write-throttle.js";
@@ -383,5 +382,32 @@ export class BufferedBackend implements RecordStore {
 
   #faultError(): MvccError {
     return new MvccError("CLOSED", "the store has failed", { cause: this.#fault?.error });
+  }
+}
+
+/** The view of an engine that has no commit yet. It needs no scan thread. */
+const emptyView: View = {
+  async *scan() {},
+  async close() {},
+};
+
+/**
+ * All keys and values of a small bucket, in order; closes the view.
+ * @throws BackendError of the scan
+ */
+async function entriesOf(view: View, bucket: Bucket): Promise<[Uint8Array, Uint8Array][]> {
+  try {
+    const found: [Uint8Array, Uint8Array][] = [];
+    for await (const batch of view.scan(bucket)) {
+      const cursor = new BatchCursor(batch);
+      for (let i = 0; i < cursor.count; i++) {
+        cursor.moveTo(i);
+        // Copies, because the caller may keep a few for long and would hold the whole batch.
+        found.push([cursor.copyKey(), cursor.copyRecord()]);
+      }
+    }
+    return found;
+  } finally {
+    await view.close();
   }
 }

@@ -1,6 +1,5 @@
 import { type Lease, secondsLeft } from "./lease.js";
 import { leaseLimits } from "./limits.js";
-import { spreadExpiries } from "./spread-expiries.js";
 
 const MS_PER_SECOND = 1_000;
 
@@ -41,4 +40,19 @@ export function orderByExpiry(
     lease.checkpointMs = Number.POSITIVE_INFINITY;
   }
   return { sorted, timesMs };
+}
+
+const WINDOW_MS = 1_000;
+
+/**
+ * Delays expiries so that at most `expiriesPerSecondMax` fall into any second: each lease expires
+ * at least a second after the lease that many places before it. No expiry is moved earlier.
+ * @param timesMs the expiries in ascending order, which is preserved
+ */
+function spreadExpiries(timesMs: number[]): void {
+  const { expiriesPerSecondMax } = leaseLimits;
+  for (let i = expiriesPerSecondMax; i < timesMs.length; i++) {
+    const earliestMs = timesMs[i - expiriesPerSecondMax]! + WINDOW_MS;
+    if (timesMs[i]! < earliestMs) timesMs[i] = earliestMs;
+  }
 }

@@ -10,7 +10,14 @@ import { bytesToLatin1 } from "@kvorum/base";
 import { DeleteEvent } from "../history/delete-event.js";
 import { emptyRevision } from "../key-index/found-revision.js";
 import { limits } from "../limits.js";
-import { type ReplyBudget, replyBudget } from "../read/reply-budget.js";
+import { prefetchRevisions } from "../read/gathered-reads.js";
+import {
+  chargeBudget,
+  fitsReplyBudget,
+  type ReplyBudget,
+  replyBudget,
+} from "../read/reply-budget.js";
+import { UnreadRecords } from "../read/unread-records.js";
 import {
   encodeKeyValue,
   KeyValueReader,
@@ -21,7 +28,6 @@ import {
 } from "../record/key-value.js";
 import { type StoreState, toKeyRange } from "../store-state.js";
 import type { Revision, StoreEvent } from "../types.js";
-import { readPrevious } from "./previous-records.js";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads
@@ -211,3 +217,37 @@ export function checkPut(state: StoreState, request: etcdserverpb.PutRequest): v
 const EMPTY = Buffer.alloc(0);
 const previousKv = new KeyValueReader();
 const found = emptyRevision();
+
+/** The old records of a deletion or a put, for `prev_kv`. */
+interface PreviousRecords {
+  readonly prevKvs: readonly RawKeyValue[];
+  readonly unread?: UnreadRecords;
+}
+
+/**
+ * Reads as many previous records as the reply's budget allows, in groups and without caching them.
+ * The remainder is listed as unread.
+ * @throws as `RecordReader.read`
+ */
+function readPrevious(
+  state: StoreState,
+  revisions: readonly Revision[],
+  budget: ReplyBudget,
+): PreviousRecords {
+  const prevKvs: RawKeyValue[] = [];
+  let i = 0;
+  for (; i < revisions.length; i++) {
+    const { main, sub } = revisions[i]!;
+    if (!fitsReplyBudget(state, budget, main, sub)) break;
+    if (i % limits.readAheadRecords === 0 && state.records.isCold) {
+      prefetchRevisions(state, revisions.slice(i, i + limits.readAheadRecords));
+    }
+    const record = state.reader.readOnce(main, sub);
+    chargeBudget(budget, record.length);
+    prevKvs.push(record);
+  }
+  if (i === revisions.length) return { prevKvs };
+  const unread = new UnreadRecords(state, state.currentRevision, budget);
+  for (const { main, sub } of revisions.slice(i)) unread.add(main, sub);
+  return { prevKvs, unread };
+}
