@@ -39,7 +39,6 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/backends/src/recordstream/unsealer.test.ts": 10,
   "packages/backends/src/sqlite/defragment.test.ts": 22,
   "packages/backends/src/sqlite/engine.test.ts": 36,
-  "packages/backends/src/sqlite/repair/free-list.test.ts": 6,
   "packages/backends/src/sqlite/journal.test.ts": 9,
   "packages/backends/src/sqlite/repair/recover-file.test.ts": 4,
   "packages/backends/src/sqlite/format/tree-scan.test.ts": 21,
