@@ -166,6 +166,7 @@ export class SimulatedMember {
       ...{ heartbeatIntervalMs: 100, electionTimeoutMs: 1_000, preVote: true },
       ...{ learnersMax: 1, strictReconfigCheck: true },
       ...{ snapshotCountEntries: 30, snapshotCatchUpEntries: 10 },
+      walSegmentBytes: 16_384,
       ...{ walsMax: 5, snapshotsMax: 5, unsafeNoSync: false, quotaBytes: -1 },
       ...{ requestBytesMax: 1_572_864, txnOpsMax: 128 },
       ...{ commitIntervalMs: 20, commitOpsMax: 200, valueCacheBytes: 10_000 },

@@ -33,7 +33,11 @@ describe("a configuration file", () => {
     ["enable-v2", "true"],
     ["log-outputs", "stdout,a.log"],
   ])("takes %s: %s as the flag does, with or without quotes", (key, value) => {
-    const configOf = (result: ParseResult) => (result.kind === "run" ? result.config : result);
+    // The configuration also records whether a flag or a file would name the engine.
+    const configOf = (result: ParseResult) =>
+      result.kind === "run"
+        ? { ...result.config, backend: { ...result.config.backend, engineSource: undefined } }
+        : result;
     const withFlags = (...argv: string[]) =>
       configOf(parseConfig({ argv, env: {}, readFile: () => Buffer.alloc(0) }));
     const expected = withFlags(`--${key}=${value}`);
