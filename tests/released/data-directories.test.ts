@@ -42,6 +42,8 @@ test.each([
       await server.stop();
     }
     const text = readFileSync(join(dataDir, "member", "engine.json"), "utf8");
-    expect(JSON.parse(text)).toEqual({ engine, version });
+    // A start without values=zstd records that, or version 3 would imply the setting.
+    const settings = version === 3 && backend === engine ? "" : undefined;
+    expect(JSON.parse(text)).toEqual({ engine, version, settings });
   }
 });

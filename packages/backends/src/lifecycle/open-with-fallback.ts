@@ -1,3 +1,4 @@
+import { existsSync, readdirSync } from "node:fs";
 import { type Backend, BackendError, type Engine, type OpenOptions } from "../port.js";
 
 /** Who scans and checks a store's files: Kvorum's own readers in `format/`, or the library. */
@@ -30,7 +31,12 @@ export async function openWithFallback(
     const { engine } = await format.byLibrary();
     return engine.configure?.(settings) ?? engine;
   };
-  if (reader === "library") return (await loadFallback()).open(options);
+  if (reader === "library") {
+    // A store that the fallback had created might never be readable directly.
+    const isNew = !existsSync(directory) || readdirSync(directory).length === 0;
+    if (isNew) await (await format.open(options)).close();
+    return (await loadFallback()).open(options);
+  }
   try {
     return await format.open(options);
   } catch (error) {
