@@ -17,8 +17,8 @@ import { type ReportPaths, reportPaths } from "./output-paths.js";
 import { warn } from "./warn.js";
 
 /** Three rounds are the fewest that give a usable interval. */
-const QUICK = { rounds: 3, seconds: 1, warmupSeconds: 0.3, keyCount: 50_000, overwrites: 50_000 };
-const FULL = { rounds: 7, seconds: 2, warmupSeconds: 0.5, keyCount: 200_000, overwrites: 200_000 };
+const QUICK = { rounds: 3, seconds: 1, warmupSeconds: 0.3, keyCount: 25_000, overwrites: 25_000 };
+const FULL = { rounds: 5, seconds: 2, warmupSeconds: 0.5, keyCount: 100_000, overwrites: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */
 const OVERWRITE_BYTES = 1_000;
 /** Large values get a lower steady rate, which every engine and disk should keep up with. */

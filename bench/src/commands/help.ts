@@ -75,7 +75,7 @@ const COMPARE_MEMBERS = `  --members LIST      processes of one cluster: 1, 3 or
 const CHOICE = `Choice
   --workloads LIST    which ones, by the names below; ycsb is A to F (default: all but those)
   --rounds N          interleaved repetitions, of which medians are shown (default 3)
-  --quick             few workloads, short runs, one round: about two minutes`;
+  --quick             few workloads, short runs, one round: a few minutes`;
 
 function servers(engines: string): string {
   return SERVERS.replace("ENGINES", engines);
@@ -115,10 +115,10 @@ const SECTIONS: Readonly<Record<Verb, readonly string[]>> = {
   --engines LIST      engines, or paths of modules of engines (${PERSISTENT})
   --members LIST      processes of one cluster: 1, 3 or 1,3 (default 1)
   --quick             short runs and 3 rounds: indicative, in under two minutes
-  --rounds N          more rounds tell smaller differences from noise (default 7)
+  --rounds N          more rounds tell smaller differences from noise (default 5)
   --tls               clients and peers speak TLS, with certificates made for the run`,
     `Generated data, without a snapshot
-  --keys N            (default 200000)
+  --keys N            (default 100000)
   --key-size BYTES    (default 16)
   --value-size BYTES  (default 256)
   --entropy X         share of a value that can't be compressed, 0 to 1 (default 1)`,
