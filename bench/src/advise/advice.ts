@@ -52,7 +52,7 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
     if (verdictOf(score, MORE_IS_BETTER) === "better") ahead.set(target.name, merits);
   }
   // Of engines that tie with one another the first is taken, so that noise does not pick.
-  const name = rank(ahead, MORE_IS_BETTER).winners[0] ?? [...ahead.keys()][0];
+  const name = rank(ahead, MORE_IS_BETTER).level[0];
   const choice = report.targets.find((target) => target.name === name) ?? first?.target;
   const comparison = withReference(report, first?.target);
   return {

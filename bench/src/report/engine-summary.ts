@@ -55,7 +55,9 @@ function verdicts(lines: readonly FigureLine[], column: number): string {
 }
 
 function wins(lines: readonly FigureLine[], target: string): string {
-  const won = lines.filter(({ ranking }) => ranking.winners.join() === target);
+  const won = lines.filter(
+    ({ ranking }) => ranking.level.join() === target && ranking.winners.length > 0,
+  );
   return won.length === 0 ? "" : `Best engine in ${named(won.map(({ label }) => label))}.`;
 }
 

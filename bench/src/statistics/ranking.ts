@@ -5,9 +5,11 @@ import { pairedRatio, type Samples, verdictOf } from "./paired-ratio.js";
 export interface Ranking {
   /** The contender with the best median. */
   readonly top: string | undefined;
+  /** `top` and those that are not clearly behind it, in the order given. */
+  readonly level: readonly string[];
   /**
-   * `top` and those that are not clearly behind it, in the order given. Empty if that would be all
-   * of them: then there is no winner.
+   * Those of `level` that clearly beat everyone outside it, so that noise alone makes no winner.
+   * Empty if all are level.
    */
   readonly winners: readonly string[];
   /** False if no two contenders share two rounds, so that no difference could be tested. */
@@ -24,16 +26,18 @@ export function rank(
     median([...samples.values()]) * (direction.isLessBetter ? -1 : 1);
   const [top] = measured.toSorted(([, a], [, b]) => score(b) - score(a));
   if (top === undefined || measured.length < 2) {
-    return { top: undefined, winners: [], isTested: false };
+    return { top: undefined, level: measured.map(([name]) => name), winners: [], isTested: false };
   }
-  const verdicts = measured.map(([name, samples]) => ({
-    name,
-    verdict: name === top[0] ? undefined : verdictOf(pairedRatio(samples, top[1]), direction),
-  }));
-  const level = verdicts.filter(({ verdict }) => verdict !== "worse").map(({ name }) => name);
+  const verdict = (samples: Samples, other: Samples) =>
+    verdictOf(pairedRatio(samples, other), direction);
+  const behind = measured.filter(([, samples]) => verdict(samples, top[1]) === "worse");
+  const level = measured.filter((one) => !behind.includes(one));
+  const beatsTheRest = (samples: Samples): boolean =>
+    behind.length > 0 && behind.every(([, other]) => verdict(other, samples) === "worse");
   return {
     top: top[0],
-    winners: level.length < measured.length ? level : [],
-    isTested: verdicts.some(({ verdict }) => verdict !== undefined && verdict !== "untested"),
+    level: level.map(([name]) => name),
+    winners: level.filter(([, samples]) => beatsTheRest(samples)).map(([name]) => name),
+    isTested: measured.some((one) => one !== top && verdict(one[1], top[1]) !== "untested"),
   };
 }

@@ -47,3 +47,11 @@ it("names as winners those that are level with the top, unless all are", () => {
   expect(rank(new Map(Object.entries({ a, b })), MORE).winners).toEqual([]);
   expect(rank(new Map(Object.entries({ a, b, c })), { isLessBetter: true }).winners).toEqual(["c"]);
 });
+
+it("names no winner that is level with the top only by its noise", () => {
+  const [a, noisy, c] = [samples(100, 101, 99), samples(20, 95, 50), samples(50, 52, 47)];
+  expect(rank(new Map(Object.entries({ a, noisy, c })), MORE)).toMatchObject({
+    level: ["a", "noisy"],
+    winners: ["a"],
+  });
+});

@@ -2,7 +2,7 @@ import type { FigureCell, FigureLine } from "../figure-cells.js";
 import { escapeHtml, formatFinding } from "../format.js";
 
 export const MARKS_NOTE =
-  "Green marks the best engine of a row, and with it those that are not clearly behind; a row " +
+  "Green marks the best engine of a row, or several that tie and clearly beat the rest; a row " +
   "without green has no winner. Red is clearly worse than the reference. After one round a frame " +
   "marks the engine that was ahead, which may be chance.";
 
@@ -14,7 +14,7 @@ export function markedCell({ ranking }: FigureLine, cell: FigureCell, more = "")
   const look = [isWinner && "best", isAhead && "ahead", verdict === "worse" && "bad"];
   const notes = [
     ratio && formatFinding(ratio),
-    isWinner && (ranking.winners.length === 1 ? "best engine" : "among the best engines"),
+    isWinner && (ranking.level.length === 1 ? "best engine" : "among the best engines"),
     isAhead && "ahead in one round",
   ];
   const small = notes.flatMap((note) => (note ? [`<small>${note}</small>`] : [])).join("");

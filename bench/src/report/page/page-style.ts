@@ -41,7 +41,7 @@ th[scope=row] { text-align: left; position: sticky; left: 0; background: var(--p
 thead th { color: var(--dim); font-weight: 500; vertical-align: bottom; background: var(--card); }
 thead th:first-child { text-align: left; position: sticky; left: 0; }
 tr.family th { background: var(--card); color: var(--dim); font-size: .8rem; }
-td small { display: block; color: var(--dim); font-size: .78rem; }
+td small { display: block; white-space: normal; color: var(--dim); font-size: .78rem; }
 td.best { background: var(--best); font-weight: 600; } td.bad { background: var(--bad); }
 td.ahead { box-shadow: inset 0 0 0 2px var(--c); } td.best small, td.bad small { color: inherit; }
 .status { border-left: 5px solid; padding: .5rem .9rem; background: var(--card);
