@@ -8,7 +8,7 @@ import { StorageError } from "./storage-error.js";
 export interface StoredEngine {
   /** `Engine.name`. For a module this is not its path, and nothing is loaded by it. */
   readonly engine: string;
-  /** The format version; ARCHITECTURE.md lists them. */
+  /** The format version; docs/internals/storage-formats.md lists them. */
   readonly version: number;
   /** What followed "?" in --backend; empty for none. */
   readonly settings: string;
