@@ -20,7 +20,7 @@ const SMALLEST = new Map([
       ...{ commitBytesMax: 2_000, commitTrickleBytes: 500, commitSliceOps: 3, commitPartOps: 2 },
       ...{ bufferedBytesPressure: 20_000, spareSlabsMax: 1, recentGenerationsMax: 1 },
       ...{ rangeChunkUnits: 100, rangeStallRecords: 1, readAheadRecords: 2, rangeScanKeys: 1 },
-      ...{ replyReadBytes: 100, unreadBatchBytes: 100, listedRestsMax: 1, lentPinMs: 1 },
+      ...{ replyReadBytes: 100, unreadBatchBytes: 100, remainingCountsMax: 1, revocablePinMs: 1 },
       ...{
         sortRunRecords: 2,
         sortRunBytes: 500,
@@ -39,7 +39,7 @@ const SMALLEST = new Map([
     checkpointLimits,
     {
       ...{ sinceBytesMin: 10_000, stopSinceBytesMin: 100, lookIntervalMs: 5, notesBytesMin: 100 },
-      ...{ appendixSinceBytesMin: 1_000, appendixRecordBytesMin: 1, settledFramesMax: 1 },
+      ...{ deltaSinceBytesMin: 1_000, deltaRecordBytesMin: 1, settledFramesMax: 1 },
       ...{ settledSmallRecordsMax: 5, sliceKeys: 10, sliceSizeBlocks: 1, viewBatches: 1 },
       ...{ frameBytes: 100, syncBytes: 1_000, readBytes: 100 },
     },
@@ -73,7 +73,7 @@ const SMALLEST = new Map([
     {
       ...{ copyReplyBytesMax: 100, outputHighBytes: 1_000, turnBytesMax: 1_000 },
       ...{ streamHighBytes: 100, feedHighBytes: 100, lightChunkBytes: 10, readTurnBytesMin: 10 },
-      ...{ sharedQueueBytes: 500, portionBytesMin: 50, ownQueueBytes: 100, uploadsBytesMax: 1 },
+      ...{ sharedQueueBytes: 500, allowanceBytesMin: 50, ownQueueBytes: 100, uploadsBytesMax: 1 },
     },
   ],
 ]);

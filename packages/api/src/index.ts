@@ -55,7 +55,7 @@ export type {
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
-  ReplyTaker,
+  ReplyConsumer,
   UnreadList,
-  WriteTaker,
+  WriteConsumer,
 } from "./raw.js";

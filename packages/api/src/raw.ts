@@ -25,13 +25,13 @@ export interface UnreadList {
    * @param taker asked before each batch that has to be read; if it refuses, the batch is empty
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
-  batches(taker?: ReplyTaker): Generator<RawKeyValue[], void, void>;
+  batches(taker?: ReplyConsumer): Generator<RawKeyValue[], void, void>;
 }
 
 /** The consumer of a long reply. */
-export interface ReplyTaker {
+export interface ReplyConsumer {
   /** Its byte allowance: how much to read for it now, if less than usual. Above 0. */
-  readonly portionBytes?: number | undefined;
+  readonly allowanceBytes?: number | undefined;
   /** Large records stay unread for now; each is read once `admitsLarge` agrees. */
   readonly defersLarge?: boolean | undefined;
   /** Whether to read a large record now. If not, the consumer decides when the read resumes. */
@@ -39,7 +39,7 @@ export interface ReplyTaker {
 }
 
 /** The consumer of a write's reply; false if nobody waits for it on this member. */
-export type WriteTaker = ReplyTaker | false;
+export type WriteConsumer = ReplyConsumer | false;
 
 export interface RawRangeResponse {
   readonly kind: "range";

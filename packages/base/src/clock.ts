@@ -19,7 +19,7 @@ export interface Clock {
   /** Runs `callback` after the pending IO events, before any timer. */
   soon(callback: () => void): void;
   /** Undefined unless the process has a CPU limit. */
-  processorUse?(): CpuUse | undefined;
+  cpuUse?(): CpuUse | undefined;
 }
 
 export interface CpuUse {

@@ -51,7 +51,7 @@ export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduli
 export { Pacer } from "./scheduling/pacer.js";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.js";
 export { pause, turn } from "./scheduling/turn.js";
-export { TurnShare } from "./scheduling/turn-share.js";
+export { TimeBudget } from "./scheduling/time-budget.js";
 export { waitForSign } from "./scheduling/wait-for-sign.js";
 export type { FileOperation } from "./sim/memory-file.js";
 export { SECTOR_BYTES } from "./sim/memory-file-node.js";

@@ -3,7 +3,7 @@ import type { Clock } from "@kvorum/base";
 import { Connection } from "./connection/connection.js";
 import type { KeepaliveOptions } from "./connection/keepalive.js";
 import { ReadScheduler } from "./connection/read-scheduler.js";
-import { UploadRoom } from "./flow-control/uploads/upload-room.js";
+import { UploadBudget } from "./flow-control/uploads/upload-budget.js";
 import { WindowGrants } from "./flow-control/uploads/window-grants.js";
 import type { Http2Error } from "./http2/http2-error.js";
 import { ChunkPool } from "./http2/output.js";
@@ -67,7 +67,7 @@ export class GrpcServer {
       wheel: new DeadlineWheel(options.clock, limits.deadlineSlotMs),
       pool: new ChunkPool(limits.outputChunkBytes),
       turns: new ReadScheduler(options.clock, limits),
-      uploadRoom: new UploadRoom(options.clock, limits.uploadsBytesMax),
+      uploadBudget: new UploadBudget(options.clock, limits.uploadsBytesMax),
       windowGrants: new WindowGrants(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
       queued: { bytes: 0 },
@@ -121,10 +121,10 @@ export class GrpcServer {
 
   /** What the connections hold of the budgets that they share. */
   usedBytes(): Readonly<Record<"responses" | "uploads" | "socketBacklog", number>> {
-    const { queued, uploadRoom, turns } = this.#context;
+    const { queued, uploadBudget, turns } = this.#context;
     return {
       responses: queued.bytes,
-      uploads: uploadRoom.usedBytes,
+      uploads: uploadBudget.usedBytes,
       socketBacklog: turns.heldBytes,
     };
   }

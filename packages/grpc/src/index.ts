@@ -1,5 +1,5 @@
 export type { KeepaliveOptions } from "./connection/keepalive.js";
-export { type Upload, type Uploader, UploadRoom } from "./flow-control/uploads/upload-room.js";
+export { type Upload, type Uploader, UploadBudget } from "./flow-control/uploads/upload-budget.js";
 export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
 export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
@@ -9,7 +9,7 @@ export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
 export {
   type CallObserver,
-  type ConnectionRoom,
+  type SendBufferState,
   type FrameSpace,
   type MessagePart,
   type MessageSource,

@@ -8,7 +8,7 @@ export interface TransportLimits {
   /** Receive window of a stream once it is open, see `StreamWindows`. */
   readonly streamWindowBytes: number;
   /**
-   * Budget for all large requests that are arriving or await a reply, see `UploadRoom`.
+   * Budget for all large requests that are arriving or await a reply, see `UploadBudget`.
    * Source: twice what a member has in flight of such writes.
    */
   readonly uploadsBytesMax: number;
@@ -55,7 +55,7 @@ export interface TransportLimits {
   /** Bytes of unfinished or undelivered messages per connection; exceeding it fails the call. */
   readonly heldReceiveBytesMax: number;
   /**
-   * Queued reply bytes of one connection above which `ConnectionRoom.isShort` holds and new streams
+   * Queued reply bytes of one connection above which `SendBufferState.isShort` holds and new streams
    * get REFUSED_STREAM. Methods with `isRefusedLast` are accepted until halfway to the hard limit:
    * behind a proxy many clients share a connection, and some must not fail the others.
    */
@@ -65,13 +65,13 @@ export interface TransportLimits {
   /** A connection above that limit is closed if its client reads nothing for this long. */
   readonly stuckReaderMs: number;
   /**
-   * Budget for the queued replies of all connections. From half of it on, `portionBytes` is
+   * Budget for the queued replies of all connections. From half of it on, `allowanceBytes` is
    * smallest; beyond it, busy connections count as congested. Nothing blocks on this budget, or one
    * client could stop all others.
    */
   readonly sharedQueueBytes: number;
-  /** The least `portionBytes`. Source: `streamHighBytes`, so that its handler waits after each. */
-  readonly portionBytesMin: number;
+  /** The least `allowanceBytes`. Source: `streamHighBytes`, so that its handler waits after each. */
+  readonly allowanceBytesMin: number;
   /** What a connection may have queued at full speed, whatever the others have. */
   readonly ownQueueBytes: number;
   /** A client that resets a stream within this time has not waited for an answer. */
@@ -185,7 +185,7 @@ export const defaultLimits: TransportLimits = {
   queuedReplyHardBytesMax: 1024 * MIB,
   stuckReaderMs: 10_000,
   sharedQueueBytes: 256 * MIB,
-  portionBytesMin: 64 * KIB,
+  allowanceBytesMin: 64 * KIB,
   ownQueueBytes: 256 * KIB,
   rapidResetMs: 10,
   resetBurst: 20_000,

@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import type { KeepaliveOptions } from "./connection/keepalive.js";
 import type { ReadScheduler } from "./connection/read-scheduler.js";
-import type { UploadRoom } from "./flow-control/uploads/upload-room.js";
+import type { UploadBudget } from "./flow-control/uploads/upload-budget.js";
 import type { WindowGrants } from "./flow-control/uploads/window-grants.js";
 import type { Http2Error } from "./http2/http2-error.js";
 import type { ChunkPool } from "./http2/output.js";
@@ -24,7 +24,7 @@ export interface ServerContext {
   readonly wheel: DeadlineWheel;
   readonly pool: ChunkPool;
   readonly turns: ReadScheduler;
-  readonly uploadRoom: UploadRoom;
+  readonly uploadBudget: UploadBudget;
   readonly windowGrants: WindowGrants;
   readonly counters: TransportCounters;
   /** The bytes in the send queues of all connections. */

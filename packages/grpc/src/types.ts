@@ -45,18 +45,18 @@ export interface Peer {
   /** "address:port" for logs. */
   readonly address: string;
   /** Absent where replies share no queue. */
-  readonly room?: ConnectionRoom;
+  readonly room?: SendBufferState;
   state: unknown;
 }
 
 /** A connection's send budget. Lets a handler defer a long reply while much is already queued. */
-export interface ConnectionRoom {
+export interface SendBufferState {
   /** More than `queuedReplySoftBytesMax` is queued or reserved by chunked replies. */
   readonly isShort: boolean;
   /** Like `isShort`, but ignores reservations. If absent, use `isShort`. */
   readonly isFull?: boolean;
   /** The connection or the server is congested: send smaller chunks where possible. */
-  readonly isCrowded?: boolean;
+  readonly isCongested?: boolean;
   /** Call while `isShort`. Calls back once, when budget is free again or the connection ends. */
   whenFree(callback: () => void): void;
 }
@@ -71,7 +71,7 @@ interface Call {
    * How much of a long reply to make now. It shrinks while the replies of all connections take much
    * memory. Absent where replies share no queue.
    */
-  readonly portionBytes?: number;
+  readonly allowanceBytes?: number;
   /** Memory for replies is short: ask `admitsLarge` before making a large part that can't be cut. */
   readonly defersLarge?: boolean;
   /** True: queue that part at once. False: ask again after `onDrain`. */

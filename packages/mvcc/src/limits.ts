@@ -120,7 +120,7 @@ export const limits = {
    * Source: twice what a socket is handed in a turn.
    */
   unreadBatchBytes: 1024 ** 2,
-  /** A longer record may be deferred; see `ReplyTaker`. Source: the transport's least allowance. */
+  /** A longer record may be deferred; see `ReplyConsumer`. Source: the transport's least allowance. */
   largeRecordBytes: 64 * 1024,
   /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
   unreadRecordBytes: 16,
@@ -141,7 +141,7 @@ export const limits = {
   /**
    * Cached counts of remaining keys. A page takes two, so half as many clients can list at once.
    */
-  listedRestsMax: 512,
+  remainingCountsMax: 512,
   /**
    * Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages.
    */
@@ -169,7 +169,7 @@ export const limits = {
    * How long a compaction or a leader's snapshot waits before it revokes the pin of a RangeStream
    * or long reply. Source: a client that keeps reading gets a gigabyte in this time.
    */
-  lentPinMs: 5_000,
+  revocablePinMs: 5_000,
   /**
    * One read of the history takes no further revision after this many bytes of events. Source: with
    * their old values they are what a watch's stream takes in a turn.
@@ -270,7 +270,7 @@ export const limits = {
    * Deletions that an urgent compaction may queue ahead of later writes: this many full commits, or
    * this multiple of the buffered bytes if larger, since it has to outrun the writes.
    */
-  hurriedDeletions: { commits: 4, perWrittenByte: 2 },
+  urgentDeletions: { commits: 4, perWrittenByte: 2 },
   /** A compaction treats the store as idle at up to this many operations per `compactionIdleMs`. */
   compactionIdleOperations: 20,
   compactionIdleMs: 10,

@@ -44,7 +44,7 @@ export class Pins {
     return () => this.#release(revision);
   }
 
-  /** Like `hold`, but the pin is revoked once somebody has waited `limits.lentPinMs` for it. */
+  /** Like `hold`, but the pin is revoked once somebody has waited `limits.revocablePinMs` for it. */
   lend(revision: number): RevocablePin {
     const release = this.hold(revision);
     const pin = {
@@ -61,7 +61,7 @@ export class Pins {
   /** Resolves once no pin below `revision` is held. New reads of these are refused. */
   released(revision: number): Promise<void> {
     if (!this.#isHeldBelow(revision)) return Promise.resolve();
-    const revokeTimer = this.#clock.every(limits.lentPinMs, () => {
+    const revokeTimer = this.#clock.every(limits.revocablePinMs, () => {
       for (const [pin, lent] of this.#revocable) if (lent < revision) pin.release();
     });
     return new Promise<void>((resolve) => {

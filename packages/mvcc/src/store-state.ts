@@ -1,5 +1,5 @@
 import { apiError } from "@kvorum/api";
-import { bytesToLatin1, type Clock, type MainRevision, type TurnShare } from "@kvorum/base";
+import { bytesToLatin1, type Clock, type MainRevision, type TimeBudget } from "@kvorum/base";
 import type { RecordStore } from "./buffer/record-store.js";
 import type { CacheCounters, RecordReader } from "./cache/record-reader.js";
 import type { KeyRange } from "./key-index/packed/key-tree.js";
@@ -74,7 +74,7 @@ export interface StoreState {
   readonly rests: RemainingKeyCounts;
   readonly largeReads: LargeReads;
   /** Of all long reads. */
-  readonly turnShare: TurnShare;
+  readonly timeBudget: TimeBudget;
   /** Reads of single keys so far. */
   keyReads: number;
   /** See `TxnLists`. */

@@ -81,10 +81,10 @@ function bufferOf(random: RandomRequests) {
 }
 
 /** A client whose replies are often put off. */
-function takerOf(random: RandomRequests) {
+function consumerOf(random: RandomRequests) {
   return {
     cancelled: false,
-    portionBytes: random.pick([20, 1_000_000]),
+    allowanceBytes: random.pick([20, 1_000_000]),
     defersLarge: random.chance(50),
     admitsLarge: () => random.chance(50),
   };
@@ -112,21 +112,21 @@ function write(opened: OpenedStore, model: Model, random: RandomRequests): void 
   if (kind < 4) {
     const request = random.put();
     same(
-      () => simplify(store.put(request, isAnswered && takerOf(random))),
+      () => simplify(store.put(request, isAnswered && consumerOf(random))),
       () => inTransaction(model, (transaction) => modelPut(model, transaction, request)),
       options,
     );
   } else if (kind < 6) {
     const request = random.deleteRange();
     same(
-      () => simplify(store.deleteRange(request, isAnswered && takerOf(random))),
+      () => simplify(store.deleteRange(request, isAnswered && consumerOf(random))),
       () => inTransaction(model, (transaction) => transaction.deleteRange(request)),
       options,
     );
   } else {
     const request = random.txn(model.revision);
     same(
-      () => simplify(store.txn(request, isAnswered && takerOf(random))),
+      () => simplify(store.txn(request, isAnswered && consumerOf(random))),
       () => {
         const chosen = choose(model, request);
         check(model, chosen);
@@ -165,7 +165,7 @@ async function compareRange(opened: OpenedStore, model: Model, random: RandomReq
   const request = random.range(model.revision);
   same(
     () => {
-      const response = opened.store.range(request, takerOf(random));
+      const response = opened.store.range(request, consumerOf(random));
       if (response instanceof Promise) throw new Error("a short range took several turns");
       return simplify(response);
     },
@@ -205,7 +205,7 @@ async function compareStream(opened: OpenedStore, model: Model, random: RandomRe
   Object.assign(request, { sortOrder: 0, sortTarget: 0 });
   same(
     () => {
-      const chunks = [...opened.store.rangeChunks(request, 64, takerOf(random))];
+      const chunks = [...opened.store.rangeChunks(request, 64, consumerOf(random))];
       const kvs = chunks.flatMap((chunk) => chunk.kvs.map(plain));
       return { kvs, ...chunks.at(-1)!.last };
     },

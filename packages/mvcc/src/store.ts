@@ -6,9 +6,9 @@ import {
   type RawPutResponse,
   type RawRangeResponse,
   type RawTxnResponse,
-  type WriteTaker,
+  type WriteConsumer,
 } from "@kvorum/api";
-import { type MainRevision, TurnShare } from "@kvorum/base";
+import { type MainRevision, TimeBudget } from "@kvorum/base";
 import { RecordReader } from "./cache/record-reader.js";
 import { type Compaction, Compactor } from "./compaction/compactor.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.js";
@@ -82,7 +82,7 @@ export class Store implements WatchSource {
       clock,
       pins: new Pins(clock),
       rests: new RemainingKeyCounts(restored.index),
-      turnShare: new TurnShare(clock, () => state.currentRevision + state.keyReads),
+      timeBudget: new TimeBudget(clock, () => state.currentRevision + state.keyReads),
       keyReads: 0,
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare, clock),
       txnListsBytesMax,
@@ -93,7 +93,7 @@ export class Store implements WatchSource {
       compactRevision: restored.compactRevision,
     };
     const store = new Store(options, state, restored);
-    const checkpointRevision = restored.checkpoint?.appendixEnd.revision;
+    const checkpointRevision = restored.checkpoint?.deltaEnd.revision;
     options.log?.("kvstore restored", {
       "current-rev": restored.currentRevision,
       ...(checkpointRevision === undefined ? {} : { "checkpoint-rev": checkpointRevision }),
@@ -129,8 +129,8 @@ export class Store implements WatchSource {
   }
 
   /** Whoever asks for one chunk or batch after the other should wait for its `soon` in between. */
-  get turnShare(): TurnShare {
-    return this.#state.turnShare;
+  get timeBudget(): TimeBudget {
+    return this.#state.timeBudget;
   }
 
   get currentRevision(): MainRevision {
@@ -187,7 +187,7 @@ export class Store implements WatchSource {
 
   /**
    * The chunks of a RangeStream, pulled one by one, all at one revision, which stays pinned until
-   * the generator ends. A compaction, or `close`, waits for that at most `limits.lentPinMs`.
+   * the generator ends. A compaction, or `close`, waits for that at most `limits.revocablePinMs`.
    * @param requestBytesMax --max-request-bytes, the size that chunks aim at
    * @param reader may shorten each chunk, or put it off
    * @throws ApiError streamSortUnsupported | streamFilterUnsupported | futureRevision | compacted,
@@ -202,7 +202,7 @@ export class Store implements WatchSource {
   }
 
   /** @throws ApiError leaseNotFound | keyNotFound, with nothing changed */
-  put(request: etcdserverpb.PutRequest, taker?: WriteTaker): RawPutResponse {
+  put(request: etcdserverpb.PutRequest, taker?: WriteConsumer): RawPutResponse {
     checkPut(this.#state, request);
     const transaction = new WriteTransaction(this.#state, taker);
     const response = transaction.put(request);
@@ -212,7 +212,7 @@ export class Store implements WatchSource {
 
   deleteRange(
     request: etcdserverpb.DeleteRangeRequest,
-    taker?: WriteTaker,
+    taker?: WriteConsumer,
   ): RawDeleteRangeResponse {
     const transaction = new WriteTransaction(this.#state, taker);
     const response = transaction.deleteRange(request);
@@ -224,7 +224,7 @@ export class Store implements WatchSource {
    * Compares, then the chosen branch, as one revision.
    * @throws ApiError futureRevision | compacted | leaseNotFound | keyNotFound, with nothing changed
    */
-  txn(request: etcdserverpb.TxnRequest, taker?: WriteTaker): RawTxnResponse {
+  txn(request: etcdserverpb.TxnRequest, taker?: WriteConsumer): RawTxnResponse {
     const chosen = chooseBranches(this.#state, request);
     checkTxn(this.#state, chosen);
     if (hasManyOperations(request, chosen)) this.#state.counters.txns++;
@@ -362,8 +362,8 @@ export class Store implements WatchSource {
   }
 
   /** Writes wait for the compaction: hashes that hold it up end, with "compacted". */
-  hurryCompaction(): void {
-    this.#hasher.giveWay();
+  expediteCompaction(): void {
+    this.#hasher.yieldToCompaction();
   }
 
   /**

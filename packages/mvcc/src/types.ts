@@ -1,5 +1,5 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
-import type { MainRevision, TurnShare } from "@kvorum/base";
+import type { MainRevision, TimeBudget } from "@kvorum/base";
 import type { KeyRange } from "./key-index/packed/key-tree.js";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
@@ -85,7 +85,7 @@ export interface WatchSource {
   /** Recent reads went to the disk, so `readAhead` pays. Cheap to call. */
   readonly isCold: boolean;
   /** The time slice of the store's long reads. Two would each see the other as load, and grow. */
-  readonly turnShare?: TurnShare;
+  readonly timeBudget?: TimeBudget;
   /**
    * Prefetches, in one batch, what `keyValueAt` is about to be asked for. It is only a hint: absent
    * and compacted keys are harmless.

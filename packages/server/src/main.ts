@@ -14,7 +14,7 @@ import { conversionDisplay } from "./process/conversion-display.js";
 import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
 import { OperatorConsole } from "./process/operator-console.js";
 import { prepareExit } from "./process/prepare-exit.js";
-import { releaseAtRest } from "./process/release-at-rest.js";
+import { releaseWhenIdle } from "./process/release-when-idle.js";
 import { openServiceManager } from "./process/service-manager.js";
 import {
   explainFailedStart,
@@ -158,7 +158,7 @@ function startStoppably(
 }
 
 function releaseMemoryWhenIdle(node: StartedNode, logger: NodeLogger): void {
-  releaseAtRest({
+  releaseWhenIdle({
     clock: nodeClock,
     workedMs: () => {
       const { user, system } = process.cpuUsage();

@@ -29,7 +29,7 @@ export const nodeClock: Clock = {
   soon: (callback) => {
     setImmediate(callback);
   },
-  processorUse,
+  cpuUse,
 };
 
 /** A limit may change while the process runs, as when Kubernetes resizes a pod. */
@@ -37,7 +37,7 @@ const LIMIT_VALID_MS = 10_000;
 
 let limit: { readonly coresMax: number; readonly untilMs: number } | undefined;
 
-function processorUse(): CpuUse | undefined {
+function cpuUse(): CpuUse | undefined {
   const nowMs = performance.now();
   if (limit === undefined || nowMs > limit.untilMs) {
     limit = { coresMax: readCpuLimit(), untilMs: nowMs + LIMIT_VALID_MS };

@@ -10,7 +10,7 @@ function sharesBeside(requests: number, coresMax = 0.5) {
   const pace = new Pacer("compaction", {
     after: vi.fn(),
     nowMs: () => nowMs,
-    processorUse: () => ({ usedMs: jobMs + nowMs * requests * coresMax, coresMax }),
+    cpuUse: () => ({ usedMs: jobMs + nowMs * requests * coresMax, coresMax }),
   });
   while (jobMs < 10_000) {
     jobMs += 2;
@@ -39,7 +39,7 @@ test("idle time is not saved up, a burst is not held against it for long, and a 
   const pace = new Pacer("compaction", {
     after: vi.fn(),
     nowMs: () => nowMs,
-    processorUse: () => (isLimited ? { usedMs, coresMax: 1 } : undefined),
+    cpuUse: () => (isLimited ? { usedMs, coresMax: 1 } : undefined),
   });
   expect(pace.cpuSleepMs(100)).toBe(0);
   nowMs += 60_000;
@@ -59,8 +59,8 @@ test.each([
   { ratio: 0, coresMax: 0.5, sleepMs: 0 },
 ])("10 ms at ratio $ratio on $coresMax cores: $sleepMs ms", ({ ratio, coresMax, sleepMs }) => {
   let usedMs = 0;
-  const processorUse = () => ({ usedMs, coresMax });
-  const pacer = new Pacer("checkpoint", Object.assign(new SimulatedClock(), { processorUse }));
+  const cpuUse = () => ({ usedMs, coresMax });
+  const pacer = new Pacer("checkpoint", Object.assign(new SimulatedClock(), { cpuUse }));
   pacer.cpuSleepMs(0);
   usedMs = 100;
   expect(Math.round(pacer.sleepMsAfter(10, ratio))).toBe(sleepMs);

@@ -20,13 +20,13 @@ const CPU_SLEEP_MS_MAX = 200;
  */
 export class Pacer {
   readonly #job: JobName;
-  readonly #clock: Pick<Clock, "nowMs" | "after" | "processorUse">;
+  readonly #clock: Pick<Clock, "nowMs" | "after" | "cpuUse">;
   #seen: { readonly atMs: number; readonly usedMs: number } | undefined;
   /** How long the process would have to idle to get back under its target. */
   #owedMs = 0;
   #wake: (() => void) | undefined;
 
-  constructor(job: JobName, clock: Pick<Clock, "nowMs" | "after" | "processorUse">) {
+  constructor(job: JobName, clock: Pick<Clock, "nowMs" | "after" | "cpuUse">) {
     this.#job = job;
     this.#clock = clock;
   }
@@ -49,7 +49,7 @@ export class Pacer {
    * @param workMs the last step's estimated CPU time in all threads; it only caps the sleep
    */
   cpuSleepMs(workMs: number): number {
-    const use = this.#clock.processorUse?.();
+    const use = this.#clock.cpuUse?.();
     const before = this.#seen;
     const atMs = this.#clock.nowMs();
     this.#seen = use && { atMs, usedMs: use.usedMs };

@@ -94,7 +94,7 @@ export async function runLoad({ clients, turns, clock, ...put }: Load): Promise<
   };
   await Promise.all(clients.map(work));
   const seconds = (clock.nowMs() - startMs) / 1_000;
-  return { ...figuresOf(latencies), perSecond: latencies.length / seconds, errors };
+  return { ...statsOf(latencies), perSecond: latencies.length / seconds, errors };
 }
 
 /** What the checks say of failed puts; nothing without any. */
@@ -104,7 +104,7 @@ export function errorLines(errors: LoadStats["errors"]): string[] {
   return ["FAIL: too many errors", ...counts];
 }
 
-function figuresOf(latencies: readonly number[]): Pick<LoadStats, "slowest" | "deviation"> {
+function statsOf(latencies: readonly number[]): Pick<LoadStats, "slowest" | "deviation"> {
   let slowest = 0;
   let sum = 0;
   let squares = 0;

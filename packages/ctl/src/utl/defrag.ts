@@ -5,7 +5,7 @@ import { ProgressBar } from "@kvorum/base/progress";
 import {
   defragmentDataDir,
   type OpenedToDefragment,
-  type StoppedStorePlace,
+  type StoppedStoreLocation,
 } from "@kvorum/server/storage";
 import { failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
@@ -33,7 +33,7 @@ export const defrag = utlVerb({
   },
 });
 
-async function defragment(io: Io, place: StoppedStorePlace): Promise<void> {
+async function defragment(io: Io, place: StoppedStoreLocation): Promise<void> {
   const startMs = nodeClock.nowMs();
   let before: OpenedToDefragment | undefined;
   const bar = new ProgressBar(io.stderr, "defrag");

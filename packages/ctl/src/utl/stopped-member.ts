@@ -7,7 +7,7 @@ import {
   lockDirectory,
 } from "@kvorum/backends";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { StoppedStorePlace } from "@kvorum/server/storage";
+import type { StoppedStoreLocation } from "@kvorum/server/storage";
 import { CtlError } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import { consoleWarning } from "./console-line.js";
@@ -20,7 +20,7 @@ const LOCK_RETRY_MS = 50;
 export function stoppedMember(
   { io, flags }: UtlContext,
   given: { readonly "data-dir": string; readonly backend: string },
-): StoppedStorePlace {
+): StoppedStoreLocation {
   const { "data-dir": dataDir, backend } = given;
   if (dataDir === "") throw new CtlError("error", 'required flag(s) "data-dir" not set');
   return {

@@ -53,16 +53,16 @@ test("one that takes nothing for long is closed", async () => {
 });
 
 test.each([
-  { streams: 200, queuedMiB: 220, isCrowded: false },
-  { streams: 200, queuedMiB: 230, isCrowded: true },
-  { streams: 2_500, queuedMiB: 110, isCrowded: true },
-  { streams: 50_000, queuedMiB: 60, isCrowded: false },
-])("$streams streams with $queuedMiB MiB queued: crowded $isCrowded", (given) => {
+  { streams: 200, queuedMiB: 220, isCongested: false },
+  { streams: 200, queuedMiB: 230, isCongested: true },
+  { streams: 2_500, queuedMiB: 110, isCongested: true },
+  { streams: 50_000, queuedMiB: 60, isCongested: false },
+])("$streams streams with $queuedMiB MiB queued: crowded $isCongested", (given) => {
   const room = new SendBudget({
     sender: { queuedBytes: given.queuedMiB << 20 },
     streams: { size: given.streams },
     context: { clock, limits: defaultLimits, queued: { bytes: given.queuedMiB << 20 } },
     onStuck: () => {},
   });
-  expect(room.isCrowded).toBe(given.isCrowded);
+  expect(room.isCongested).toBe(given.isCongested);
 });

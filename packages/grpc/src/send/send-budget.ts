@@ -1,7 +1,7 @@
 import { type Timer, waitForSign } from "@kvorum/base";
 import { crowding, portions, QUEUE_CEILING_FACTOR } from "../limits.js";
 import type { ServerContext } from "../server-context.js";
-import type { ConnectionRoom } from "../types.js";
+import type { SendBufferState } from "../types.js";
 import { isSharedBudgetSpent, LargeParts, type PartMaker } from "./large-parts.js";
 
 interface SendBudgetHost {
@@ -12,11 +12,11 @@ interface SendBudgetHost {
 }
 
 /**
- * Implements a connection's `ConnectionRoom`, and monitors send queues that exceed their hard
+ * Implements a connection's `SendBufferState`, and monitors send queues that exceed their hard
  * limit. A single burst can exceed it, as when a large value goes to a thousand watches. That is
  * harmless as long as the client keeps reading.
  */
-export class SendBudget implements ConnectionRoom {
+export class SendBudget implements SendBufferState {
   /** Bytes reserved by all streams' chunked replies; see `portions.promisedBytesMax`. */
   promisedBytes = 0;
   readonly #host: SendBudgetHost;
@@ -40,7 +40,7 @@ export class SendBudget implements ConnectionRoom {
     return sender.queuedBytes > context.limits.queuedReplySoftBytesMax;
   }
 
-  get isCrowded(): boolean {
+  get isCongested(): boolean {
     const { sender, streams, context } = this.#host;
     const { sharedQueueBytes, ownQueueBytes } = context.limits;
     if (context.queued.bytes > sharedQueueBytes && sender.queuedBytes > ownQueueBytes) return true;
@@ -52,12 +52,12 @@ export class SendBudget implements ConnectionRoom {
     return sender.queuedBytes > Math.max(bytesMax - keptFree, crowding.shareMin * bytesMax);
   }
 
-  /** See `UnaryCall.portionBytes`. */
-  get portionBytes(): number {
+  /** See `UnaryCall.allowanceBytes`. */
+  get allowanceBytes(): number {
     const { limits, queued } = this.#host.context;
     const sharedBytes = limits.sharedQueueBytes * portions.queueShare - queued.bytes;
     const ownBytes = limits.ownQueueBytes - this.#host.sender.queuedBytes;
-    return Math.max(limits.portionBytesMin, ownBytes, sharedBytes * portions.freeShare);
+    return Math.max(limits.allowanceBytesMin, ownBytes, sharedBytes * portions.freeShare);
   }
 
   /** See `UnaryCall.defersLarge`. */

@@ -29,13 +29,13 @@ async function stalled() {
 
 test.each(["reads", "leaves"])("portions are short until a slow client %s", async (end) => {
   const [slow, busy, idle] = [await stalled(), await stalled(), await stalled()];
-  const seen = () => [busy, idle].map(({ second, room }) => [second.portionBytes, room.isCrowded]);
+  const seen = () => [busy, idle].map(({ second, room }) => [second.allowanceBytes, room.isCongested]);
   busy.first.respond(Buffer.alloc(MIB));
   const before = seen();
-  expect(busy.second.portionBytes).toBeGreaterThan(defaultLimits.ownQueueBytes);
+  expect(busy.second.allowanceBytes).toBeGreaterThan(defaultLimits.ownQueueBytes);
   slow.first.respond(Buffer.alloc(16 * MIB));
   expect(seen()).toEqual([
-    [defaultLimits.portionBytesMin, true],
+    [defaultLimits.allowanceBytesMin, true],
     [defaultLimits.ownQueueBytes, false],
   ]);
   expect(busy.room.isShort).toBe(false);

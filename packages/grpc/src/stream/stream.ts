@@ -1,6 +1,6 @@
 import type { Fifo, GatheredBytes } from "@kvorum/base";
 import { ReceiveWindow } from "../flow-control/receive-window.js";
-import type { Upload } from "../flow-control/uploads/upload-room.js";
+import type { Upload } from "../flow-control/uploads/upload-budget.js";
 import type { RequestHead } from "../headers/request-head.js";
 import { portions, REPLY_BYTES_MAX } from "../limits.js";
 import type { SendBudget } from "../send/send-budget.js";
@@ -51,7 +51,7 @@ export interface StreamSender {
 export interface StreamHost {
   readonly peer: Peer;
   readonly sender: StreamSender;
-  readonly room: Pick<SendBudget, "portionBytes" | "promisedBytes" | "defersLarge" | "admitsLarge">;
+  readonly room: Pick<SendBudget, "allowanceBytes" | "promisedBytes" | "defersLarge" | "admitsLarge">;
   readonly context: ServerContext;
   /** Ends a stream whose answer nobody takes any more. */
   abandon(stream: Stream): void;
@@ -160,8 +160,8 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     return this.queue === undefined ? 0 : this.queue.bytes;
   }
 
-  get portionBytes(): number {
-    return this.#host.room.portionBytes;
+  get allowanceBytes(): number {
+    return this.#host.room.allowanceBytes;
   }
 
   get defersLarge(): boolean {

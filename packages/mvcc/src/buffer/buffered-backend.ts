@@ -238,7 +238,7 @@ export class BufferedBackend implements RecordStore {
     return this.#bounds.deletionStep;
   }
 
-  roomForDeletions({ isHurried = false } = {}): Promise<void> {
+  throttleDeletions({ isHurried = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
     if (isHurried) this.share.lift();
     if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();

@@ -72,7 +72,7 @@ export class CommitBounds {
     if (!isHurried) return sealed.length < 2 || this.#takesAnotherStep(unsettled.at(-1)!);
     const queued = sealed.reduce((sum, { deletedBytes }) => sum + deletedBytes, 0);
     const buffered = unsettled.reduce((sum, { bytes }) => sum + bytes, 0);
-    const { commits, perWrittenByte } = limits.hurriedDeletions;
+    const { commits, perWrittenByte } = limits.urgentDeletions;
     return queued <= Math.max(commits * this.#deletedBytesMax, perWrittenByte * buffered);
   }
 

@@ -16,7 +16,7 @@ afterEach(() => vi.restoreAllMocks());
 
 test.each([
   { blindDeletes: false, isHurried: false, queued: 2 },
-  { blindDeletes: false, isHurried: true, queued: limits.hurriedDeletions.commits },
+  { blindDeletes: false, isHurried: true, queued: limits.urgentDeletions.commits },
   { blindDeletes: true, isHurried: false, queued: STEPS },
 ])("commits of deletions queue up: %j", async ({ blindDeletes, isHurried, queued }) => {
   vi.spyOn(CompactionPace.prototype, "isHurried", "get").mockReturnValue(isHurried);
@@ -81,7 +81,7 @@ test("deletions have a part in each commit, however many writes keep waiting", a
     await turns();
   }
   const room = vi.fn();
-  void buffered.roomForDeletions().then(room);
+  void buffered.throttleDeletions().then(room);
   await turns();
   expect(room).not.toHaveBeenCalled();
   await manual.settle();

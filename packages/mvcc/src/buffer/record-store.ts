@@ -33,16 +33,16 @@ export interface RecordStore extends BufferedStore {
   engineView(): Promise<View>;
   /** The generations not yet settled, oldest first; the last takes new records. */
   unsettled(): readonly WriteGeneration[];
-  /** How many records a compaction deletes before it calls `roomForDeletions` again. */
+  /** How many records a compaction deletes before it calls `throttleDeletions` again. */
   readonly deletionStep: number;
   /**
    * Backpressure for compactions. Resolves at once if `CommitBounds` allows more deletions,
    * otherwise when the commit in flight has settled. Waiting for all commits would starve a
    * compaction under heavy writes.
-   * @param pace an urgent compaction waits only beyond `limits.hurriedDeletions`
+   * @param pace an urgent compaction waits only beyond `limits.urgentDeletions`
    * @throws MvccError "CLOSED" when the engine has failed
    */
-  roomForDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
+  throttleDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
   /**
    * Stops committing, since the buffer may hold half of a change, and notifies the owner. Only the
    * first call counts.

@@ -43,9 +43,9 @@ async function workBeside({
     queueMicrotask(callback);
   };
   const clock = { nowMs: () => nowMs, after, soon: (callback: () => void) => after(0, callback) };
-  const processorUse = () => (coresMax ? { usedMs: steps * STEP_MS, coresMax } : undefined);
+  const cpuUse = () => (coresMax ? { usedMs: steps * STEP_MS, coresMax } : undefined);
   const state = {
-    clock: { ...clock, processorUse } as Clock,
+    clock: { ...clock, cpuUse } as Clock,
     counters,
     currentRevision: covered + revisions,
     records: { sizes: { totalPut: { count: held, bytes: 0 }, heldCount: held, heldBytes: 0 } },

@@ -356,7 +356,7 @@ test("under a CPU limit it rests for what its deletions cost in other threads", 
   const clock: Clock = {
     ...nodeClock,
     nowMs: () => nowMs,
-    processorUse: () => ({ usedMs: usedMs(), coresMax: 0.5 }),
+    cpuUse: () => ({ usedMs: usedMs(), coresMax: 0.5 }),
     after(delayMs, callback) {
       nowMs += delayMs;
       return nodeClock.after(0, callback);

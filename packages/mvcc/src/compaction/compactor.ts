@@ -224,7 +224,7 @@ export class Compactor {
       let workMs = (end - from) * limits.compactionDeletionMs;
       while (from < end) {
         // If the store is not in memory, each deletion waits for the disk and delays later writes.
-        await records.roomForDeletions(pace);
+        await records.throttleDeletions(pace);
         this.#checkRunning();
         const startMs = clock.nowMs();
         const to = Math.min(end, from + records.deletionStep);

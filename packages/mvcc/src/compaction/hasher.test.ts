@@ -66,7 +66,7 @@ test("a compaction that is hurried ends the hashes that it waits for, and no oth
   for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
   const hashes = Promise.allSettled([store.hashKv(3), store.hashKv(5)]);
   const { done } = store.compact(5);
-  store.hurryCompaction();
+  store.expediteCompaction();
   const [older, needed] = await hashes;
   expect(older).toMatchObject({ reason: { message: expect.stringContaining("compacted") } });
   expect(needed.status).toBe("fulfilled");

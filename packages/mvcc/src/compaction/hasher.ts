@@ -49,7 +49,7 @@ export class Hasher {
   }
 
   /** Aborts, with "compacted", the hashes that block the compactions requested so far. */
-  giveWay(): void {
+  yieldToCompaction(): void {
     this.#wantedFrom = this.#state.compactRevision;
   }
 

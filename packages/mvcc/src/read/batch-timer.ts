@@ -15,16 +15,16 @@ export class BatchTimer {
 
   /** Call it after each record, with the batch and its size so far. */
   isOver({ length }: readonly unknown[], bytes: number): boolean {
-    const { clock, records, turnShare } = this.#state;
+    const { clock, records, timeBudget } = this.#state;
     // Short batches would fetch few records from the disk together.
     const mayYield = bytes >= this.#nextCheckBytes && !records.isCold;
     if (!mayYield && length % limits.rangeStallRecords !== 0) return false;
     if (mayYield) this.#nextCheckBytes = bytes + limits.sharedBatch.lookBytes;
     const tookMs = clock.nowMs() - this.#startMs;
-    return tookMs >= limits.rangeStallMs || (mayYield && tookMs >= turnShare.ms);
+    return tookMs >= limits.rangeStallMs || (mayYield && tookMs >= timeBudget.ms);
   }
 
   end(): void {
-    this.#state.turnShare.notePiece(this.#startMs);
+    this.#state.timeBudget.notePiece(this.#startMs);
   }
 }

@@ -113,7 +113,7 @@ test("so does a compare of many values", () => {
 });
 
 test("a reply in portions fetches each portion when it is taken", async () => {
-  const reader = { cancelled: false, portionBytes: 200 };
+  const reader = { cancelled: false, allowanceBytes: 200 };
   const { unread } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
   fetched = [];
   const lengths = [...unread!.batches(reader)].map(({ length }) => length);

@@ -15,7 +15,7 @@ const clock: Clock = {
   ...nodeClock,
   nowMs: () => 0,
   every(periodMs, callback) {
-    if (periodMs === limits.lentPinMs) waits.push(callback);
+    if (periodMs === limits.revocablePinMs) waits.push(callback);
     return nodeClock.every(periodMs, callback);
   },
 };

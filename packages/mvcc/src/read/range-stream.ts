@@ -3,7 +3,7 @@ import {
   etcdserverpb,
   type RawKeyValue,
   type RawRangeResponse,
-  type ReplyTaker,
+  type ReplyConsumer,
   type UnreadList,
 } from "@kvorum/api";
 import { emptyRevision } from "../key-index/found-revision.js";
@@ -41,7 +41,7 @@ export function* rangeChunks(
   state: StoreState,
   request: etcdserverpb.RangeRequest,
   requestBytesMax: number,
-  taker?: ReplyTaker,
+  taker?: ReplyConsumer,
 ): Generator<RangeChunk, void, void> {
   if (!isDefaultOrdering(request)) throw apiError("streamSortUnsupported");
   if (hasRevisionFilters(request)) throw apiError("streamFilterUnsupported");
@@ -79,7 +79,7 @@ export function* rangeChunks(
 function* chunksOfList(
   kvs: readonly RawKeyValue[],
   unread: UnreadList,
-  taker: ReplyTaker | undefined,
+  taker: ReplyConsumer | undefined,
 ): Generator<RangeChunk, void, void> {
   const release = unread.keep();
   try {
@@ -124,7 +124,7 @@ function* chunksOf(
     readonly at: number;
     readonly revision: number;
     readonly requestBytesMax: number;
-    readonly taker: ReplyTaker | undefined;
+    readonly taker: ReplyConsumer | undefined;
   },
 ): Generator<RangeChunk, void, void> {
   const { request, at, revision, requestBytesMax, taker } = options;
@@ -173,7 +173,7 @@ function readChunk(
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
     readonly keysMax: number;
-    readonly taker: ReplyTaker | undefined;
+    readonly taker: ReplyConsumer | undefined;
     readonly isScan: boolean;
   },
 ): StreamChunk {

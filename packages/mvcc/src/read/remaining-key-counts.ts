@@ -49,7 +49,7 @@ export class RemainingKeyCounts {
     // Re-inserting makes it the last to be evicted.
     this.#remainders.delete(name);
     this.#remainders.set(name, remainder);
-    if (this.#remainders.size <= limits.listedRestsMax) return;
+    if (this.#remainders.size <= limits.remainingCountsMax) return;
     const [oldest] = this.#remainders.keys();
     this.#remainders.delete(oldest!);
   }

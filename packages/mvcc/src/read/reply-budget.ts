@@ -1,4 +1,4 @@
-import type { ReplyTaker } from "@kvorum/api";
+import type { ReplyConsumer } from "@kvorum/api";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
 
@@ -14,10 +14,10 @@ export interface ReplyBudget {
 }
 
 /** The budget of a new reply, with the consumer's current allowance. */
-export function replyBudget(consumer: ReplyTaker | undefined): ReplyBudget {
+export function replyBudget(consumer: ReplyConsumer | undefined): ReplyBudget {
   return {
     bytesLeft: limits.replyReadBytes,
-    allowanceLeft: consumer?.portionBytes,
+    allowanceLeft: consumer?.allowanceBytes,
     sparedBytes: 0,
     defersLarge: consumer?.defersLarge,
   };
@@ -41,7 +41,7 @@ export function fitsReplyBudget(
  * Whether a batch ends before a record of this size, if the consumer defers large records. A large
  * record starts a new batch once the consumer admits it.
  */
-export function endsBatch(consumer: ReplyTaker, batch: readonly unknown[], bytes: number): boolean {
+export function endsBatch(consumer: ReplyConsumer, batch: readonly unknown[], bytes: number): boolean {
   if (bytes <= limits.largeRecordBytes) return false;
   return batch.length > 0 || consumer.admitsLarge?.(bytes) === false;
 }
@@ -60,6 +60,6 @@ function endAllowance(budget: ReplyBudget): void {
 }
 
 /** Bytes to read for the consumer now: `usualBytes`, or its allowance if that is smaller. */
-export function portionOf(consumer: ReplyTaker | undefined, usualBytes: number): number {
-  return Math.min(usualBytes, consumer?.portionBytes ?? usualBytes);
+export function portionOf(consumer: ReplyConsumer | undefined, usualBytes: number): number {
+  return Math.min(usualBytes, consumer?.allowanceBytes ?? usualBytes);
 }

@@ -1,4 +1,4 @@
-import type { ReplyTaker } from "@kvorum/api";
+import type { ReplyConsumer } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { limits } from "../limits.js";
 import type { StoreState } from "../store-state.js";
@@ -14,10 +14,10 @@ export interface SteppedRead<Response> extends GrowingRead {
 }
 
 /** The consumer of a read. */
-export interface RangeReader extends ReplyTaker {
+export interface RangeReader extends ReplyConsumer {
   /** Once true, the read stops and its reply is incomplete. */
   readonly cancelled: boolean;
-  /** Limits the read to the `TurnShare` time slice, even if it is as short as a list page. */
+  /** Limits the read to the `TimeBudget` time slice, even if it is as short as a list page. */
   readonly sharesTurns?: boolean;
 }
 
@@ -38,7 +38,7 @@ export function readInTimeSlices<Response>(
   oldest: number,
   reader?: RangeReader,
 ): Response | Promise<Response> {
-  const { pins, largeReads, turnShare } = state;
+  const { pins, largeReads, timeBudget } = state;
   const slicer = new TimeSlicer(state, read, reader);
   if (slicer.work()) return read.response();
   const release = pins.hold(oldest);
@@ -47,12 +47,12 @@ export function readInTimeSlices<Response>(
       try {
         const isGone = reader?.cancelled === true;
         if (isGone || (largeReads.admits(read) && slicer.work())) resolve(read.response());
-        else turnShare.soon(resume);
+        else timeBudget.soon(resume);
       } catch (error) {
         reject(error);
       }
     };
-    turnShare.soon(resume);
+    timeBudget.soon(resume);
   }).finally(() => {
     largeReads.leave(read);
     release();
@@ -87,7 +87,7 @@ function isSliceOver({
 }
 
 /**
- * Gives one read a time slice per turn: that of `TurnShare` if its reader asks, else a full one.
+ * Gives one read a time slice per turn: that of `TimeBudget` if its reader asks, else a full one.
  */
 class TimeSlicer {
   readonly #state: StoreState;
@@ -103,19 +103,19 @@ class TimeSlicer {
 
   /** @returns true when the reply is ready */
   work(): boolean {
-    const { clock, turnShare } = this.#state;
+    const { clock, timeBudget } = this.#state;
     const startMs = clock.nowMs();
     // Otherwise all pages in flight would complete in one turn as soon as more reads arrive.
     const isSharedPage = this.#sharedUnits > 0 && this.#sharedUnits < SLICE_UNITS_MIN;
     const isShared = isSharedPage || this.#reader?.sharesTurns;
     const isReady = isShared ? this.#runSharedSlice(startMs) : runTimeSlice(clock, this.#read);
-    turnShare.notePiece(startMs);
+    timeBudget.notePiece(startMs);
     return isReady;
   }
 
   #runSharedSlice(startMs: number): boolean {
-    const { clock, records, turnShare } = this.#state;
-    const sliceMs = turnShare.ms;
+    const { clock, records, timeBudget } = this.#state;
+    const sliceMs = timeBudget.ms;
     // The records of one step are fetched from the disk together.
     const unitsMin = records.isCold ? FIRST_STEP_UNITS : SHARED_STEP_UNITS_MIN;
     for (let done = 0, tookMs = 0; tookMs < sliceMs && !isSliceOver({ done, tookMs }); ) {

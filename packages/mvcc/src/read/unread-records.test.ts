@@ -13,7 +13,7 @@ const KEYS = 300;
 const clock: Clock = {
   ...nodeClock,
   every: (periodMs, callback) =>
-    nodeClock.every(periodMs === limits.lentPinMs ? 1 : periodMs, callback),
+    nodeClock.every(periodMs === limits.revocablePinMs ? 1 : periodMs, callback),
 };
 
 let opened: OpenedStore;
@@ -100,7 +100,7 @@ test("one that takes a record of it fails it", async () => {
 
 test("a reply that is put off only for its portion outlasts compactions of all its records", async () => {
   const { store } = opened;
-  const [request, reader] = [requestOf({ limit: 180 }), { cancelled: false, portionBytes: 1_000 }];
+  const [request, reader] = [requestOf({ limit: 180 }), { cancelled: false, allowanceBytes: 1_000 }];
   const whole = await store.range(request);
   const { kvs, unread } = await store.range(request, reader);
   const longer = (await store.range(requestOf(), reader)).unread!;
@@ -119,7 +119,7 @@ test("a reply that is put off only for its portion outlasts compactions of all i
 test("a transaction's portion counts single keys and records in memory, which it copies", async () => {
   const keys = Array.from({ length: 20 }, (_, i) => `m${i}`);
   for (const key of keys) opened.store.put(putOf(key, "x".repeat(1_000)));
-  const reader = { cancelled: false, portionBytes: 2_000 };
+  const reader = { cancelled: false, allowanceBytes: 2_000 };
   for (const ranges of [keys.map((key) => ({ key })), [{ key: "m", rangeEnd: "n" }]]) {
     const success = ranges.map((range) => op.range(rangeOf(range)));
     const lists = listsOf(await opened.store.readTxn(txnOf(success), reader));
@@ -250,7 +250,7 @@ test("what a transaction has read and replaced is kept from a compaction at its 
   const waits = vi.spyOn(clock, "every");
   if (range?.kind === "range") range.unread!.keep();
   await store.compact(store.currentRevision).done;
-  expect(waits).toHaveBeenCalledWith(limits.lentPinMs, expect.anything());
+  expect(waits).toHaveBeenCalledWith(limits.revocablePinMs, expect.anything());
 });
 
 test.each([{ limit: -1 }, { sortTarget: By.MOD }])(

@@ -1,4 +1,4 @@
-import { apiError, type RawKeyValue, type ReplyTaker } from "@kvorum/api";
+import { apiError, type RawKeyValue, type ReplyConsumer } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
 import type { DeadRevisions } from "../compaction/dead-revisions.js";
 import { emptyRevision } from "../key-index/found-revision.js";
@@ -73,7 +73,7 @@ export class UnreadRecords implements UnreadKeyValues {
     };
   }
 
-  *batches(consumer?: ReplyTaker): Generator<RawKeyValue[], void, void> {
+  *batches(consumer?: ReplyConsumer): Generator<RawKeyValue[], void, void> {
     for (let from = 0; from < this.count; ) {
       if (this.#state.pins.isClosed) throw apiError("timeout");
       const batch = this.#readFrom(from, consumer);
@@ -88,7 +88,7 @@ export class UnreadRecords implements UnreadKeyValues {
     return this.count > 1;
   }
 
-  #readFrom(from: number, consumer: ReplyTaker | undefined): RawKeyValue[] {
+  #readFrom(from: number, consumer: ReplyConsumer | undefined): RawKeyValue[] {
     const bytesMax = portionOf(consumer, limits.unreadBatchBytes);
     const defersLarge = consumer?.defersLarge;
     const { reader, records, compactRevision } = this.#state;

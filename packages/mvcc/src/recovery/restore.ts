@@ -58,7 +58,7 @@ interface Compactions {
 /**
  * Rebuilds the treeIndex from the records of bucket "key", in revision order, and attaches each key
  * to the lease that its newest record names, when that lease exists. Source: etcd's store.restore.
- * With a checkpoint only the records behind it and its appendix are read.
+ * With a checkpoint only the records behind it and its delta are read.
  */
 export async function restoreStore(options: RestoreOptions): Promise<RestoredStore> {
   const { records, leases } = options;
@@ -177,11 +177,11 @@ async function scanRest(
 ): Promise<ReadIndex | undefined> {
   const { sizes } = records;
   const { header, sizeBytes, tombstonesEnd } = loaded;
-  const { position, revision } = loaded.appendix;
+  const { position, revision } = loaded.delta;
   const put = sizes.totalPut;
   const restorer = new Restorer(sizes, loaded, finished);
-  const appendixEnd = { position, revision, put: sizes.totalPut };
-  const checkpoint = { header, sizeBytes, tombstonesEnd, put, appendixEnd };
+  const deltaEnd = { position, revision, put: sizes.totalPut };
+  const checkpoint = { header, sizeBytes, tombstonesEnd, put, deltaEnd };
   const index = await restorer.scan(view, signal);
   const isOlder =
     revision > scheduled && !restorer.hasNewestKnown && restorer.lastMain === revision;

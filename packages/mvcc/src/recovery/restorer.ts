@@ -14,7 +14,7 @@ import { headOf, type RecordHead } from "../record/record-head.js";
 import type { RecordSizes } from "../record/record-sizes.js";
 import { encodeRevisionKey } from "../record/revision-key.js";
 import type { Revision, RevisionGap, StrayRecord, Tombstone } from "../types.js";
-import { type AppendixFrame, headsIn } from "./checkpoint/appendix-frame.js";
+import { type DeltaFrame, headsIn } from "./checkpoint/delta-frame.js";
 import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
 
 /**
@@ -41,7 +41,7 @@ export class Restorer {
   /** Tombstones from the checkpoint's log, which are replayed as the scan passes them. */
   readonly #deletedSince: readonly Tombstone[];
   #nextDeleted = 0;
-  /** Records up to here are known from the checkpoint and its appendix. */
+  /** Records up to here are known from the checkpoint and its delta. */
   #knownUpTo: number;
   /**
    * Whether the scan saw a record of `#knownUpTo`, which the engine holds unless a compaction has
@@ -66,7 +66,7 @@ export class Restorer {
     this.#knownUpTo = checkpoint?.header.revision ?? -1;
     if (checkpoint === undefined) return;
     this.lastMain = this.#knownUpTo;
-    for (const frame of checkpoint.appendix.frames) this.#addHeads(frame);
+    for (const frame of checkpoint.delta.frames) this.#addHeads(frame);
   }
 
   /** An engine that is still to be checked is whole at the end of the scan. */
@@ -109,7 +109,7 @@ export class Restorer {
     return this.#enterBlock();
   }
 
-  #addHeads(frame: AppendixFrame): void {
+  #addHeads(frame: DeltaFrame): void {
     for (const head of headsIn(frame)) if (head.main > this.#knownUpTo) this.#gather(head);
     this.#knownUpTo = frame.upTo;
     this.lastMain = frame.upTo;

@@ -3,7 +3,7 @@ import {
   type etcdserverpb,
   type RawResponse,
   type RawTxnResponse,
-  type ReplyTaker,
+  type ReplyConsumer,
 } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
 import { limits } from "../limits.js";
@@ -35,7 +35,7 @@ export class TxnRead implements SteppedRead<RawTxnResponse> {
   #ranges: etcdserverpb.RangeRequest[] | undefined;
   #range: RangeRead | undefined;
 
-  constructor(state: StoreState, request: etcdserverpb.TxnRequest, consumer?: ReplyTaker) {
+  constructor(state: StoreState, request: etcdserverpb.TxnRequest, consumer?: ReplyConsumer) {
     this.#budget = replyBudget(consumer);
     this.#state = state;
     this.#request = request;

@@ -62,7 +62,7 @@ describe("a transaction that only reads", () => {
       store.put(putOf(LAST, "other"));
       store.deleteRange(deleteOf({ key: keyOf(KEYS - 10), rangeEnd: "l" }));
       const { done } = store.compact(3);
-      await expect.poll(() => waits).toHaveBeenCalledWith(limits.lentPinMs, expect.anything());
+      await expect.poll(() => waits).toHaveBeenCalledWith(limits.revocablePinMs, expect.anything());
       soon.mock.calls[0]![0]();
       const response = await answer;
       const [last, ofOld, all] = rangesOf(response).slice(-3);

@@ -4,7 +4,7 @@ import {
   type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
-  type WriteTaker,
+  type WriteConsumer,
 } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { DeleteEvent } from "../history/delete-event.js";
@@ -35,7 +35,7 @@ import type { Revision, StoreEvent } from "../types.js";
  * Nothing here is undone: whatever can be refused is refused before the first change.
  */
 export class WriteTransaction {
-  readonly #consumer: WriteTaker;
+  readonly #consumer: WriteConsumer;
   #budget: ReplyBudget | undefined;
   readonly #state: StoreState;
   readonly #main: number;
@@ -46,7 +46,7 @@ export class WriteTransaction {
   #sub = 0;
   #deletedKeyBytes = 0;
 
-  constructor(state: StoreState, consumer: WriteTaker = {}) {
+  constructor(state: StoreState, consumer: WriteConsumer = {}) {
     this.#consumer = consumer;
     this.#state = state;
     this.#main = state.currentRevision + 1;

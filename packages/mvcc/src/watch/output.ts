@@ -21,7 +21,7 @@ export interface ResponsePiece {
  */
 export interface WatchOutput {
   /** The shared connection is congested, so history is sent in short responses. */
-  readonly isCrowded?: boolean;
+  readonly isCongested?: boolean;
   /** Writes one response in several parts. Other streams share the bytes: never change them. */
   write(parts: readonly Uint8Array[]): boolean;
   /**

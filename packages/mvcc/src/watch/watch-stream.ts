@@ -147,8 +147,8 @@ export class WatchStream implements HubStream {
     return isReady && this.#lagging.size > 0;
   }
 
-  get isCrowded(): boolean {
-    return this.#options.output.isCrowded === true;
+  get isCongested(): boolean {
+    return this.#options.output.isCongested === true;
   }
 
   get lagging(): Iterable<Watcher> {

@@ -125,8 +125,8 @@ export interface HubStream {
   isDirty: boolean;
   /** It has lagging watchers and its output takes events. */
   readonly canCatchUp: boolean;
-  /** See `WatchOutput.isCrowded`. */
-  readonly isCrowded: boolean;
+  /** See `WatchOutput.isCongested`. */
+  readonly isCongested: boolean;
   /** In the order in which they are served. */
   readonly lagging: Iterable<Watcher>;
   /** Queues the events of a revision; the hub then hands over or lets the stream fall behind. */

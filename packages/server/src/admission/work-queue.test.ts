@@ -1,5 +1,5 @@
 import { SimulatedClock } from "@kvorum/base";
-import type { ConnectionRoom } from "@kvorum/grpc";
+import type { SendBufferState } from "@kvorum/grpc";
 import { expect, test } from "vitest";
 import { WorkQueue } from "./work-queue.js";
 
@@ -10,7 +10,7 @@ function serve(ms: number) {
   const clock = new SimulatedClock();
   const reads = new WorkQueue("reads", clock);
   const begun: string[] = [];
-  const ask = (name: string, call = caller(), room?: ConnectionRoom) => {
+  const ask = (name: string, call = caller(), room?: SendBufferState) => {
     const found = reads.run(
       call,
       () => {

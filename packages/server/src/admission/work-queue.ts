@@ -1,5 +1,5 @@
 import { type Clock, QueueMeter, type QueueName } from "@kvorum/base";
-import type { ConnectionRoom } from "@kvorum/grpc";
+import type { SendBufferState } from "@kvorum/grpc";
 import { FairQueue } from "./fair-queue.js";
 
 /** The call for which work is done. */
@@ -16,7 +16,7 @@ interface Waiting {
   begin(isTrial: boolean): void;
 }
 
-type Client = Partial<ConnectionRoom>;
+type Client = Partial<SendBufferState>;
 type Lines = FairQueue<Waiting, Client>;
 
 /** Slots for long work, which takes some milliseconds in each of several event-loop turns. */
@@ -59,7 +59,7 @@ export class WorkQueue {
   }
 
   /** True if the load is so low that even a short job may take a slot and several turns. */
-  get isCalm(): boolean {
+  get hasSlack(): boolean {
     return this.#inFlight + this.#waiting.size + this.#untried.size < LOW_LOAD_MAX;
   }
 
@@ -69,7 +69,7 @@ export class WorkQueue {
    * that the next job sees how much buffer space is left.
    * @param room the send buffer that takes the reply
    */
-  run<T>(call: Waiter, work: () => T | Promise<T>, room?: ConnectionRoom): T | Promise<T> {
+  run<T>(call: Waiter, work: () => T | Promise<T>, room?: SendBufferState): T | Promise<T> {
     if (room?.isShort) this.#schedule();
     else if (this.#mayBegin && this.#waiting.size === 0) return this.#begin(work);
     return new Promise((resolve, reject) => {
@@ -94,7 +94,7 @@ export class WorkQueue {
   runShortFirst(
     call: Waiter,
     work: (isTrial: boolean) => void | Promise<void>,
-    room?: ConnectionRoom,
+    room?: SendBufferState,
   ): void | Promise<void> {
     const inFull = () => work(false);
     const isFree = this.#mayBegin && this.#waiting.size === 0 && this.#untried.size === 0;

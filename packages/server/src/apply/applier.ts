@@ -6,7 +6,7 @@ import {
   etcdserverpb,
   limits,
   type raftinternalpb,
-  type WriteTaker,
+  type WriteConsumer,
 } from "@kvorum/api";
 import type { LogIndex } from "@kvorum/base";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
@@ -53,7 +53,7 @@ export class Applier {
    * @param taker if false, nothing is read for the response
    * @throws ApiError the request was refused; nothing was written, unless the error is NOSPACE
    */
-  apply(proposal: DecodedProposal, index: LogIndex, taker: WriteTaker): AppliedResponse {
+  apply(proposal: DecodedProposal, index: LogIndex, taker: WriteConsumer): AppliedResponse {
     const { alarms, store, auth } = this.#options.opened;
     if (alarms.has(AlarmType.CORRUPT) && isCorruptCapped(proposal)) throw apiError("corrupt");
     if (proposal.put !== undefined) {

@@ -1,6 +1,6 @@
 // Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
 
-import { type ApiError, type DecodedProposal, decodeProposal, type WriteTaker } from "@kvorum/api";
+import { type ApiError, type DecodedProposal, decodeProposal, type WriteConsumer } from "@kvorum/api";
 import {
   assert,
   type Clock,
@@ -14,7 +14,7 @@ import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvoru
 import { serverLimits } from "../limits.js";
 import type { AppliedResponse } from "./applied-response.js";
 import { isRefusal } from "./applier.js";
-import { type ProposalOwner, takerOf } from "./pending-proposals.js";
+import { type ProposalOwner, consumerOf } from "./pending-proposals.js";
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export interface ApplyLoopOptions {
   readonly apply: (
     proposal: DecodedProposal,
     index: LogIndex,
-    taker: WriteTaker,
+    taker: WriteConsumer,
   ) => AppliedResponse;
   /** The proposer of an entry on this member, if it still waits. */
   readonly takeOwner: (high: number, low: number) => ProposalOwner | undefined;
@@ -251,7 +251,7 @@ export class ApplyLoop {
     if (owner !== undefined) this.#sliceBytesLeft -= data.length;
     let response: AppliedResponse;
     try {
-      response = apply(proposal, this.#appliedIndex, takerOf(owner));
+      response = apply(proposal, this.#appliedIndex, consumerOf(owner));
     } catch (error) {
       if (!isRefusal(error)) throw error;
       this.#measure(proposal, undefined);

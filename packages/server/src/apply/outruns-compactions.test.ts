@@ -12,9 +12,9 @@ test.each([
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
   const lift: () => void = vi.fn();
   const buffered = { stat: () => ({ sizeInUseBytes: 80 }), bufferedBytes: 1, share: { lift } };
-  const hurryCompaction: () => void = vi.fn();
-  const opened = { store: { isCompacting, hurryCompaction }, buffered } as OpenedStore;
+  const expediteCompaction: () => void = vi.fn();
+  const opened = { store: { isCompacting, expediteCompaction }, buffered } as OpenedStore;
   expect(outrunsCompactions(opened, quota, queued)).toBe(waits);
-  expect(hurryCompaction).toHaveBeenCalledTimes(waits ? 1 : 0);
+  expect(expediteCompaction).toHaveBeenCalledTimes(waits ? 1 : 0);
   expect(lift).toHaveBeenCalledTimes(waits ? 1 : 0);
 });

@@ -23,7 +23,7 @@ export function outrunsCompactions(
   const waits =
     freeBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= freeBytes;
   if (!waits) return false;
-  store.hurryCompaction();
+  store.expediteCompaction();
   buffered.share.lift();
   return true;
 }

@@ -1,4 +1,4 @@
-import type { ApiError, ReplyTaker, WriteTaker } from "@kvorum/api";
+import type { ApiError, ReplyConsumer, WriteConsumer } from "@kvorum/api";
 import { violated } from "@kvorum/base";
 import type { AppliedResponse } from "./applied-response.js";
 
@@ -9,7 +9,7 @@ export interface ProposalOwner {
   /** Identifies the client. Queued requests are served round-robin by client. */
   readonly client?: object;
   /** Decides how many records are read for the answer at once. */
-  readonly taker?: ReplyTaker;
+  readonly taker?: ReplyConsumer;
   /** Nobody waits for the response any more, so the request may be dropped if not yet proposed. */
   readonly isOver?: boolean;
   /**
@@ -34,7 +34,7 @@ export function isUnwanted(owner: ProposalOwner | undefined): boolean {
 }
 
 /** The consumer of a proposal's response; false if nobody waits for it. */
-export function takerOf(owner: ProposalOwner | undefined): WriteTaker {
+export function consumerOf(owner: ProposalOwner | undefined): WriteConsumer {
   return owner === undefined || owner.isOver ? false : (owner.taker ?? {});
 }
 

@@ -3,7 +3,7 @@ import { type File, freeInSteps, messageOf, type PinnedFiles } from "@kvorum/bas
 import type { MemberOptions } from "../member-options.js";
 import { indexOfDatabase } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
-import { LEFTOVER_PINS, LEFTOVER_ROOM_BYTES_MIN } from "../storage/limits.js";
+import { LEFTOVER_PINS, LEFTOVER_FREE_BYTES_MIN } from "../storage/limits.js";
 import { holdsStoreData } from "../storage/unnamed-stores.js";
 
 type Options = Pick<MemberOptions, "fs" | "clock" | "logger" | "engine" | "defragmentAtStartBytes">;
@@ -37,7 +37,7 @@ export class LeftoverSpace {
     try {
       const names = await fs.list(dataDir.snapDirectory);
       const mayImport = names.some((name) => indexOfDatabase(name) !== undefined);
-      if (mayImport || defragmentAtStartBytes > 0 || (await this.#isRoomShort())) return;
+      if (mayImport || defragmentAtStartBytes > 0 || (await this.#isSpaceLow())) return;
       const includes = (path: string): boolean => holdsStoreData(dataDir, path);
       this.#pinned = fs.pinFiles({ directory: this.#directory, includes, ...LEFTOVER_PINS });
     } catch (error) {
@@ -66,7 +66,7 @@ export class LeftoverSpace {
   }
 
   async #free(file: File): Promise<void> {
-    const isHurried = async (): Promise<boolean> => this.#isHurried || (await this.#isRoomShort());
+    const isHurried = async (): Promise<boolean> => this.#isHurried || (await this.#isSpaceLow());
     try {
       await freeInSteps(file, await file.sizeBytes(), { clock: this.#options.clock, isHurried });
     } finally {
@@ -74,8 +74,8 @@ export class LeftoverSpace {
     }
   }
 
-  async #isRoomShort(): Promise<boolean> {
-    return ((await this.#options.fs.freeBytes?.(this.#directory)) ?? 0) < LEFTOVER_ROOM_BYTES_MIN;
+  async #isSpaceLow(): Promise<boolean> {
+    return ((await this.#options.fs.freeBytes?.(this.#directory)) ?? 0) < LEFTOVER_FREE_BYTES_MIN;
   }
 
   #warn(error: unknown): undefined {

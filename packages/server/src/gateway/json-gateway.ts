@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
 import { type Clock, messageOf, waitForSign } from "@kvorum/base";
-import { type MethodTable, type Peer, Status, UploadRoom } from "@kvorum/grpc";
+import { type MethodTable, type Peer, Status, UploadBudget } from "@kvorum/grpc";
 import { type Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest, PageResponse, Pages } from "../http/page.js";
 import type { CallContext, Traffic } from "./call-context.js";
@@ -48,7 +48,7 @@ export class JsonGateway {
   readonly #turns: WorkQueue;
   /** Separate from `#turns`, so that short requests don't wait behind long bodies. */
   readonly #bodyTurns: WorkQueue;
-  readonly #uploadBudget: UploadRoom;
+  readonly #uploadBudget: UploadBudget;
   readonly #longAnswers: LongJson;
   /** A separate queue: streams ignore its backpressure, and would starve the reads. */
   readonly #longLines: LongJson;
@@ -70,7 +70,7 @@ export class JsonGateway {
     this.#turns = new WorkQueue("json_requests", options.clock);
     this.#limits = { ...gatewayLimits, ...options.limits };
     this.#bodyTurns = new WorkQueue("json_bodies", options.clock);
-    this.#uploadBudget = new UploadRoom(options.clock, this.#limits.uploadsBytesMax);
+    this.#uploadBudget = new UploadBudget(options.clock, this.#limits.uploadsBytesMax);
     this.#longAnswers = new LongJson(options.clock, this.#limits);
     this.#longLines = new LongJson(options.clock, this.#limits);
   }
@@ -236,16 +236,16 @@ export class JsonGateway {
     if (call.callEnd.begin() && route.method.kind === "stream") route.method.open(call);
   }
 
-  #reading(call: Waiter, room: UploadRoom | undefined) {
+  #reading(call: Waiter, room: UploadBudget | undefined) {
     const { clock, messageBytesMax } = this.#options;
     const turns = this.#bodyTurns;
     return { clock, call, turns, room, held: this.#held, limits: this.#limits, messageBytesMax };
   }
 
   #hasSlot(route: Route): boolean {
-    const { openCallsMax, lastingCallsMax } = this.#limits;
+    const { openCallsMax, longLivedCallsMax } = this.#limits;
     return isLongLived(route)
-      ? this.#longLivedCount < lastingCallsMax
+      ? this.#longLivedCount < longLivedCallsMax
       : this.#calls.size - this.#longLivedCount < openCallsMax;
   }
 

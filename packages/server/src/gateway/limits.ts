@@ -8,7 +8,7 @@ export interface GatewayLimits {
   /** Short-lived calls in flight on this member. More are refused. */
   readonly openCallsMax: number;
   /** The same for long-lived calls: a JSON client has one per watch and one per wait for a lock. */
-  readonly lastingCallsMax: number;
+  readonly longLivedCallsMax: number;
   /** Bytes of incomplete requests, over all calls. More are refused. */
   readonly heldBodyBytesMax: number;
   /** A body shorter than this is read at once, however much others have sent; see `PacedBody`. */
@@ -17,7 +17,7 @@ export interface GatewayLimits {
   readonly largeBodyBytes: number;
   /** What such a body counts for if it does not declare its length. Source: as over HTTP/2. */
   readonly unknownBodyBytes: number;
-  /** The upload budget; see `UploadRoom`. Source: half of `heldBodyBytesMax`. */
+  /** The upload budget; see `UploadBudget`. Source: half of `heldBodyBytesMax`. */
   readonly uploadsBytesMax: number;
   /**
    * A message's JSON may be twice the message size limit plus this much, for names and spaces;
@@ -42,7 +42,7 @@ export interface GatewayLimits {
   /** Encoded bytes of a streamed message that are converted before the next write to the client. */
   readonly jsonStepBytes: number;
   /** With more streamed replies in flight, new reads start with one step's bytes, not megabytes. */
-  readonly calmStreamedRepliesMax: number;
+  readonly slackStreamedRepliesMax: number;
   /** A longer encoded range or message of a stream is refused. Source: as over gRPC. */
   readonly replyBytesMax: number;
   /** Bytes of JSON that a stream's client has not read. Above this, the call fails. */
@@ -55,7 +55,7 @@ export interface GatewayLimits {
 
 export const gatewayLimits: GatewayLimits = {
   openCallsMax: 4_096,
-  lastingCallsMax: 65_536,
+  longLivedCallsMax: 65_536,
   heldBodyBytesMax: 256 * MIB,
   lightChunkBytes: 4 * KIB,
   largeBodyBytes: 64 * KIB,
@@ -69,7 +69,7 @@ export const gatewayLimits: GatewayLimits = {
   wholeReplyBytesMax: 16 * MIB,
   wholeMessageBytesMax: 64 * MIB,
   jsonStepBytes: 256 * KIB,
-  calmStreamedRepliesMax: 8,
+  slackStreamedRepliesMax: 8,
   replyBytesMax: REPLY_BYTES_MAX,
   streamQueueBytesMax: 64 * MIB,
   streamWaitingBytesMax: 8 * MIB,

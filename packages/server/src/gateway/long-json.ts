@@ -1,6 +1,6 @@
 import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
-import { type Clock, Fifo, TurnShare } from "@kvorum/base";
-import type { ConnectionRoom, MessagePart } from "@kvorum/grpc";
+import { type Clock, Fifo, TimeBudget } from "@kvorum/base";
+import type { SendBufferState, MessagePart } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
 import { lengthOfParts, wholeOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";
@@ -35,12 +35,12 @@ interface Job extends JsonTexts {
  * Converts long messages to JSON over several turns of the event loop, in order of arrival. Reads
  * are faster than this conversion and their replies would pile up, so they wait while `isShort`.
  */
-export class LongJson implements ConnectionRoom {
+export class LongJson implements SendBufferState {
   readonly #clock: Clock;
   readonly #limits: GatewayLimits;
   readonly #jobs = new Fifo<Job>();
   readonly #onFree: (() => void)[] = [];
-  readonly #timeSlice: TurnShare;
+  readonly #timeSlice: TimeBudget;
   #streamedJobs = 0;
   #waitingBytes = 0;
   #isScheduled = false;
@@ -48,7 +48,7 @@ export class LongJson implements ConnectionRoom {
   constructor(clock: Clock, limits: GatewayLimits) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#timeSlice = new TurnShare(clock);
+    this.#timeSlice = new TimeBudget(clock);
   }
 
   get isShort(): boolean {

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { Upload, Uploader, UploadRoom } from "@kvorum/grpc";
+import type { Upload, Uploader, UploadBudget } from "@kvorum/grpc";
 import type { Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest } from "../http/page.js";
 import type { GatewayLimits } from "./limits.js";
@@ -10,7 +10,7 @@ export interface BodyPace {
   readonly call: Waiter;
   readonly turns: WorkQueue;
   /** Absent for a stream of messages, whose body may never end. */
-  readonly room: UploadRoom | undefined;
+  readonly room: UploadBudget | undefined;
   readonly limits: Pick<GatewayLimits, "lightChunkBytes" | "largeBodyBytes" | "unknownBodyBytes">;
 }
 
@@ -65,7 +65,7 @@ export class PacedBody implements Uploader {
     this.#request.resume();
   }
 
-  // True while the body waits for the upload budget. `UploadRoom` reads this.
+  // True while the body waits for the upload budget. `UploadBudget` reads this.
 
   get isReady(): boolean {
     return this.#state === "awaitsRoom";
@@ -76,7 +76,7 @@ export class PacedBody implements Uploader {
     room.countWaiting(-1);
     room.enter(this.#upload!);
     this.#state = "awaitsTurn";
-    // Deferred, because the sink may end the call while `UploadRoom` is still admitting.
+    // Deferred, because the sink may end the call while `UploadBudget` is still admitting.
     queueMicrotask(() => this.#queueDelivery());
   }
 
@@ -104,7 +104,7 @@ export class PacedBody implements Uploader {
     return (room === undefined ? chunk.length : this.#bytes) < limits.lightChunkBytes;
   }
 
-  #requestBudget(room: UploadRoom): void {
+  #requestBudget(room: UploadBudget): void {
     const declared = Number(this.#request.headers["content-length"]);
     const bytes = Math.min(declared || this.#pace.limits.unknownBodyBytes, this.#sink.bytesMax);
     this.#upload = { owner: this, bytes, silentSteps: undefined };

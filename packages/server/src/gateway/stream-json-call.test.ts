@@ -183,7 +183,7 @@ describe("a call of streams", () => {
   });
 
   it("has a bound of its own, and leaves that of single calls alone", async () => {
-    const limits = { openCallsMax: 1, lastingCallsMax: 1 };
+    const limits = { openCallsMax: 1, longLivedCallsMax: 1 };
     await serve(
       {
         [WATCH]: { stream: (call) => void answersWatch(call, 1) },

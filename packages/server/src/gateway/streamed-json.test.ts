@@ -66,7 +66,7 @@ test("a client that stops reading stops its reply, and delays nobody else", asyn
   let written = 0;
   const unary = (call: UnaryCall) => {
     if (written > 0) {
-      portions.push(call.portionBytes);
+      portions.push(call.allowanceBytes);
       return call.respond(Buffer.concat([piece, piece]));
     }
     const pieces = call.respondInPieces!(2_000 * piece.length);
@@ -74,7 +74,7 @@ test("a client that stops reading stops its reply, and delays nobody else", asyn
     pieces.onDrain = () => void (++written && pieces.writePieces([piece]));
     pieces.onDrain();
   };
-  const small = { wholeReplyBytesMax: 1_000, calmStreamedRepliesMax: 0 };
+  const small = { wholeReplyBytesMax: 1_000, slackStreamedRepliesMax: 0 };
   await serve({ [RANGE]: { unary } }, { limits: small });
   const { sent, answer } = begin("/v3/kv/range");
   answer.catch(() => {});

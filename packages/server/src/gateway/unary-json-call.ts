@@ -54,10 +54,10 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
    * Limits a reply's first chunk, which stays in memory as long as a stalled client doesn't read
    * it.
    */
-  get portionBytes(): number {
+  get allowanceBytes(): number {
     const { streamedReplies, limits } = this.#context;
-    const isCalm = streamedReplies.size <= limits.calmStreamedRepliesMax;
-    return isCalm ? Number.POSITIVE_INFINITY : limits.jsonStepBytes;
+    const hasSlack = streamedReplies.size <= limits.slackStreamedRepliesMax;
+    return hasSlack ? Number.POSITIVE_INFINITY : limits.jsonStepBytes;
   }
 
   get wholeReplyBytesMax(): number {

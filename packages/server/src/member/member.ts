@@ -72,7 +72,7 @@ export class Member {
   readonly #snapshots: SnapshotParts;
   readonly #openStreams: OpenStreams;
   readonly #transfer: LeaderTransfer;
-  readonly #applyFigures: ApplyMetrics;
+  readonly #applyStats: ApplyMetrics;
   readonly #leadership: Leadership;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
@@ -132,7 +132,7 @@ export class Member {
     this.consensus = this.#wireConsensus();
     this.#leases = new LeaseAuthority(parts, this.consensus);
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
-    this.#applyFigures = new ApplyMetrics(options, this.#log);
+    this.#applyStats = new ApplyMetrics(options, this.#log);
     this.applyLoop = this.#wireApplyLoop();
     this.#membership = wireMembership({
       member: options,
@@ -197,7 +197,7 @@ export class Member {
   counts() {
     return {
       leaderChanges: this.#leadership.changes,
-      slowApplies: this.#applyFigures.slow,
+      slowApplies: this.#applyStats.slow,
       expiredLeases: this.#duties.expirer.expired,
       lateHeartbeats: this.consensus.lateHeartbeats,
       learnerPromotions: this.#membership.membership.promotions,
@@ -281,7 +281,7 @@ export class Member {
       membership: () => this.#membership.membership,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: () => this.#removed(),
-      onDamage: ({ message: error }) => {
+      onCorruption: ({ message: error }) => {
         const reason = "this leader can't read its store to send it";
         this.#transfer.giveWay(reason, { error }).catch(options.onFault);
       },
@@ -367,7 +367,7 @@ export class Member {
         this.#snapshots.compactor.applied(index);
       },
       onOutcome: (proposal, response, tookMs) =>
-        this.#applyFigures.outcome(proposal, response, tookMs),
+        this.#applyStats.outcome(proposal, response, tookMs),
       onFault: (error) => opened.buffered.fail(error),
     });
   }

@@ -8,7 +8,7 @@ import type { SnapshotStream } from "../rpc/snapshot.js";
 import type { OpenedStore } from "../state/open-store.js";
 import { readStorageVersion, writeStorageVersion } from "../storage/position.js";
 import { endWith } from "../storage/snapshot/end-with.js";
-import { giveWay, watchRequests } from "../storage/snapshot/give-way.js";
+import { paceSnapshot, watchRequests } from "../storage/snapshot/pace-snapshot.js";
 import { RecordBound } from "../storage/snapshot/record-bound.js";
 import { saveSnapshot } from "../storage/snapshot/save-snapshot.js";
 
@@ -145,7 +145,7 @@ export class StoreMaintenance {
   #throttled(startMs: number, snapshot: BoltStream): BoltStream {
     const { clock, metrics } = this.#options.member;
     const requests = () => this.#requests();
-    const chunks = endWith(giveWay(snapshot.chunks, { clock, requests }), async () => {
+    const chunks = endWith(paceSnapshot(snapshot.chunks, { clock, requests }), async () => {
       // A generator that never began doesn't end its source.
       await snapshot.chunks.return();
       metrics.histograms.backendSnapshot.observe((clock.nowMs() - startMs) / 1000);

@@ -31,7 +31,7 @@ interface Waiting {
   /** It is in this member's own log, as the leader's. */
   isInLog: boolean;
   /** The core accepted it and it is not known to be lost, so it may still be applied. */
-  isUnderWay: boolean;
+  isInFlight: boolean;
   /** When it is proposed again, on the clock's `nowMs`; 0 before the core took it. */
   againMs: number;
 }
@@ -96,7 +96,7 @@ export class ConfChanges {
         resolve,
         reject,
         isInLog: false,
-        isUnderWay: false,
+        isInFlight: false,
         againMs: 0,
       };
       this.#waiting.set(id, waiting);
@@ -132,7 +132,7 @@ export class ConfChanges {
     for (const waiting of this.#waiting.values()) {
       if (waiting.isInLog && !opensTerm) continue;
       waiting.isInLog = false;
-      waiting.isUnderWay = false;
+      waiting.isInFlight = false;
       waiting.againMs = Math.min(waiting.againMs, againMs);
     }
   }
@@ -153,19 +153,19 @@ export class ConfChanges {
   }
 
   #offerAgain(id: bigint, waiting: Waiting): void {
-    const mayDouble = waiting.isUnderWay && waiting.change.type === ConfChangeType.UpdateNode;
+    const mayDouble = waiting.isInFlight && waiting.change.type === ConfChangeType.UpdateNode;
     const refusal = mayDouble ? "timeout" : waiting.check();
     if (refusal === undefined) this.#offer(waiting);
     // A refusal promises that nothing will happen, so a change in flight gets "timeout" instead.
     // The exception is "not leader", which sends a promotion on to the next leader.
-    else this.#settle(id, waiting.isUnderWay && refusal !== "notLeader" ? "timeout" : refusal);
+    else this.#settle(id, waiting.isInFlight && refusal !== "notLeader" ? "timeout" : refusal);
   }
 
   #offer(waiting: Waiting): void {
     const { node, clock, timeoutMs, wake } = this.#options;
     if (node.leader === 0n || !node.proposeConfChange(waiting.change).ok) return;
     waiting.isInLog = node.isLeader;
-    waiting.isUnderWay = true;
+    waiting.isInFlight = true;
     waiting.againMs = clock.nowMs() + timeoutMs;
     wake();
   }

@@ -30,7 +30,7 @@ export interface PeerLinkOptions extends Omit<PeerAnswersOptions, "consensus" | 
   readonly consensus: () => Consensus;
   /** The others say that this member was removed for good. */
   readonly onRemoved: () => void;
-  readonly onDamage: SnapshotExchangeOptions["onDamage"];
+  readonly onCorruption: SnapshotExchangeOptions["onCorruption"];
 }
 
 /**

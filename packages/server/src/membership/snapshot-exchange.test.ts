@@ -84,7 +84,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
       sendSnapshot: (message, content) => void sent.push({ message, content }),
     },
     consensus: () => ({ node, wake() {} }) as unknown as Consensus,
-    onDamage: (error) => void damages.push(error),
+    onCorruption: (error) => void damages.push(error),
   });
   return {
     node,

@@ -14,7 +14,7 @@ import type { MemberOptions } from "../member-options.js";
 import type { PeerTransport } from "../peer/peer-transport.js";
 import type { SnapshotForm } from "../peer/snapshot/snapshot-form.js";
 import { type InstallContext, saveReceivedDatabase } from "../state/install-snapshot.js";
-import { isDamage } from "../state/is-damage.js";
+import { isCorruption } from "../state/is-corruption.js";
 import type { OpenedStore } from "../state/open-store.js";
 import type { ReceivedStores } from "../state/received-stores.js";
 import { DiskReserve } from "../storage/snapshot/disk-reserve.js";
@@ -38,7 +38,7 @@ export interface SnapshotExchangeOptions {
   /** Wired after this. */
   readonly consensus: () => Consensus;
   /** A snapshot has failed on damage in this member's store, as each later one will. */
-  readonly onDamage: (error: Error) => void;
+  readonly onCorruption: (error: Error) => void;
 }
 
 /**
@@ -111,7 +111,7 @@ export class SnapshotExchange {
         error: String(error),
       });
       this.report(message, false);
-      if (isDamage(error)) this.#options.onDamage(error);
+      if (isCorruption(error)) this.#options.onCorruption(error);
     });
   }
 
@@ -155,7 +155,7 @@ export class SnapshotExchange {
     const startMs = member.clock.nowMs();
     this.#received = (this.#received + 1) % SNAPSHOTS_SPOOLED_MAX;
     const received = { index: indexOf(message), arrival: this.#received };
-    const chunks = this.#withinRoom(this.#withinTerm(message, db));
+    const chunks = this.#withinFreeSpace(this.#withinTerm(message, db));
     await saveReceivedDatabase(place, received, chunks, async (file) => {
       const syncStartMs = member.clock.nowMs();
       await file.sync();
@@ -228,7 +228,7 @@ export class SnapshotExchange {
     const { backendSnapshot } = member.metrics.histograms;
     const chunks = endWith(content.chunks, async (failure) => {
       backendSnapshot.observe(this.#secondsSince(startMs));
-      if (isDamage(failure)) this.#options.onDamage(failure);
+      if (isCorruption(failure)) this.#options.onCorruption(failure);
     });
     transport.sendSnapshot(complete.message, {
       form,
@@ -257,7 +257,7 @@ export class SnapshotExchange {
     }
   }
 
-  async *#withinRoom(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#withinFreeSpace(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const { fs, dataDir } = this.#options.place;
     const reserve = new DiskReserve(fs, dataDir.snapDirectory);
     for await (const chunk of chunks) {

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { parseFeatureGates } from "../config/feature-gates.js";
 import { exponentialBounds, Histogram } from "./histogram.js";
 import { createMetrics, type Metrics, type NodeFacts } from "./metrics.js";
-import type { NodeFigures } from "./node-figures.js";
+import type { NodeStats } from "./node-stats.js";
 
 interface Line {
   readonly name: string;
@@ -36,7 +36,7 @@ const OMITTED: readonly (readonly [RegExp, string])[] = [
   [/^etcd_debugging_server_watch_send_loop_/, "etcd's goroutine that sends watch responses"],
 ];
 
-function metricsOf(figures: NodeFigures = {}, facts: Partial<NodeFacts> = {}, extensive = false) {
+function metricsOf(figures: NodeStats = {}, facts: Partial<NodeFacts> = {}, extensive = false) {
   const gates = parseFeatureGates("");
   if (gates.kind === "error") throw new Error(gates.message);
   const known: NodeFacts = {
@@ -250,7 +250,7 @@ describe("a histogram", () => {
 it("requests that come one by one within a turn of the event loop share a page", async () => {
   let reads = 0;
   const metrics = metricsOf(
-    Object.defineProperty({}, "putBytes", { get: () => ++reads }) as NodeFigures,
+    Object.defineProperty({}, "putBytes", { get: () => ++reads }) as NodeStats,
   );
   await metrics.text();
   const readsOfPage = reads;

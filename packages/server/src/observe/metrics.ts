@@ -15,7 +15,7 @@ import {
   PeerHistograms,
 } from "./labelled-families.js";
 import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.js";
-import { figureFamilies, type NodeFigures } from "./node-figures.js";
+import { statFamilies, type NodeStats } from "./node-stats.js";
 import { processFamilies } from "./process-metrics.js";
 import { type BudgetUse, resourceFamilies } from "./resource-metrics.js";
 import {
@@ -48,7 +48,7 @@ export interface MetricsOptions {
   readonly featureGates: FeatureGates;
   readonly clock: Clock;
   /** Both are called once for each fetched page. */
-  readonly figures: () => NodeFigures;
+  readonly figures: () => NodeStats;
   readonly facts: () => NodeFacts;
   readonly budgets?: () => readonly BudgetUse[];
 }
@@ -72,7 +72,7 @@ export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Every metric of a node; one set for each, as several nodes may run in a process. */
 export function createMetrics(options: MetricsOptions): Metrics {
-  let figures: NodeFigures = {};
+  let figures: NodeStats = {};
   let facts: NodeFacts = options.facts();
   let pages = 0;
   const grpc = new GrpcMetrics(options.services, { extensive: options.extensive });
@@ -87,7 +87,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...factFamilies(() => facts),
     alarmsFamily(() => facts),
     gatesFamily(options.featureGates),
-    ...figureFamilies(() => figures),
+    ...statFamilies(() => figures),
     ...resourceFamilies(options.budgets ?? (() => [])),
     ...families,
     ...requests.families(),

@@ -67,7 +67,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const readQueue = new WorkQueue("reads", member.clock);
   const replier = new Replier({
     clock: member.clock,
-    turnShare: { soon: (callback) => opened.store.turnShare.soon(callback) },
+    timeBudget: { soon: (callback) => opened.store.timeBudget.soon(callback) },
     readQueue,
     header: options.header,
     term: options.term,

@@ -23,7 +23,7 @@ import { settleAutoTls } from "../tls/auto-tls.js";
 import type { V2Api } from "../v2/v2-api.js";
 import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
 import type { ConversionDisplay } from "./convert-at-start.js";
-import { budgetUseOf, factsOf, figuresOf } from "./member-figures.js";
+import { budgetUseOf, factsOf, statsOf } from "./member-stats.js";
 import { healthOf, healthWhileConverting } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
@@ -108,7 +108,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     extensive: config.metrics.extensive,
     featureGates: config.featureGates,
     clock: nodeClock,
-    figures: () => (member === undefined ? {} : figuresOf(member)),
+    figures: () => (member === undefined ? {} : statsOf(member)),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets)),
     facts: () => factsOf(member, { runtimeVersion: process.version, engine: engine.name }),
   });

@@ -20,7 +20,7 @@ import { storeTimings } from "../observe/store-timings.js";
 import { checkpointPath } from "../storage/data-dir-paths.js";
 import { minLeaseTtlSecondsOf } from "../timing.js";
 import { Alarms } from "./alarms.js";
-import { isDamage } from "./is-damage.js";
+import { isCorruption } from "./is-corruption.js";
 
 const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPLACE_MEMBER}`;
 
@@ -101,8 +101,8 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       get compactRevision() {
         return opened.store.compactRevision;
       },
-      get turnShare() {
-        return opened.store.turnShare;
+      get timeBudget() {
+        return opened.store.timeBudget;
       },
       get isCold() {
         return opened.store.isCold;
@@ -119,7 +119,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       options.logger.warn("failed to read history for watchers", { error: String(error) });
       // No retry gets past corruption. Watchers would get no events from a member that seems
       // healthy.
-      if (isDamage(error)) opened.buffered.fail(error);
+      if (isCorruption(error)) opened.buffered.fail(error);
     },
   });
   const opened: OpenedStore = { ...content, leaseTime, watchHub, alarms, auth };
@@ -264,7 +264,7 @@ function checkpointsOf(
 ): CheckpointOptions | undefined {
   if (engineDirectory === undefined) return undefined;
   const path = checkpointPath(engineDirectory);
-  return { fs, path, onDamage: onFault, isDamage, ...indexCheckpoints };
+  return { fs, path, onCorruption: onFault, isCorruption, ...indexCheckpoints };
 }
 
 /** Returns the result of `open`. If that fails, closes the engine before it throws. */

@@ -1,7 +1,7 @@
 import type { BackendStat, DefragmentProgress } from "@kvorum/backends";
-import { type StoppedStorePlace, withStoppedStore } from "./stopped-store.js";
+import { type StoppedStoreLocation, withStoppedStore } from "./stopped-store.js";
 
-export interface DefragmentDataDirOptions extends StoppedStorePlace {
+export interface DefragmentDataDirOptions extends StoppedStoreLocation {
   /** The store is open and about to be defragmented. */
   readonly onOpened?: (store: OpenedToDefragment) => void;
   readonly onProgress?: (progress: DefragmentProgress) => void;

@@ -8,7 +8,7 @@ export { refuseAsSnapshot } from "./foreign-data.js";
 export { type ExportOptions, type ExportReport, exportStore } from "./snapshot/export-store.js";
 export type { NewCluster, RestoreOptions } from "./snapshot/restore-options.js";
 export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
-export type { StoppedStorePlace } from "./stopped-store.js";
+export type { StoppedStoreLocation } from "./stopped-store.js";
 export { StorageError, type StorageErrorCode, type StorageErrorDetails } from "./storage-error.js";
 export { loadStoredEngine, readStoredEngine } from "./stored-engine.js";
 export type { CreateWalOptions, OpenWalOptions, WalOptions } from "./wal/open-log.js";

@@ -49,4 +49,4 @@ export const NATIVE_CRC_BYTES_MIN = 160;
 export const LEFTOVER_PINS = { bytesMin: 32 * 1024 * 1024, filesMax: 32 } as const;
 
 /** With less free space, leftovers are freed at once. Source: some seconds of writes at full speed. */
-export const LEFTOVER_ROOM_BYTES_MIN = 2 * 1024 ** 3;
+export const LEFTOVER_FREE_BYTES_MIN = 2 * 1024 ** 3;

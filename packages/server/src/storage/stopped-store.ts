@@ -4,7 +4,7 @@ import { engineOf, openDataDir } from "./data-dir.js";
 import { StorageError } from "./storage-error.js";
 
 /** Where a tool finds the store of a member that does not run. */
-export interface StoppedStorePlace {
+export interface StoppedStoreLocation {
   readonly fs: FileSystem;
   readonly dataDir: string;
   /** Loads the engine whose name the data directory holds. */
@@ -23,7 +23,7 @@ export interface StoppedStorePlace {
  *   BackendError
  */
 export async function withStoppedStore<Result>(
-  { fs, dataDir, loadEngine, lock, warn }: StoppedStorePlace,
+  { fs, dataDir, loadEngine, lock, warn }: StoppedStoreLocation,
   work: (backend: Backend, directory: string) => Promise<Result>,
 ): Promise<Result> {
   const owner = await engineOf(fs, dataDir);

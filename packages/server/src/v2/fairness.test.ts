@@ -112,9 +112,9 @@ test("expiry keeps pace with writers that each leave a directory behind", async 
 });
 
 test.each([
-  [1, v2Limits.giveWayMinMs],
-  [100, 100 * v2Limits.giveWayChanges],
-  [60_000, v2Limits.giveWayMaxMs],
+  [1, v2Limits.yieldMinMs],
+  [100, 100 * v2Limits.yieldChanges],
+  [60_000, v2Limits.yieldMaxMs],
 ])("after a change of %i ms a member gives way for up to %i ms, once", async (tookMs, waitMs) => {
   const waits: number[] = [];
   const fairness = new Fairness({ reachedWithin: async (_, ms) => void waits.push(ms) });

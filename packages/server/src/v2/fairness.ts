@@ -51,8 +51,8 @@ export class Fairness {
     if (revision === undefined || revision === this.#seenRevision) return;
     this.#seenRevision = revision;
     this.#leftIndex = index + 1;
-    const { giveWayChanges, giveWayMinMs, giveWayMaxMs } = v2Limits;
-    this.#leftMs = Math.min(Math.max(giveWayChanges * tookMs, giveWayMinMs), giveWayMaxMs);
+    const { yieldChanges, yieldMinMs, yieldMaxMs } = v2Limits;
+    this.#leftMs = Math.min(Math.max(yieldChanges * tookMs, yieldMinMs), yieldMaxMs);
   }
 }
 

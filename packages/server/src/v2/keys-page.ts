@@ -11,14 +11,14 @@ import { readKey } from "./key-read.js";
 import { type KeyRequest, readKeyRequest } from "./key-request.js";
 import { v2Limits } from "./limits.js";
 import type { Replica } from "./replica.js";
-import type { StoreFigures } from "./store-figures.js";
+import type { StoreStats } from "./store-stats.js";
 import { V2Error } from "./v2-error.js";
 
 export interface KeysPageOptions {
   readonly access: V2Access;
   readonly replica: Replica;
   readonly changes: Changes;
-  readonly figures: StoreFigures;
+  readonly figures: StoreStats;
   readonly clock: Clock;
 }
 

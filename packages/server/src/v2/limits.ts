@@ -11,11 +11,11 @@ export const v2Limits = {
    * How long they wait for its change, in durations of their own last change. Source: a leader's
    * change takes one round trip, a follower needs two attempts of two each, and two are spare.
    */
-  giveWayChanges: 6,
+  yieldChanges: 6,
   /** The least of that wait. Source: a choice; the other member may be slower than this one. */
-  giveWayMinMs: 200,
+  yieldMinMs: 200,
   /** The most of that wait. Source: well below a request's time-out, 7 seconds by default. */
-  giveWayMaxMs: 2_000,
+  yieldMaxMs: 2_000,
   /** Segments in a written path. Source: each takes two of a transaction's 128 operations. */
   pathNamesMax: 60,
   /** Bytes of a form. Source: Go's ParseForm. */

@@ -12,7 +12,7 @@ import { KEYS_PATH, KeysPage } from "./keys-page.js";
 import { MEMBERS_PATH, serveMembers } from "./members-page.js";
 import { Replica } from "./replica.js";
 import { STATS_PATH, StatsPage } from "./stats-page.js";
-import { StoreFigures } from "./store-figures.js";
+import { StoreStats } from "./store-stats.js";
 
 export interface V2Options {
   readonly access: V2Access;
@@ -43,7 +43,7 @@ export class V2Api {
     const { access, clock, logger } = options;
     const replica = new Replica(options);
     const changes = new Changes({ access, replica, clock, logger });
-    const figures = new StoreFigures();
+    const figures = new StoreStats();
     this.#replica = replica;
     this.#changes = changes;
     this.#keys = new KeysPage({ access, replica, changes, figures, clock });

@@ -1,15 +1,15 @@
 import { initialWindowBytesOf, uploads } from "../../limits.js";
 import type { ServerContext } from "../../server-context.js";
-import type { Upload, Uploader } from "./upload-room.js";
+import type { Upload, Uploader } from "./upload-budget.js";
 import type { WindowGrantee } from "./window-grants.js";
 
-type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadRoom" | "windowGrants">;
+type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadBudget" | "windowGrants">;
 
 /**
  * The large requests of one connection, in the order in which they began.
  *
  *     prefix read --> waiting --admitted--> arriving --END_STREAM--> with its handler --> closed
- *                     holds a first window  `------------ counts in the `UploadRoom` ------------'
+ *                     holds a first window  `------------ counts in the `UploadBudget` ------------'
  *
  * Backpressure uses only their stream windows, so small requests pass. Only a fraction of the
  * budget may be arriving at once, so that a client on a slow link leaves the rest to others.
@@ -37,16 +37,16 @@ export class UploadQueue implements Uploader, WindowGrantee {
 
   /** @param onAdmitted opens the stream's window, now or later */
   begin(bytes: number, onAdmitted: () => void): Upload {
-    const { uploadRoom, windowGrants, clock } = this.#context;
+    const { uploadBudget, windowGrants, clock } = this.#context;
     const upload = { owner: this, bytes, silentSteps: 0 };
     const nowMs = clock.nowMs();
-    uploadRoom.expire(nowMs);
-    if (this.#isBusy || uploadRoom.isFull) {
+    uploadBudget.expire(nowMs);
+    if (this.#isBusy || uploadBudget.isFull) {
       this.#congestedMs = nowMs;
       windowGrants.withdraw(this);
       this.#waiting.set(upload, onAdmitted);
-      uploadRoom.countWaiting(1);
-      uploadRoom.update(this);
+      uploadBudget.countWaiting(1);
+      uploadBudget.update(this);
       this.#narrowIfLong();
     } else {
       if (nowMs - this.#congestedMs >= uploads.calmMs) windowGrants.ask(this, nowMs);
@@ -58,15 +58,15 @@ export class UploadQueue implements Uploader, WindowGrantee {
   /** The request is complete. With a full initial window, that may happen before admission. */
   onArrived(upload: Upload): void {
     upload.silentSteps = undefined;
-    if (this.#stopWaiting(upload)) this.#context.uploadRoom.enter(upload);
+    if (this.#stopWaiting(upload)) this.#context.uploadBudget.enter(upload);
     else this.#stopArriving(upload);
-    this.#context.uploadRoom.update(this);
+    this.#context.uploadBudget.update(this);
   }
 
   /** The request's stream is closed. */
   onClosed(upload: Upload): void {
-    if (this.#stopWaiting(upload)) this.#context.uploadRoom.update(this);
-    else this.#context.uploadRoom.leave(upload);
+    if (this.#stopWaiting(upload)) this.#context.uploadBudget.update(this);
+    else this.#context.uploadBudget.leave(upload);
   }
 
   /** The connection is closed. */
@@ -74,7 +74,7 @@ export class UploadQueue implements Uploader, WindowGrantee {
     this.#context.windowGrants.forget(this);
   }
 
-  // Called by `UploadRoom` and `WindowGrants`.
+  // Called by `UploadBudget` and `WindowGrants`.
 
   admitFirst(): void {
     const [upload, onAdmitted] = this.#waiting.entries().next().value!;
@@ -95,7 +95,7 @@ export class UploadQueue implements Uploader, WindowGrantee {
       if (silentSteps < uploads.blockedSteps) return;
     this.#arriving.clear();
     this.#arrivingBytes = 0;
-    this.#context.uploadRoom.update(this);
+    this.#context.uploadBudget.update(this);
   }
 
   announceWindowGrant(isGiven: boolean): void {
@@ -110,8 +110,8 @@ export class UploadQueue implements Uploader, WindowGrantee {
   /** Thousands of initial windows would use the memory that the budget is meant to save. */
   #narrowIfLong(): void {
     if (this.#isNarrow || this.#waiting.size < uploads.longQueueUploads) return;
-    const { uploadRoom, limits } = this.#context;
-    const heldBytes = uploadRoom.waitingCount * initialWindowBytesOf(limits);
+    const { uploadBudget, limits } = this.#context;
+    const heldBytes = uploadBudget.waitingCount * initialWindowBytesOf(limits);
     if (heldBytes < limits.uploadsBytesMax * uploads.longQueuesFraction) return;
     this.#isNarrow = true;
     this.#announce(uploads.narrowWindowBytes);
@@ -120,13 +120,13 @@ export class UploadQueue implements Uploader, WindowGrantee {
   #admit(upload: Upload, onAdmitted: () => void): void {
     this.#arriving.add(upload);
     this.#arrivingBytes += upload.bytes;
-    this.#context.uploadRoom.enter(upload);
+    this.#context.uploadBudget.enter(upload);
     onAdmitted();
   }
 
   #stopWaiting(upload: Upload): boolean {
     if (!this.#waiting.delete(upload)) return false;
-    this.#context.uploadRoom.countWaiting(-1);
+    this.#context.uploadBudget.countWaiting(-1);
     if (this.#isNarrow && this.#waiting.size === 0) {
       this.#isNarrow = false;
       this.#announce(initialWindowBytesOf(this.#context.limits));

@@ -43,7 +43,7 @@ const lose = (main: number): Op => ({
 
 async function expectLossAfterStart(): Promise<void> {
   const told: string[] = [];
-  const checkpoints = { fs, path: PATH, onDamage: (error: unknown) => told.push(String(error)) };
+  const checkpoints = { fs, path: PATH, onCorruption: (error: unknown) => told.push(String(error)) };
   const opened = await openStore({ disk, store: { checkpoints } });
   await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
   await opened.close();
@@ -102,8 +102,8 @@ test("damage in what a start has not read is found in the background, past other
   const checkpoints = {
     fs,
     path: PATH,
-    onDamage: tell,
-    isDamage: (error: unknown) => error === damage,
+    onCorruption: tell,
+    isCorruption: (error: unknown) => error === damage,
   };
   const opened = await openStore({ disk, buffer: { backend }, store: { checkpoints } });
   expect(opened.store.stat().keys).toBe(20);

@@ -7,12 +7,12 @@ import { pacedScan } from "./paced-scan.js";
 
 export interface CorruptionOptions {
   /** Called when a record that the start skipped turns out to be corrupt or lost. */
-  readonly onDamage?: (error: unknown) => void;
+  readonly onCorruption?: (error: unknown) => void;
   /**
    * Tells corruption from a transient error, such as a lack of file descriptors. By default every
    * error counts as corruption.
    */
-  readonly isDamage?: (error: unknown) => boolean;
+  readonly isCorruption?: (error: unknown) => boolean;
 }
 
 interface CheckOptions {
@@ -29,7 +29,7 @@ export async function checkRecords(
   { records, clock }: StoreState,
   { place, upTo, isStopped, isCompacting, log }: CheckOptions,
 ): Promise<void> {
-  const { fs, path, onDamage, isDamage = () => true } = place;
+  const { fs, path, onCorruption, isCorruption = () => true } = place;
   const pace = { pauseFactor: () => limits.pauseFactor, isStopped };
   // Old records can be counted only after the compaction that the start is about to resume.
   while (records.sizes.doubtfulUpTo !== -1 && !isStopped()) {
@@ -47,7 +47,7 @@ export async function checkRecords(
     } catch (error) {
       rethrowInvariant(error);
       if (isStopped()) return;
-      if (!isDamage(error)) {
+      if (!isCorruption(error)) {
         const text = "failed to check stored records; trying again";
         if (failures++ === 0) log?.(text, { error: String(error) });
         continue;
@@ -55,7 +55,7 @@ export async function checkRecords(
       // Without the checkpoint, the next start reads everything and fails with the cause. Keep it
       // after a loss, though: only the checkpoint reveals lost records.
       if (!isLoss(error)) await removeIfPresent(fs, path + INDEX_ENDING).catch(() => {});
-      onDamage?.(error);
+      onCorruption?.(error);
       return;
     }
   }

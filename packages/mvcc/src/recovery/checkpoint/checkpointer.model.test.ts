@@ -179,12 +179,12 @@ class Run {
     const place = {
       fs: this.#fs,
       path: PATH,
-      onDamage: (error: unknown) => void (isLoss(error) && this.#losses.push(error)),
+      onCorruption: (error: unknown) => void (isLoss(error) && this.#losses.push(error)),
     };
     // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
     const often = {
       ...{ sinceBytesMin: this.#random.pick([1, 1, 1_500]), lookIntervalMs: 3 },
-      ...{ appendixSinceBytesMin: 1, appendixRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]) },
+      ...{ deltaSinceBytesMin: 1, deltaRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]) },
     };
     let usedCheckpoint = false;
     const store = await Store.open({

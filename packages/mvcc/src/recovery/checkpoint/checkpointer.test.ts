@@ -100,7 +100,7 @@ test("the time in which a checkpoint waits for its file brings it no pause", asy
 });
 
 /** One is due after each large put, and there is no moment between compactions to begin it. */
-const NO_TIME = { sinceBytesMin: 1, appendixRecordBytesMin: 1e6, lookIntervalMs: 1e6 };
+const NO_TIME = { sinceBytesMin: 1, deltaRecordBytesMin: 1e6, lookIntervalMs: 1e6 };
 
 test("compactions that follow each other at once leave room for checkpoints", async () => {
   const opened = await open(await withCheckpoint(), NO_TIME);

@@ -3,8 +3,8 @@ import { isLoss } from "../../error.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
 import type { Tombstone } from "../../types.js";
-import { Appendix, type AppendixEnd } from "./appendix.js";
-import type { AppendixFrame } from "./appendix-frame.js";
+import { Delta, type DeltaEnd } from "./delta.js";
+import type { DeltaFrame } from "./delta-frame.js";
 import { type CorruptionOptions, checkRecords } from "./check-records.js";
 import {
   type CheckpointHeader,
@@ -13,9 +13,9 @@ import {
 } from "./checkpoint-location.js";
 import { CommittedHeads } from "./committed-heads.js";
 import {
-  appendixPauseFactor,
+  deltaPauseFactor,
   type DueOptions,
-  isAppendixDue,
+  isDeltaDue,
   isCheckpointDue,
   isDueBeforeStop,
   type Standing,
@@ -32,14 +32,14 @@ export interface CheckpointOptions extends CheckpointLocation, DueOptions, Corru
 /** The checkpoint that the next start would use. */
 export interface CurrentCheckpoint {
   readonly header: CheckpointHeader;
-  /** Without the appendix. */
+  /** Without the delta. */
   readonly sizeBytes: number;
   /** The offset of the next write to the tombstone log. */
   readonly tombstonesEnd: number;
   /** `RecordSizes.totalPut` at its revision. */
   readonly put: RecordTotal;
   /** As it was found or written. */
-  readonly appendixEnd: AppendixEnd;
+  readonly deltaEnd: DeltaEnd;
 }
 
 export interface CheckpointerOptions {
@@ -60,7 +60,7 @@ export interface CheckpointerOptions {
  * checkpoint and the later records, not every value:
  *
  *     <path>.index        the keys with their revisions, and the records' sizes, at one revision;
- *                         then the delta (`Appendix`)
+ *                         then the delta (`Delta`)
  *     <path>.tombstones   a log of what compactions have deleted since, written ahead of each
  *
  * The checkpoint is a cache. A start uses it only if the tombstone log reaches the last compaction
@@ -74,7 +74,7 @@ export class Checkpointer {
   #inFlight: Promise<void> | undefined;
   /** Serializes the writes to the tombstone log. */
   #tombstoneWrites: Promise<unknown> = Promise.resolve();
-  #appendix: Appendix | undefined;
+  #delta: Delta | undefined;
   readonly #settled = new CommittedHeads();
   #extending: Promise<void> | undefined;
   /** A new checkpoint is about to replace the file, so nothing may be appended. */
@@ -102,11 +102,11 @@ export class Checkpointer {
     const { place, loaded } = options;
     if (loaded !== undefined) {
       this.#use(loaded);
-      const upTo = loaded.appendixEnd.revision;
+      const upTo = loaded.deltaEnd.revision;
       this.#check = checkRecords(state, { ...options, upTo, isStopped: () => this.#isStopped });
     }
     state.records.onCommitted((generation) => {
-      if (this.#appendix === undefined && this.#inFlight === undefined) this.#settled.forget();
+      if (this.#delta === undefined && this.#inFlight === undefined) this.#settled.forget();
       else this.#settled.add(generation);
     });
     const periodMs = place.lookIntervalMs ?? limits.lookIntervalMs;
@@ -148,15 +148,15 @@ export class Checkpointer {
   async beforeStop(): Promise<void> {
     this.#timer.clear();
     this.#stopDeadlineMs = this.#state.clock.nowMs() + limits.stopMsMax;
-    // A running checkpoint may be a minute old; the appendix or a new one gains more, sooner.
-    this.#isOutdated = isAppendixDue(this.#standing(), 0) || this.#isDueBeforeStop();
+    // A running checkpoint may be a minute old; the delta or a new one gains more, sooner.
+    this.#isOutdated = isDeltaDue(this.#standing(), 0) || this.#isDueBeforeStop();
     await this.#inFlight;
     await this.#extending;
     this.#isOutdated = false;
     const { stopSinceBytesMin = limits.stopSinceBytesMin } = this.#options.place;
     if (this.#isStopped) return;
     if (this.#isDueBeforeStop()) await this.#begin();
-    else if (isAppendixDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
+    else if (isDeltaDue(this.#standing(), stopSinceBytesMin)) await this.#extend(() => 0);
   }
 
   /** Ends the work in progress, which a compaction may be waiting for. */
@@ -191,28 +191,28 @@ export class Checkpointer {
       rethrowInvariant(error);
       // With this gap in the tombstone log, no start will use the checkpoint.
       this.#current = undefined;
-      this.#appendix = undefined;
+      this.#delta = undefined;
       this.#failed("failed to note what a compaction deletes", error);
       await current.notes.close().catch(() => {});
     }
   }
 
   #use(checkpoint: CurrentCheckpoint): void {
-    const { header, sizeBytes, tombstonesEnd, appendixEnd } = checkpoint;
+    const { header, sizeBytes, tombstonesEnd, deltaEnd } = checkpoint;
     const { place } = this.#options;
     this.#current = { ...checkpoint, notes: new TombstoneLog(place, header, tombstonesEnd) };
-    this.#appendix = new Appendix(place, sizeBytes, appendixEnd);
+    this.#delta = new Delta(place, sizeBytes, deltaEnd);
     this.#failedAtNotesBytes = 0;
   }
 
   #startDueWork(): void {
     if (this.#isStopped) return;
     const { place } = this.#options;
-    const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = place;
+    const { deltaSinceBytesMin = limits.deltaSinceBytesMin } = place;
     const standing = this.#standing();
     const mayExtend = this.#extending === undefined && !this.#isReplacing;
-    if (mayExtend && isAppendixDue(standing, appendixSinceBytesMin)) {
-      void this.#extend(() => appendixPauseFactor(this.#standing()));
+    if (mayExtend && isDeltaDue(standing, deltaSinceBytesMin)) {
+      void this.#extend(() => deltaPauseFactor(this.#standing()));
     }
     const mayBegin = this.#inFlight === undefined && this.#isFree();
     if (mayBegin && isCheckpointDue(standing)) void this.#begin();
@@ -226,7 +226,7 @@ export class Checkpointer {
         this.#failedAtPut = this.#state.records.sizes.totalPut;
         this.#failedAtNotesBytes = this.#current?.notes.sizeBytes ?? 0;
         // It is unknown whether the rename happened.
-        if (this.#isReplacing) this.#appendix = undefined;
+        if (this.#isReplacing) this.#delta = undefined;
         if (!this.#isStopped) this.#failed("failed to write a checkpoint of the index", error);
       })
       .finally(() => {
@@ -236,15 +236,15 @@ export class Checkpointer {
     return this.#inFlight;
   }
 
-  /** After a failure the appendix is dropped, and the next checkpoint is due as if it had none. */
+  /** After a failure the delta is dropped, and the next checkpoint is due as if it had none. */
   #extend(pauseFactor: () => number): Promise<void> {
     const isStopped = () => this.#isReplacing || this.#hasToEnd();
-    this.#extending = this.#appendix!.extend(this.#state, this.#settled, { pauseFactor, isStopped })
+    this.#extending = this.#delta!.extend(this.#state, this.#settled, { pauseFactor, isStopped })
       .catch((error: unknown) => {
         rethrowInvariant(error);
-        this.#appendix = undefined;
+        this.#delta = undefined;
         if (this.#isStopped) return;
-        if (isLoss(error)) this.#options.place.onDamage?.(error);
+        if (isLoss(error)) this.#options.place.onCorruption?.(error);
         else this.#failed("failed to extend the checkpoint of the index", error);
       })
       .finally(() => {
@@ -259,8 +259,8 @@ export class Checkpointer {
     const { sizes } = this.#state.records;
     const { place: options } = this.#options;
     const notesBytes = (this.#current?.notes.sizeBytes ?? 0) - this.#failedAtNotesBytes;
-    const appendix = this.#appendix;
-    return { sizes, checkpointBytes, checkpointPut, notesBytes, appendix, options };
+    const delta = this.#delta;
+    return { sizes, checkpointBytes, checkpointPut, notesBytes, delta, options };
   }
 
   #isDueBeforeStop(): boolean {
@@ -277,11 +277,11 @@ export class Checkpointer {
     return this.#state.clock.nowMs() > (this.#stopDeadlineMs ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Closes the appendix to writes, and yields what a new checkpoint at `revision` lacks of it. */
-  async *#handOver(revision: number): AsyncGenerator<AppendixFrame, void> {
+  /** Closes the delta to writes, and yields what a new checkpoint at `revision` lacks of it. */
+  async *#handOver(revision: number): AsyncGenerator<DeltaFrame, void> {
     this.#isReplacing = true;
     await this.#extending;
-    yield* this.#appendix?.framesAbove(revision) ?? [];
+    yield* this.#delta?.framesAbove(revision) ?? [];
   }
 
   async #write({ goesFirst }: { readonly goesFirst: boolean }): Promise<void> {
@@ -303,20 +303,20 @@ export class Checkpointer {
       return !this.#hasToEnd() && (goesFirst || this.#state.compactRevision === compactRevision);
     };
     const header = { version: FORMAT_VERSION, revision, compactRevision } as const;
-    const appendix = () => this.#handOver(revision);
+    const delta = () => this.#handOver(revision);
     const flush = async (): Promise<number> => {
       const { currentRevision } = this.#state;
       await records.flush();
       return currentRevision;
     };
-    const source = { index, sizes: records.sizes, header, slice, flush, appendix };
+    const source = { index, sizes: records.sizes, header, slice, flush, delta };
     const written = await writeCheckpoint(this.#options.place, source);
     if (written === undefined) return;
     this.#passedOver = 0;
     const replaced = this.#current;
     const { sizeBytes, ...end } = written;
-    const appendixEnd = { ...end, put: end.revision > revision ? this.#appendix!.end.put : put };
-    this.#use({ header, sizeBytes, put, tombstonesEnd: 0, appendixEnd });
+    const deltaEnd = { ...end, put: end.revision > revision ? this.#delta!.end.put : put };
+    this.#use({ header, sizeBytes, put, tombstonesEnd: 0, deltaEnd });
     // Compactions requested meanwhile are only in the old checkpoint's tombstone log.
     await this.noteCompactions();
     await replaced?.notes.close();

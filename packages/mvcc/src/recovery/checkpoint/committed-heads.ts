@@ -1,28 +1,28 @@
 import type { WriteGeneration } from "../../buffer/write-generation.js";
 import { KeyValueReader } from "../../record/key-value.js";
 import { headOf } from "../../record/record-head.js";
-import { type AppendixFrame, AppendixFrameWriter } from "./appendix-frame.js";
+import { type DeltaFrame, DeltaFrameWriter } from "./delta-frame.js";
 import { limits } from "./limits.js";
 
 /**
- * Collects the heads of the latest committed records, without a gap, as frames for the appendix.
+ * Collects the heads of the latest committed records, without a gap, as frames for the delta.
  * Taking them from the write buffer avoids reading all values back from the engine.
  */
 export class CommittedHeads {
-  #full: AppendixFrame[] = [];
+  #full: DeltaFrame[] = [];
   /** Undefined while nothing is known of the last commit's records. */
-  #open: AppendixFrameWriter | undefined;
+  #open: DeltaFrameWriter | undefined;
   #upTo = 0;
 
   /** Call this or `forget` for each commit, in their order. Nothing of the generation is kept. */
   add(generation: WriteGeneration): void {
     const { firstMain, endMain, recordCount, bytes } = generation;
     if (firstMain === undefined) return;
-    const areSmall = bytes < recordCount * limits.appendixRecordBytesMin;
+    const areSmall = bytes < recordCount * limits.deltaRecordBytesMin;
     const isLeftOut = areSmall && recordCount > limits.settledSmallRecordsMax;
     if (isLeftOut || this.#full.length >= limits.settledFramesMax) this.forget();
     if (isLeftOut) return;
-    this.#open ??= new AppendixFrameWriter(firstMain - 1);
+    this.#open ??= new DeltaFrameWriter(firstMain - 1);
     const reader = new KeyValueReader();
     for (let main = firstMain; main < endMain; main++) {
       for (let sub = 0; sub < generation.subCount(main); sub++) {
@@ -39,7 +39,7 @@ export class CommittedHeads {
   }
 
   /** All that have come since the last call, as far as they reach back without a gap. */
-  take(): AppendixFrame[] {
+  take(): DeltaFrame[] {
     if (this.#open?.lengthBytes) this.#full.push(this.#open.take(this.#upTo));
     return this.#full.splice(0);
   }

@@ -11,7 +11,7 @@ function standingOf({ count, bytesEach }: { count: number; bytesEach: number }):
     heldCount: { value: count },
   });
   const none = { checkpointBytes: 0, checkpointPut: { count: 0, bytes: 0 }, notesBytes: 0 };
-  return { sizes, ...none, appendix: undefined, options: {} };
+  return { sizes, ...none, delta: undefined, options: {} };
 }
 
 test("small records make a checkpoint due by their number", () => {

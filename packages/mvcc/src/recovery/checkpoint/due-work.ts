@@ -1,5 +1,5 @@
 import type { RecordSizes, RecordTotal } from "../../record/record-sizes.js";
-import type { Appendix } from "./appendix.js";
+import type { Delta } from "./delta.js";
 import { limits } from "./limits.js";
 
 export interface DueOptions {
@@ -7,28 +7,28 @@ export interface DueOptions {
   readonly sinceBytesMin?: number;
   /** The same before an orderly stop; `limits.stopSinceBytesMin` when absent. */
   readonly stopSinceBytesMin?: number;
-  /** The same since the appendix was extended; `limits.appendixSinceBytesMin` when absent. */
-  readonly appendixSinceBytesMin?: number;
-  /** `limits.appendixRecordBytesMin` when absent. */
-  readonly appendixRecordBytesMin?: number;
+  /** The same since the delta was extended; `limits.deltaSinceBytesMin` when absent. */
+  readonly deltaSinceBytesMin?: number;
+  /** `limits.deltaRecordBytesMin` when absent. */
+  readonly deltaRecordBytesMin?: number;
 }
 
 /** The state that the next start would find. */
 export interface Standing {
   readonly sizes: RecordSizes;
-  /** Of the checkpoint without its appendix; 0 when there is none. */
+  /** Of the checkpoint without its delta; 0 when there is none. */
   readonly checkpointBytes: number;
   /** `RecordSizes.totalPut` at its revision, or at the last failure: as much must come again. */
   readonly checkpointPut: RecordTotal;
   /** The size of the tombstone log, minus its size at the last failure. */
   readonly notesBytes: number;
-  readonly appendix: Pick<Appendix, "end" | "sizeBytes"> | undefined;
+  readonly delta: Pick<Delta, "end" | "sizeBytes"> | undefined;
   readonly options: DueOptions;
 }
 
 /** Whether writing the index anew is worth what it saves a start. */
 export function isCheckpointDue(standing: Standing): boolean {
-  const { sizes, checkpointBytes, checkpointPut, appendix, options } = standing;
+  const { sizes, checkpointBytes, checkpointPut, delta, options } = standing;
   if (hasLongNotes(standing)) return true;
   const { sinceBytesMin = limits.sinceBytesMin } = options;
   const worthwhileBytes = Math.max(
@@ -38,22 +38,22 @@ export function isCheckpointDue(standing: Standing): boolean {
   const isWorthwhile = (records: RecordTotal) =>
     records.bytes >= worthwhileBytes && readingBytes(records) >= sinceBytesMin;
   if (!isWorthwhile(putSince(sizes, checkpointPut))) return false;
-  if (appendix === undefined) return true;
-  if (appendix.sizeBytes >= checkpointBytes * limits.appendixShareMax) return true;
+  if (delta === undefined) return true;
+  if (delta.sizeBytes >= checkpointBytes * limits.deltaShareMax) return true;
   return isWorthwhile(unreadOf(standing)) && !hasLargeRecords(standing);
 }
 
-/** Whether there is enough data after the appendix, in records so large that heads save time. */
-export function isAppendixDue(standing: Standing, sinceBytesMin: number): boolean {
-  if (standing.appendix === undefined) return false;
+/** Whether there is enough data after the delta, in records so large that heads save time. */
+export function isDeltaDue(standing: Standing, sinceBytesMin: number): boolean {
+  if (standing.delta === undefined) return false;
   return unreadOf(standing).bytes >= sinceBytesMin && hasLargeRecords(standing);
 }
 
-/** Pause time per unit of work while the appendix is being extended. */
-export function appendixPauseFactor(standing: Standing): number {
-  const { appendixSinceBytesMin = limits.appendixSinceBytesMin } = standing.options;
-  const isBehind = unreadOf(standing).bytes >= 2 * appendixSinceBytesMin;
-  return isBehind ? limits.appendixBehindPauseFactor : limits.appendixPauseFactor;
+/** Pause time per unit of work while the delta is being extended. */
+export function deltaPauseFactor(standing: Standing): number {
+  const { deltaSinceBytesMin = limits.deltaSinceBytesMin } = standing.options;
+  const isBehind = unreadOf(standing).bytes >= 2 * deltaSinceBytesMin;
+  return isBehind ? limits.deltaBehindPauseFactor : limits.deltaPauseFactor;
 }
 
 /**
@@ -62,11 +62,11 @@ export function appendixPauseFactor(standing: Standing): number {
  * @param keys that are alive
  */
 export function isDueBeforeStop(standing: Standing, keys: number): boolean {
-  const { sizes, checkpointBytes, appendix, options } = standing;
+  const { sizes, checkpointBytes, delta, options } = standing;
   const { stopSinceBytesMin = limits.stopSinceBytesMin } = options;
   const sizeBytes = keys * limits.keyBytes + (sizes.heldCount - keys) * limits.olderRecordBytes;
   if (sizeBytes * limits.msOfByte >= limits.stopMsMax) return false;
-  const isLong = (appendix?.sizeBytes ?? 0) > sizeBytes * limits.stopAppendixShareMax;
+  const isLong = (delta?.sizeBytes ?? 0) > sizeBytes * limits.stopDeltaShareMax;
   if (hasLongNotes(standing) || (isLong && isCheckpointDue(standing))) return true;
   const worthwhileBytes = (checkpointBytes || sizeBytes) * limits.stopSinceOfCheckpoint;
   return readingBytes(unreadOf(standing)) >= Math.max(stopSinceBytesMin, worthwhileBytes);
@@ -85,13 +85,13 @@ function hasLongNotes({ notesBytes, checkpointBytes }: Standing): boolean {
 function hasLargeRecords(standing: Standing): boolean {
   const { count, bytes } = unreadOf(standing);
   return (
-    bytes >= count * (standing.options.appendixRecordBytesMin ?? limits.appendixRecordBytesMin)
+    bytes >= count * (standing.options.deltaRecordBytesMin ?? limits.deltaRecordBytesMin)
   );
 }
 
 /** What a start would read from the engine. */
-function unreadOf({ sizes, checkpointPut, appendix }: Standing): RecordTotal {
-  return putSince(sizes, appendix?.end.put ?? checkpointPut);
+function unreadOf({ sizes, checkpointPut, delta }: Standing): RecordTotal {
+  return putSince(sizes, delta?.end.put ?? checkpointPut);
 }
 
 function putSince({ totalPut }: RecordSizes, { count, bytes }: RecordTotal): RecordTotal {

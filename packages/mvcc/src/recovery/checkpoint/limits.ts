@@ -22,22 +22,22 @@ export const limits = {
   stopSinceBytesMin: 32 * 1024 ** 2,
   stopSinceOfCheckpoint: 5,
   /**
-   * The appendix is extended after this many stored bytes: about what a start after a crash reads.
+   * The delta is extended after this many stored bytes: about what a start after a crash reads.
    * Source: an estimated second from the disk, where SQLite has them in scattered pages.
    */
-  appendixSinceBytesMin: 32 * 1024 ** 2,
+  deltaSinceBytesMin: 32 * 1024 ** 2,
   /**
    * Minimum mean size of those records.
    * Source: an estimate; a start reads smaller ones about as quickly.
    */
-  appendixRecordBytesMin: 1_000,
-  /** Checkpoint and appendix are rewritten once the appendix is this share of the checkpoint. */
-  appendixShareMax: 1 / 4,
+  deltaRecordBytesMin: 1_000,
+  /** Checkpoint and delta are rewritten once the delta is this share of the checkpoint. */
+  deltaShareMax: 1 / 4,
   /**
    * The same before an orderly stop, with the checkpoint's size estimated from `keyBytes`.
-   * Source: a start took some 100 ns per byte of appendix.
+   * Source: a start took some 100 ns per byte of delta.
    */
-  stopAppendixShareMax: 1 / 4,
+  stopDeltaShareMax: 1 / 4,
   /**
    * The checkpoint is rewritten when its tombstone log reaches this fraction of its size. Source:
    * an estimate; the log then covers a fifth of its keys, and takes as long to load as all of them.
@@ -46,22 +46,22 @@ export const limits = {
   /** A smaller tombstone log never triggers a checkpoint. Source: an estimated 0.1 s of a start. */
   notesBytesMin: 1024 ** 2,
   /**
-   * Frames of heads that wait in memory for the appendix.
+   * Frames of heads that wait in memory for the delta.
    * Source: the heads of some 100 MB of 2 kB objects.
    */
   settledFramesMax: 16,
   /**
-   * A commit with more small records than this adds no heads to the appendix. Source: an estimated
+   * A commit with more small records than this adds no heads to the delta. Source: an estimated
    * quarter millisecond.
    */
   settledSmallRecordsMax: 500,
   /**
-   * Pause time per unit of work while the appendix reads from the engine; the second factor applies
-   * once it is twice `appendixSinceBytesMin` behind. Source: with the first alone it fell gigabytes
+   * Pause time per unit of work while the delta reads from the engine; the second factor applies
+   * once it is twice `deltaSinceBytesMin` behind. Source: with the first alone it fell gigabytes
    * behind a full load, on two cores.
    */
-  appendixPauseFactor: 2,
-  appendixBehindPauseFactor: 1 / 4,
+  deltaPauseFactor: 2,
+  deltaBehindPauseFactor: 1 / 4,
   /** Bytes of a key in a checkpoint, before there is one. Source: measured, and rounded up. */
   keyBytes: 32,
   /** The same of each record beside its key's newest. Source: as above. */

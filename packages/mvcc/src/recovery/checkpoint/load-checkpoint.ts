@@ -2,7 +2,7 @@ import type { File } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import type { RecordSizes } from "../../record/record-sizes.js";
 import type { Tombstone } from "../../types.js";
-import { type AppendixFrame, appendixFrameOf } from "./appendix-frame.js";
+import { type DeltaFrame, deltaFrameOf } from "./delta-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
@@ -23,16 +23,16 @@ export interface LoadedCheckpoint {
   readonly engineRevision: number;
   /** What compactions have deleted since, by revision. */
   readonly tombstones: readonly Tombstone[];
-  /** Without the appendix. */
+  /** Without the delta. */
   readonly sizeBytes: number;
-  readonly appendix: LoadedAppendix;
+  readonly delta: LoadedDelta;
   /** The end of the tombstone log; 0 if there is none yet. */
   readonly tombstonesEnd: number;
 }
 
-export interface LoadedAppendix {
+export interface LoadedDelta {
   /** Without a gap; the first may begin before the checkpoint's revision. */
-  readonly frames: readonly AppendixFrame[];
+  readonly frames: readonly DeltaFrame[];
   /** The last frame's end in the file and its last revision; the checkpoint's if there is none. */
   readonly position: number;
   readonly revision: number;
@@ -86,14 +86,14 @@ async function readIndex(
     if (header === undefined) return "it has another version";
     if (kind === "end") {
       const engineRevision = payload.length === 0 ? 0 : new PayloadReader(payload).number();
-      const appendix = await readAppendix(frames, { position: end, revision: header.revision });
+      const delta = await readDelta(frames, { position: end, revision: header.revision });
       return {
         header,
         index: entries.end(),
         someKeys: entries.sample.keys,
         engineRevision,
         sizeBytes: end,
-        appendix,
+        delta,
       };
     }
     if (kind === "sizes") readSizes(payload, sizes);
@@ -103,13 +103,13 @@ async function readIndex(
 }
 
 /** Stops at a gap: after a frame torn by a crash, others may remain that no longer follow on. */
-async function readAppendix(
+async function readDelta(
   rest: AsyncIterable<Frame>,
-  { position, revision }: Omit<LoadedAppendix, "frames">,
-): Promise<LoadedAppendix> {
-  const frames: AppendixFrame[] = [];
+  { position, revision }: Omit<LoadedDelta, "frames">,
+): Promise<LoadedDelta> {
+  const frames: DeltaFrame[] = [];
   for await (const { kind, payload, end } of rest) {
-    const frame = kind === "heads" ? appendixFrameOf(payload) : undefined;
+    const frame = kind === "heads" ? deltaFrameOf(payload) : undefined;
     if (frame === undefined || frame.after > revision || frame.upTo < revision) break;
     frames.push(frame);
     [position, revision] = [end, frame.upTo];

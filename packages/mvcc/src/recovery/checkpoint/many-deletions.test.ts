@@ -17,7 +17,7 @@ test("a start takes more noted tombstones than can be sorted at once", () => {
     ...{ index, someKeys: [], engineRevision: 0, sizeBytes: 0, tombstonesEnd: 0 },
     header: { version: FORMAT_VERSION, revision, compactRevision: -1 },
     tombstones: keys.slice(1).map((key, sub) => ({ key, main: revision + 1, sub })),
-    appendix: { frames: [], position: 0, revision },
+    delta: { frames: [], position: 0, revision },
   });
   restorer.end();
   expect(index.liveKeys).toBe(1);

@@ -52,7 +52,7 @@ async function pausesUnderLimit(factor: number) {
   const pauses: string[] = [];
   const clock = {
     nowMs: () => nowMs,
-    processorUse: () => ({ usedMs, coresMax: 0.1 }),
+    cpuUse: () => ({ usedMs, coresMax: 0.1 }),
     after(delayMs: number, callback: () => void) {
       pauses.push(`${Math.round(delayMs)} ms, ${views} open`);
       nowMs += delayMs;

@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import type { File } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import type { RecordSizes } from "../../record/record-sizes.js";
-import type { AppendixFrame } from "./appendix-frame.js";
+import type { DeltaFrame } from "./delta-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
@@ -33,11 +33,11 @@ export interface CheckpointSource {
    */
   readonly flush?: () => Promise<number>;
   /** What has come while it was written, asked for at the end. */
-  readonly appendix?: () => AsyncIterable<AppendixFrame>;
+  readonly delta?: () => AsyncIterable<DeltaFrame>;
 }
 
 export interface WrittenCheckpoint {
-  /** Without its appendix. */
+  /** Without its delta. */
   readonly sizeBytes: number;
   /** Where the file ends, and the last revision that it knows of. */
   readonly position: number;
@@ -87,7 +87,7 @@ async function writeAll(
   await output.write("end", end.take());
   const { sizeBytes } = output;
   let { revision } = source.header;
-  for await (const { upTo, payload } of source.appendix?.() ?? []) {
+  for await (const { upTo, payload } of source.delta?.() ?? []) {
     await output.write("heads", payload);
     revision = upTo;
   }

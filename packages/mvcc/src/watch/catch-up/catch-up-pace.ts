@@ -1,4 +1,4 @@
-import { type MainRevision, TurnShare } from "@kvorum/base";
+import { type MainRevision, TimeBudget } from "@kvorum/base";
 import { kvBytesOf } from "../../history/delete-event.js";
 import { watchLimits } from "../limits.js";
 import type { WatchCore } from "../watch-core.js";
@@ -9,7 +9,7 @@ import { type LogSlice, lowerBound } from "./event-log.js";
  * turn stop at the same revision, so that they keep sharing reads and responses.
  */
 export class CatchUpPace {
-  readonly #ownShare: TurnShare;
+  readonly #ownShare: TimeBudget;
   readonly #core: WatchCore;
   /** The store's revision in the last turn, and that turn's time per byte of history. */
   #lastRevision: MainRevision = 0;
@@ -17,11 +17,11 @@ export class CatchUpPace {
 
   constructor(core: WatchCore) {
     this.#core = core;
-    this.#ownShare = new TurnShare(core.clock);
+    this.#ownShare = new TimeBudget(core.clock);
   }
 
-  get share(): TurnShare {
-    return this.#core.source.turnShare ?? this.#ownShare;
+  get share(): TimeBudget {
+    return this.#core.source.timeBudget ?? this.#ownShare;
   }
 
   /** Calls `serve` with the slice, cut where a watcher at `from` should stop in this turn. */

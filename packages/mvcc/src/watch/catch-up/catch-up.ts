@@ -246,7 +246,7 @@ export class CatchUp {
       while (this.#advance(watcher, reader)) {
         streams.add(stream);
         // Writes would outrun one response per turn, but many long responses would delay writes.
-        if (!stream.isCrowded && !areFew) break;
+        if (!stream.isCongested && !areFew) break;
         stream.flush();
       }
     }
@@ -262,7 +262,7 @@ export class CatchUp {
     const isWithin = reader.slice.from <= next && next < reader.slice.next;
     if (watcher.state !== "lagging" || !isWithin || !stream.canCatchUp) return false;
     if (next < this.#core.source.compactRevision) return false;
-    const portion = reader.portion(kind, next, stream.isCrowded);
+    const portion = reader.portion(kind, next, stream.isCongested);
     if (portion !== undefined) stream.advance(watcher, portion.batch, portion.next);
     return portion !== undefined;
   }

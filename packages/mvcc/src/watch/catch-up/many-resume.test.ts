@@ -32,7 +32,7 @@ test("once a connection is crowded, its other streams get short responses", asyn
   const sizes: number[] = [];
   const outputs = Array.from({ length: 3 }, () => {
     const output = new FakeOutput();
-    Object.defineProperty(output, "isCrowded", { get: () => sizes.length > 0 });
+    Object.defineProperty(output, "isCongested", { get: () => sizes.length > 0 });
     output.onResponse = ({ created }, length) => void (created || sizes.push(length));
     harness.open(output).create(createRequest("k", { startRevision: 2 }));
     return output;
@@ -48,7 +48,7 @@ test("once a connection is crowded, its other streams get short responses", asyn
 
 test("on a crowded connection a stream that takes its responses gets many in a turn", () => {
   const harness = harnessWith(200, ({ store }) => store.put("k", "v".repeat(4_000)));
-  const output = Object.assign(new FakeOutput(), { isCrowded: true });
+  const output = Object.assign(new FakeOutput(), { isCongested: true });
   harness.open(output).create(createRequest("k", { startRevision: 2 }));
   harness.clock.runSoon();
   expect(eventsOf(output)).toHaveLength(200);

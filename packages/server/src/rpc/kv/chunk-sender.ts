@@ -8,7 +8,7 @@ import type { Replier } from "../response/reply.js";
 type Chunks = Generator<RangeChunk, void, void>;
 
 export interface ChunkSenderOptions {
-  /** Schedules the read of the next chunk; see `TurnShare`. */
+  /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
   readonly readQueue: WorkQueue;
   readonly replier: Pick<Replier, "sendChunk">;

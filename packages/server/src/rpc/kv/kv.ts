@@ -17,7 +17,7 @@ import {
   plainRangeKeyEnd,
   plainTxnPutBytes,
   type RawResponse,
-  type ReplyTaker,
+  type ReplyConsumer,
 } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
@@ -176,7 +176,7 @@ class WriteOwner implements ProposalOwner {
     return this.#call.peer;
   }
 
-  get taker(): ReplyTaker {
+  get taker(): ReplyConsumer {
     return this.#call;
   }
 

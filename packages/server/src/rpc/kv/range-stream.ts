@@ -48,7 +48,7 @@ export function openRangeStream(call: StreamCall, options: RangeStreamOptions): 
         refuse(opened.auth.staleRefusal(who));
         call.end();
       };
-      const clock = options.opened.store.turnShare;
+      const clock = options.opened.store.timeBudget;
       const sending = new ChunkSender(call, { ...options, clock, pace, open }).run();
       sending.then(end).catch((error: unknown) => failWith(call, error));
     };

@@ -42,8 +42,8 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
     return this.#call.cancelled;
   }
 
-  get portionBytes(): number | undefined {
-    return this.#call.portionBytes;
+  get allowanceBytes(): number | undefined {
+    return this.#call.allowanceBytes;
   }
 
   get defersLarge(): boolean | undefined {
@@ -55,7 +55,7 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
    * the lock's wait.
    */
   get sharesTurns(): boolean {
-    return this.#options.readQueue.isCalm && !isLocal(this.#call);
+    return this.#options.readQueue.hasSlack && !isLocal(this.#call);
   }
 
   ready(): void {
@@ -88,9 +88,9 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
 
   /** Short reads answer at once; long ones yield to other requests and answer later. */
   #read(isTrial: boolean, answer: (response: RawResponse) => void): void | Promise<void> {
-    const { portionBytes, defersLarge } = this.#call;
+    const { allowanceBytes, defersLarge } = this.#call;
     // A trial run poses as a cancelled reader, so it stops where it would first yield.
-    const reader = isTrial ? { cancelled: true, portionBytes, defersLarge } : this;
+    const reader = isTrial ? { cancelled: true, allowanceBytes, defersLarge } : this;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
     if (!(response instanceof Promise)) return answer(response);
     if (isTrial) return response.then(() => {});

@@ -1,8 +1,8 @@
 import { type Clock, Semaphore } from "@kvorum/base";
-import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
+import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
 import { serverLimits } from "../../limits.js";
 import { failWith } from "../call/guard.js";
-import { roomOf } from "../response/read-admission.js";
+import { sendBufferOf } from "../response/read-admission.js";
 
 /** Fetches a reply and queues it. A rejection fails the call. */
 type Answer = () => Promise<void>;
@@ -15,7 +15,7 @@ type Answer = () => Promise<void>;
 export class ReplyFetchLimiter {
   readonly #clock: Clock;
   /** Each queue is bounded by the connection's open streams. */
-  readonly #semaphores = new WeakMap<ConnectionRoom, Semaphore>();
+  readonly #semaphores = new WeakMap<SendBufferState, Semaphore>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -25,7 +25,7 @@ export class ReplyFetchLimiter {
    * Runs `answer` once the connection has a free slot and buffer space. Owns the call's `onCancel`.
    */
   run(call: UnaryCall, answer: Answer): void {
-    const room = roomOf(call);
+    const room = sendBufferOf(call);
     if (room === undefined) {
       void answerOrFail(call, answer);
       return;

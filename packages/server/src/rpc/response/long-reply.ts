@@ -1,4 +1,4 @@
-import type { Gap, RawKeyValue, ReplyTaker } from "@kvorum/api";
+import type { Gap, RawKeyValue, ReplyConsumer } from "@kvorum/api";
 import { assert, type Clock, turn } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../admission/work-queue.js";
@@ -9,7 +9,7 @@ import { RecordsSource } from "./records-source.js";
 export type LongReply = readonly (MessagePart | Gap)[];
 
 export interface LongReplyOptions {
-  /** Schedules the read of the next chunk; see `TurnShare`. */
+  /** Schedules the read of the next chunk; see `TimeBudget`. */
   readonly clock: Pick<Clock, "soon">;
   /** The work queue for chunks. A reply that has begun must not wait for a slot among the reads. */
   readonly turns: WorkQueue;
@@ -90,7 +90,7 @@ async function sendWhole(
 }
 
 /** Yields the reply's parts. An empty part means that the consumer has deferred a large record. */
-function* partsOf(reply: LongReply, consumer: ReplyTaker): Generator<MessagePart, void, void> {
+function* partsOf(reply: LongReply, consumer: ReplyConsumer): Generator<MessagePart, void, void> {
   const releases = reply.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
   try {
     for (const part of reply) {
@@ -105,7 +105,7 @@ function* partsOf(reply: LongReply, consumer: ReplyTaker): Generator<MessagePart
 /** The message's length was announced in advance, so the records must add up to it exactly. */
 function* sourcesOf(
   { unread, tag }: Gap,
-  consumer: ReplyTaker,
+  consumer: ReplyConsumer,
 ): Generator<RecordsSource, void, void> {
   let left = unread.listBytes;
   for (const batch of unread.batches(consumer)) {

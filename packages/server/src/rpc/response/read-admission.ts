@@ -1,7 +1,7 @@
 // Admission control for reads: when a read may begin, and when its reply may enter the connection's
 // send buffer.
 import type { RawResponse, UnreadList } from "@kvorum/api";
-import type { ConnectionRoom, UnaryCall } from "@kvorum/grpc";
+import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../admission/work-queue.js";
 import { isLocal } from "../concurrency/local-client.js";
 import { failRead } from "./reply.js";
@@ -16,7 +16,7 @@ export function queueRead(
   turns: WorkQueue,
   work: (isTrial: boolean) => void | Promise<void>,
 ): void {
-  const done = turns.runShortFirst(call, work, roomOf(call));
+  const done = turns.runShortFirst(call, work, sendBufferOf(call));
   if (done instanceof Promise) done.catch((error: unknown) => failRead(call, error));
 }
 
@@ -24,7 +24,7 @@ export function queueRead(
  * The send buffer of the call's connection. Undefined for local reads: their replies are not
  * buffered, and delaying a lock's read would hold up other clients.
  */
-export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
+export function sendBufferOf(call: UnaryCall): SendBufferState | undefined {
   return isLocal(call) ? undefined : call.peer.room;
 }
 
@@ -33,7 +33,7 @@ export function roomOf(call: UnaryCall): ConnectionRoom | undefined {
  * are still to be read.
  */
 export function isQueueFull(call: UnaryCall): boolean {
-  const sendBuffer = roomOf(call);
+  const sendBuffer = sendBufferOf(call);
   return sendBuffer !== undefined && (sendBuffer.isFull ?? sendBuffer.isShort);
 }
 
@@ -49,7 +49,7 @@ export function answerWhenWritable(
   answer: (response: RawResponse) => void,
 ): void {
   if (call.cancelled) return;
-  const sendBuffer = roomOf(call);
+  const sendBuffer = sendBufferOf(call);
   if (!sendBuffer?.isShort) {
     answer(response);
     return;

@@ -48,14 +48,14 @@ export class Replier {
    */
   constructor(options: {
     readonly clock: Clock;
-    readonly turnShare?: Pick<Clock, "soon">;
+    readonly timeBudget?: Pick<Clock, "soon">;
     readonly readQueue: WorkQueue;
     readonly header: HeaderEncoder;
     readonly term: () => Term;
     readonly revision: () => MainRevision;
   }) {
-    const { clock, turnShare = clock, readQueue } = options;
-    this.#long = { clock: turnShare, readQueue, turns: new WorkQueue("long_replies", clock) };
+    const { clock, timeBudget = clock, readQueue } = options;
+    this.#long = { clock: timeBudget, readQueue, turns: new WorkQueue("long_replies", clock) };
     this.#header = options.header;
     this.#term = options.term;
     this.#revision = options.revision;

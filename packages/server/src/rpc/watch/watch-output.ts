@@ -41,8 +41,8 @@ export class CallWatchOutput implements WatchOutput {
     };
   }
 
-  get isCrowded(): boolean {
-    return this.#call.peer.room?.isCrowded === true;
+  get isCongested(): boolean {
+    return this.#call.peer.room?.isCongested === true;
   }
 
   write(parts: readonly Uint8Array[]): boolean {

@@ -2,12 +2,12 @@ import type { BoltStream } from "@kvorum/backends/boltfile";
 import type { LogIndex } from "@kvorum/base";
 import { dataDirPaths } from "../data-dir-paths.js";
 import { readPosition } from "../position.js";
-import { type StoppedStorePlace, withStoppedStore } from "../stopped-store.js";
+import { type StoppedStoreLocation, withStoppedStore } from "../stopped-store.js";
 import { StorageError } from "../storage-error.js";
 import { readLastIndex } from "../wal/read-wal.js";
 import { saveSnapshot } from "./save-snapshot.js";
 
-export interface ExportOptions extends StoppedStorePlace {
+export interface ExportOptions extends StoppedStoreLocation {
   /** Replaces "<data-dir>/member/wal" (--wal-dir). */
   readonly walDir?: string | undefined;
   /** Takes the snapshot file; what it has not read when it settles is dropped. */

@@ -36,18 +36,18 @@ export const SPOOL_STEP_BYTES = 16 * 1024 * 1024;
  */
 export const SNAPSHOT_STALL_MS = MEMBER_PATIENCE_MS;
 /**
- * While clients send requests, a snapshot pauses this long after each `SNAPSHOT_REST_BYTES`.
+ * While clients send requests, a snapshot pauses this long after each `SNAPSHOT_PAUSE_BYTES`.
  * Source: measured on two cores with 300 changes a second. The median change took 19 ms without
  * pauses and 3 ms with them; the snapshot took twice as long.
  */
-export const SNAPSHOT_REST_MS = 4;
-export const SNAPSHOT_REST_BYTES = 1024 * 1024;
+export const SNAPSHOT_PAUSE_MS = 4;
+export const SNAPSHOT_PAUSE_BYTES = 1024 * 1024;
 
 /** The processor time of those bytes, in all threads. Source: 2.4 (lmdb) to 4 (leveldb) on an EPYC. */
 export const SNAPSHOT_WORK_MS = 3;
 
 /** The longest pause under a CPU limit. Source: twice the rate `SNAPSHOT_BYTES_PER_MS_MIN`. */
-export const SNAPSHOT_REST_MS_MAX = 50;
+export const SNAPSHOT_PAUSE_MS_MAX = 50;
 /** How long after a request it still rests. */
 export const SNAPSHOT_BUSY_MS = 100;
 /**

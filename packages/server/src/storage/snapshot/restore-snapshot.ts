@@ -32,7 +32,7 @@ import {
   checkRestoreOptions,
   type NewCluster,
   type RestoreOptions,
-  requireFreePlaces,
+  requireEmptyDirectories,
 } from "./restore-options.js";
 
 export interface RestoreReport extends ImportReport {
@@ -59,7 +59,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreR
   try {
     await verifySnapshotFile(source, { skipHashCheck: options.skipHashCheck });
     // That may take minutes, in which a member or another restore may have begun there.
-    await requireFreePlaces(options);
+    await requireEmptyDirectories(options);
     return { ...(await restoreVerified(options, source, cluster)), cluster };
   } finally {
     await source.close();

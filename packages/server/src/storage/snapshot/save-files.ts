@@ -6,7 +6,7 @@ import { checkpointPath } from "../data-dir-paths.js";
 import { asStorageError } from "./as-storage-error.js";
 import { GrowingFile } from "./growing-file.js";
 
-export interface SaveFilesPlace {
+export interface SaveFilesLocation {
   readonly fs: FileSystem;
   /** For the engine's files; it is made. The checkpoint of their index stands beside it. */
   readonly directory: string;
@@ -22,7 +22,7 @@ export interface SaveFilesPlace {
  * @throws BackendError "FORMAT" when the stream is corrupt; StorageError "NO_SPACE" | "IO"; errors
  *   of the source
  */
-export async function saveFiles(source: ByteSource, place: SaveFilesPlace): Promise<void> {
+export async function saveFiles(source: ByteSource, place: SaveFilesLocation): Promise<void> {
   const { fs, directory } = place;
   let file: GrowingFile | undefined;
   let syncing = Promise.resolve();

@@ -21,7 +21,7 @@ import {
   type WalMetadata,
 } from "./records.js";
 import { type Repair, repairTornTail } from "./repair.js";
-import { damagedLog } from "./scan.js";
+import { corruptLog } from "./scan.js";
 import { createSegmentFile, fillWithZeros } from "./segment-file.js";
 import { type SegmentName, segmentName } from "./segment-name.js";
 
@@ -188,7 +188,7 @@ function requireApplied(
   if (loading === undefined || lastIndex >= loading.applied) return;
   const what = `it ends with entry ${lastIndex}, though the engine has those up to ${loading.applied}`;
   const path = join(directory, segments.at(-1)!.name);
-  throw damagedLog(what, { path, offsetBytes: end.offsetBytes });
+  throw corruptLog(what, { path, offsetBytes: end.offsetBytes });
 }
 
 /** Removes segments that were being prepared when the process ended. */

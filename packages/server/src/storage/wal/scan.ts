@@ -63,7 +63,7 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
 }
 
 /**  */
-export function damagedLog(
+export function corruptLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
 ): StorageError {
@@ -173,7 +173,7 @@ class SegmentScan {
 
   #corrupt(what: string, cause?: unknown): StorageError {
     const { path, position } = this.#reader;
-    return damagedLog(what, { path, offsetBytes: position, cause });
+    return corruptLog(what, { path, offsetBytes: position, cause });
   }
 
   #withLocation(error: StorageError): StorageError {

@@ -4,7 +4,7 @@ import type { MetricFamily, MetricType } from "./metric-family.js";
  * The single numbers of the metrics page. The host fills them in from its parts' own counters when
  * the page is fetched; a figure left out has no line. Counters count from the process's start.
  */
-export type NodeFigures = Partial<Record<FigureName, number>>;
+export type NodeStats = Partial<Record<StatName, number>>;
 
 type Row<Name extends string> = readonly [Name, MetricType, string, string];
 
@@ -67,10 +67,10 @@ const table = [
   row("snapshotApplies", "gauge", "etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot from the leader is being applied."),
 ] as const;
 
-export type FigureName = (typeof table)[number][0];
+export type StatName = (typeof table)[number][0];
 
 /** One family for each figure; `read` is called once for each fetched page, before the samples. */
-export function figureFamilies(current: () => NodeFigures): MetricFamily[] {
+export function statFamilies(current: () => NodeStats): MetricFamily[] {
   return table.map(([name, type, metric, help]) => ({
     name: metric,
     help,

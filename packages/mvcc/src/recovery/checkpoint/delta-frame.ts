@@ -2,27 +2,27 @@ import type { RecordHead } from "../../record/record-head.js";
 import { PayloadReader, PayloadWriter } from "./payload.js";
 
 /**
- * A frame of the appendix: the heads (records without their values) of a range of whole revisions,
+ * A frame of the delta: the heads (records without their values) of a range of whole revisions,
  * as far as the engine still had them. Each frame states its own range, so any intact frame is
  * correct by itself.
  *
  *     payload = after | up to | head ...                  revisions above `after`; all varints
  *     head    = main - after | 2 * sub + tombstone | bytes | created | version | lease | key
  */
-export interface AppendixFrame {
+export interface DeltaFrame {
   readonly after: number;
   readonly upTo: number;
   readonly payload: Buffer;
 }
 
 /** @param payload has passed its checksum */
-export function appendixFrameOf(payload: Buffer): AppendixFrame {
+export function deltaFrameOf(payload: Buffer): DeltaFrame {
   const reader = new PayloadReader(payload);
   return { after: reader.number(), upTo: reader.number(), payload };
 }
 
 /** In the order of their revisions. */
-export function* headsIn({ payload }: AppendixFrame): Generator<RecordHead, void> {
+export function* headsIn({ payload }: DeltaFrame): Generator<RecordHead, void> {
   const reader = new PayloadReader(payload);
   const after = reader.number();
   reader.number();
@@ -37,7 +37,7 @@ export function* headsIn({ payload }: AppendixFrame): Generator<RecordHead, void
 }
 
 /** Builds consecutive frames. */
-export class AppendixFrameWriter {
+export class DeltaFrameWriter {
   readonly #heads = new PayloadWriter();
   #after: number;
 
@@ -63,7 +63,7 @@ export class AppendixFrameWriter {
   }
 
   /** @param upTo all records up to this revision have been added */
-  take(upTo: number): AppendixFrame {
+  take(upTo: number): DeltaFrame {
     const after = this.#after;
     const bounds = new PayloadWriter();
     bounds.number(after);

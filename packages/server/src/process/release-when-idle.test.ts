@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { releaseAtRest } from "./release-at-rest.js";
+import { releaseWhenIdle } from "./release-when-idle.js";
 
 /** @returns what lets times of ten seconds pass, each with this work, and tells the releases so far */
 function watchedProcess() {
@@ -12,7 +12,7 @@ function watchedProcess() {
     // Collecting garbage is work, too.
     worked += 100;
   };
-  releaseAtRest({
+  releaseWhenIdle({
     clock,
     workedMs: () => worked,
     served: () => served,

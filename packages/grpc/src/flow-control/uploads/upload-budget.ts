@@ -1,11 +1,11 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { uploads } from "../../limits.js";
 
-/** A connection's queue of uploads, as `UploadRoom` sees it. */
+/** A connection's queue of uploads, as `UploadBudget` sees it. */
 export interface Uploader {
   /** Whether an upload waits only for the budget. */
   readonly isReady: boolean;
-  /** Admits the first waiting upload, through `UploadRoom.enter`. */
+  /** Admits the first waiting upload, through `UploadBudget.enter`. */
   admitFirst(): void;
   /** An upload has stopped counting, before or after it arrived. */
   onLeft?(upload: Upload): void;
@@ -17,7 +17,7 @@ export interface Uploader {
 export interface Upload {
   readonly owner: Uploader;
   readonly bytes: number;
-  /** Steps without data. `UploadRoom` counts, the owner resets; undefined while no data is due. */
+  /** Steps without data. `UploadBudget` counts, the owner resets; undefined while no data is due. */
   silentSteps: number | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface Upload {
  * upload counts only while it makes progress, and for at most `uploads.claimMs`. The queue also
  * advances every `uploads.stepMs`.
  */
-export class UploadRoom {
+export class UploadBudget {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   /** When each upload entered, oldest first. */

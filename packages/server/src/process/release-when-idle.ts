@@ -31,7 +31,7 @@ const LIGHT_GROWTH_BYTES = 32 * 1024 ** 2;
 /** The fewest checks between such releases: each release delays requests. */
 const LIGHT_CHECKS_APART = 6;
 
-export interface RestOptions {
+export interface IdleOptions {
   readonly clock: Clock;
   /** Processor time of the process so far. */
   readonly workedMs: () => number;
@@ -49,7 +49,7 @@ export interface RestOptions {
  * store is never at rest, because its nodes renew their leases, so a light load also counts when
  * much memory is held.
  */
-export function releaseAtRest({ clock, workedMs, served, heldBytes, release }: RestOptions): void {
+export function releaseWhenIdle({ clock, workedMs, served, heldBytes, release }: IdleOptions): void {
   let lastMs = workedMs();
   let lastServed = served();
   let restingChecks = 0;
@@ -61,8 +61,8 @@ export function releaseAtRest({ clock, workedMs, served, heldBytes, release }: R
     const [nowMs, nowServed, nowBytes] = [workedMs(), served(), heldBytes()];
     const [share, requests] = [(nowMs - lastMs) / CHECK_INTERVAL_MS, nowServed - lastServed];
     [lastMs, lastServed] = [nowMs, nowServed];
-    const isAtRest = share < (requests > UNASKED_REQUESTS_MAX ? REST_SHARE : UNASKED_SHARE);
-    restingChecks = isAtRest ? restingChecks + 1 : 0;
+    const isIdle = share < (requests > UNASKED_REQUESTS_MAX ? REST_SHARE : UNASKED_SHARE);
+    restingChecks = isIdle ? restingChecks + 1 : 0;
     checksSinceRelease++;
     leastBytes = Math.min(leastBytes, nowBytes);
     hasGrown ||= nowBytes - leastBytes >= LIGHT_GROWTH_BYTES;

@@ -28,7 +28,7 @@ const SHARED_MS_MIN = 10;
  *     quiet   | slice |.|.| slice |.|.| slice |
  *     busy    |   slice    others   |   slice    others   |
  */
-export class TurnShare {
+export class TimeBudget {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
   #freeTurns = 0;

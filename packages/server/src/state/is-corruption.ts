@@ -5,7 +5,7 @@ import { isLoss } from "@kvorum/mvcc";
 const BAD_SECTOR = /\bEIO\b|Input\/output error/;
 
 /** Whether an error means corruption, so a retry would fail too. False for, say, EMFILE. */
-export function isDamage(error: unknown): error is Error {
+export function isCorruption(error: unknown): error is Error {
   if (!(error instanceof BackendError)) return isLoss(error);
   return error.code === "CORRUPT" || (error.code === "IO" && BAD_SECTOR.test(error.message));
 }

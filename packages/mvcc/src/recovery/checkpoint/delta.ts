@@ -3,15 +3,15 @@ import { KeyValueReader } from "../../record/key-value.js";
 import { headOf } from "../../record/record-head.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
-import { type AppendixFrame, AppendixFrameWriter, appendixFrameOf } from "./appendix-frame.js";
+import { type DeltaFrame, DeltaFrameWriter, deltaFrameOf } from "./delta-frame.js";
 import { type CheckpointLocation, INDEX_ENDING } from "./checkpoint-location.js";
 import type { CommittedHeads } from "./committed-heads.js";
 import { FrameWriter, readFrames } from "./frame-file.js";
 import { limits } from "./limits.js";
 import { type PacedScanOptions, pacedScan } from "./paced-scan.js";
 
-/** How far a checkpoint's file reaches with its appendix. */
-export interface AppendixEnd {
+/** How far a checkpoint's file reaches with its delta. */
+export interface DeltaEnd {
   /** Where the next frame goes. */
   readonly position: number;
   /** A start reads the records after this revision from the engine. */
@@ -34,19 +34,19 @@ export type ExtendOptions = Pick<PacedScanOptions, "pauseFactor" | "isStopped">;
  * such as those from before a start, are read back from it. If a crash loses part of the file, a
  * start reads that part from the engine too.
  */
-export class Appendix {
+export class Delta {
   readonly #location: CheckpointLocation;
   /** Where the checkpoint ends in the file. */
   readonly #start: number;
-  #end: AppendixEnd;
+  #end: DeltaEnd;
 
-  constructor(location: CheckpointLocation, start: number, end: AppendixEnd) {
+  constructor(location: CheckpointLocation, start: number, end: DeltaEnd) {
     this.#location = location;
     this.#start = start;
     this.#end = end;
   }
 
-  get end(): AppendixEnd {
+  get end(): DeltaEnd {
     return this.#end;
   }
 
@@ -55,7 +55,7 @@ export class Appendix {
   }
 
   /**
-   * Extends the appendix up to the store's revision. One call at a time, and none while the file is
+   * Extends the delta up to the store's revision. One call at a time, and none while the file is
    * being replaced.
    * @throws errors of the engine and of the file; the frames written so far remain usable
    */
@@ -80,13 +80,13 @@ export class Appendix {
   }
 
   /** The frames that a new checkpoint at `revision` inherits. Must not run during `extend`. */
-  async *framesAbove(revision: number): AsyncGenerator<AppendixFrame, void> {
+  async *framesAbove(revision: number): AsyncGenerator<DeltaFrame, void> {
     if (this.#end.revision <= revision) return;
     const file = await this.#location.fs.open(this.#location.path + INDEX_ENDING, "read");
     try {
       let known = revision;
       for await (const { payload, end } of readFrames(file, this.#start)) {
-        const frame = appendixFrameOf(payload);
+        const frame = deltaFrameOf(payload);
         if (end > this.#end.position || frame.after > known) return;
         if (frame.upTo <= known) continue;
         known = frame.upTo;
@@ -102,7 +102,7 @@ export class Appendix {
     { records, clock }: StoreState,
     options: ExtendOptions & { readonly upTo: number },
   ): Promise<void> {
-    const frames = new AppendixFrameWriter(this.#end.revision);
+    const frames = new DeltaFrameWriter(this.#end.revision);
     const reader = new KeyValueReader();
     let main = this.#end.revision;
     let { count, bytes } = this.#end.put;
@@ -120,7 +120,7 @@ export class Appendix {
     if (!options.isStopped()) await this.#write(file, frames.take(options.upTo), { count, bytes });
   }
 
-  async #write(file: File, { upTo, payload }: AppendixFrame, put: RecordTotal): Promise<void> {
+  async #write(file: File, { upTo, payload }: DeltaFrame, put: RecordTotal): Promise<void> {
     const writer = new FrameWriter(file, this.#end.position);
     await writer.write("heads", payload);
     this.#end = { position: writer.position, revision: upTo, put };

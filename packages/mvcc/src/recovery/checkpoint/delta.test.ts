@@ -5,9 +5,9 @@ import { RecordSizes } from "../../record/record-sizes.js";
 import { revisionKeyMain } from "../../record/revision-key.js";
 import { type OpenedStore, openStore } from "../../testing/open-store.js";
 import { deleteOf, putOf } from "../../testing/requests.js";
-import { appendixFrameOf } from "./appendix-frame.js";
+import { deltaFrameOf } from "./delta-frame.js";
 import type { CheckpointOptions } from "./checkpointer.js";
-import { appendixPauseFactor } from "./due-work.js";
+import { deltaPauseFactor } from "./due-work.js";
 import { readFrames } from "./frame-file.js";
 import { limits } from "./limits.js";
 
@@ -15,7 +15,7 @@ const PATH = "/checkpoint-db";
 const INDEX = `${PATH}.index`;
 const LARGE = "v".repeat(2_000);
 const NEVER = Number.POSITIVE_INFINITY;
-const APPENDS = { sinceBytesMin: NEVER, appendixSinceBytesMin: 1 };
+const APPENDS = { sinceBytesMin: NEVER, deltaSinceBytesMin: 1 };
 
 let fs: MemoryFileSystem;
 let lines: Record<string, unknown>[];
@@ -52,21 +52,21 @@ async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
 
 const hasLine = (part: string) => lines.some(({ message }) => String(message).includes(part));
 
-async function framesOfAppendix() {
+async function framesOfDelta() {
   const file = await fs.open(INDEX, "read");
   const frames = [];
   for await (const { kind, payload, end } of readFrames(file)) {
-    if (kind === "heads") frames.push({ ...appendixFrameOf(payload), end });
+    if (kind === "heads") frames.push({ ...deltaFrameOf(payload), end });
   }
   await file.close();
   return frames;
 }
 
 function appended({ store }: OpenedStore): Promise<void> {
-  return until(async () => (await framesOfAppendix()).at(-1)?.upTo === store.currentRevision);
+  return until(async () => (await framesOfDelta()).at(-1)?.upTo === store.currentRevision);
 }
 
-/** Twenty keys in a checkpoint at revision 21, opened again so that only the appendix grows. */
+/** Twenty keys in a checkpoint at revision 21, opened again so that only the delta grows. */
 async function withCheckpoint(options: Partial<CheckpointOptions> = APPENDS) {
   const first = await open(new MemoryDisk(), { sinceBytesMin: 1 });
   for (let i = 0; i < 20; i++) first.store.put(putOf(`k${i}`, "1"));
@@ -75,7 +75,7 @@ async function withCheckpoint(options: Partial<CheckpointOptions> = APPENDS) {
   return open(first.disk, options);
 }
 
-test("a start reads no value that the appendix knows of", async () => {
+test("a start reads no value that the delta knows of", async () => {
   const opened = await withCheckpoint();
   for (let i = 10; i < 30; i++) opened.store.put(putOf(`k${i}`, LARGE));
   opened.store.deleteRange(deleteOf({ key: "k0" }));
@@ -103,7 +103,7 @@ test("what came before a start, or in a commit of many small records, is read ba
   const first = await withCheckpoint({ sinceBytesMin: NEVER });
   first.store.put(putOf("before", LARGE));
   await first.close();
-  const often = { ...APPENDS, appendixSinceBytesMin: 1e6, appendixRecordBytesMin: 0 };
+  const often = { ...APPENDS, deltaSinceBytesMin: 1e6, deltaRecordBytesMin: 0 };
   const opened = await open(first.disk, often);
   opened.store.put(putOf("a", "v".repeat(1e6)));
   await appended(opened);
@@ -127,7 +127,7 @@ test("a power loss takes nothing of an extension that has ended", async () => {
   await opened.store.beforeStop();
   await opened.close();
   fs = fs.crash("drop");
-  expect(await framesOfAppendix()).toHaveLength(1);
+  expect(await framesOfDelta()).toHaveLength(1);
 });
 
 test("a frame ends with a whole revision, and a start goes on behind the last whole one", async () => {
@@ -139,7 +139,7 @@ test("a frame ends with a whole revision, and a start goes on behind the last wh
   for (let i = 0; i < 5; i++) opened.store.put(putOf(keyOf(i), LARGE));
   await appended(opened);
   await opened.close();
-  const frames = await framesOfAppendix();
+  const frames = await framesOfDelta();
   expect(frames.map(({ upTo }) => upTo)).toEqual([281, 422, 427]);
   const whole = await fs.readFile(INDEX);
   for (const [i, { end }] of frames.entries()) {
@@ -159,7 +159,7 @@ test("a frame that doesn't follow those before it is not used", async () => {
     await appended(opened);
   }
   await opened.close();
-  const second = (await fs.readFile(INDEX)).subarray((await framesOfAppendix())[0]!.end);
+  const second = (await fs.readFile(INDEX)).subarray((await framesOfDelta())[0]!.end);
   await fs.writeFile(INDEX, Buffer.concat([checkpoint, second]));
   const again = await open(opened.disk, { sinceBytesMin: NEVER });
   expect(again.readFrom).toBe(21);
@@ -167,7 +167,7 @@ test("a frame that doesn't follow those before it is not used", async () => {
   await again.close();
 });
 
-test("an appendix that is ahead of the engine's files is not trusted", async () => {
+test("a delta that is ahead of the engine's files is not trusted", async () => {
   const opened = await withCheckpoint();
   opened.store.put(putOf("a", LARGE));
   await appended(opened);
@@ -182,7 +182,7 @@ test("an appendix that is ahead of the engine's files is not trusted", async () 
 });
 
 test("a compaction that was cut short may have deleted the last record that it knows", async () => {
-  const opened = await withCheckpoint({ ...APPENDS, appendixSinceBytesMin: LARGE.length });
+  const opened = await withCheckpoint({ ...APPENDS, deltaSinceBytesMin: LARGE.length });
   opened.store.put(putOf("k0", LARGE));
   await appended(opened);
   for (let i = 0; i < 2; i++) opened.store.put(putOf("k0", "2"));
@@ -210,7 +210,7 @@ test("a new checkpoint takes over what was appended while it was written", async
   };
   fs.rename = async (from, to) => {
     await rename(from, to);
-    taken ??= (await framesOfAppendix()).map(({ upTo }) => upTo);
+    taken ??= (await framesOfDelta()).map(({ upTo }) => upTo);
   };
   for (let i = 0; i < 20; i++) opened.store.put(putOf(`k${i}`, LARGE));
   await until(() => taken !== undefined);
@@ -248,10 +248,10 @@ test.each([
   await opened.store.beforeStop();
   await opened.close();
   expect(hasLine("wrote a checkpoint")).toBe(frames.length === 0);
-  expect((await framesOfAppendix()).map(({ upTo }) => upTo)).toEqual(frames);
+  expect((await framesOfDelta()).map(({ upTo }) => upTo)).toEqual(frames);
 });
 
-test("an orderly stop writes a checkpoint in place of a long appendix", async () => {
+test("an orderly stop writes a checkpoint in place of a long delta", async () => {
   const first = await withCheckpoint();
   for (let i = 0; i < 100; i++) first.store.put(putOf("k0", LARGE));
   await appended(first);
@@ -259,21 +259,21 @@ test("an orderly stop writes a checkpoint in place of a long appendix", async ()
   const opened = await open(first.disk, { sinceBytesMin: 1, lookIntervalMs: 1e6 });
   await opened.store.beforeStop();
   await opened.close();
-  expect([hasLine("wrote a checkpoint"), await framesOfAppendix()]).toEqual([true, []]);
+  expect([hasLine("wrote a checkpoint"), await framesOfDelta()]).toEqual([true, []]);
 });
 
 test("it pauses less when it is behind", () => {
   const sizes = new RecordSizes();
   const end = { position: 0, revision: 1, put: sizes.totalPut };
   const standing = {
-    ...{ sizes, checkpointBytes: 1, checkpointPut: end.put, appendix: { end, sizeBytes: 0 } },
+    ...{ sizes, checkpointBytes: 1, checkpointPut: end.put, delta: { end, sizeBytes: 0 } },
     notesBytes: 0,
-    options: { appendixSinceBytesMin: 5_000 },
+    options: { deltaSinceBytesMin: 5_000 },
   };
   sizes.put(2, 0, 6_000);
-  expect(appendixPauseFactor(standing)).toBeGreaterThan(1);
+  expect(deltaPauseFactor(standing)).toBeGreaterThan(1);
   sizes.put(3, 0, 6_000);
-  expect(appendixPauseFactor(standing)).toBeLessThan(1);
+  expect(deltaPauseFactor(standing)).toBeLessThan(1);
 });
 
 test("small records get none, since a start reads them as quickly", async () => {
@@ -281,7 +281,7 @@ test("small records get none, since a start reads them as quickly", async () => 
   opened.store.put(putOf("k0", "2"));
   await opened.store.beforeStop();
   await opened.close();
-  expect(await framesOfAppendix()).toEqual([]);
+  expect(await framesOfDelta()).toEqual([]);
 });
 
 test("on a full disk it is given up with a line in the log, and the checkpoint stays", async () => {

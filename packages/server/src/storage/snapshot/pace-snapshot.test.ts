@@ -1,43 +1,43 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { giveWay } from "./give-way.js";
+import { paceSnapshot } from "./pace-snapshot.js";
 import {
   SNAPSHOT_BUSY_MS,
   SNAPSHOT_BYTES_PER_MS_MIN,
-  SNAPSHOT_REST_BYTES,
-  SNAPSHOT_REST_MS,
+  SNAPSHOT_PAUSE_BYTES,
+  SNAPSHOT_PAUSE_MS,
 } from "./limits.js";
 
 /** Of 100 chunks, each of which takes 3 ms of a processor. */
 async function restsOf(requestsMax: number, coresMax?: number): Promise<number[]> {
-  const processorUse = () => (coresMax ? { usedMs: 3 * taken, coresMax } : undefined);
-  const clock = Object.assign(new SimulatedClock(), { processorUse });
+  const cpuUse = () => (coresMax ? { usedMs: 3 * taken, coresMax } : undefined);
+  const clock = Object.assign(new SimulatedClock(), { cpuUse });
   const after = clock.after.bind(clock);
   const rested = vi.spyOn(clock, "after").mockImplementation((delayMs, callback) => {
     queueMicrotask(() => clock.advance(delayMs));
     return after(delayMs, callback);
   });
   async function* chunks() {
-    yield* new Array<Buffer>(100).fill(Buffer.alloc(SNAPSHOT_REST_BYTES));
+    yield* new Array<Buffer>(100).fill(Buffer.alloc(SNAPSHOT_PAUSE_BYTES));
   }
   let taken = 0;
   const requests = () => Math.min(taken, requestsMax);
-  for await (const _ of giveWay(chunks(), { clock, requests })) taken++;
+  for await (const _ of paceSnapshot(chunks(), { clock, requests })) taken++;
   expect(taken).toBe(100);
   return rested.mock.calls.map(([delayMs]) => delayMs);
 }
 
 test.each([
   ["never in a store that nobody uses", 0, 0],
-  ["for a while after one request", 1, Math.ceil(SNAPSHOT_BUSY_MS / SNAPSHOT_REST_MS)],
+  ["for a while after one request", 1, Math.ceil(SNAPSHOT_BUSY_MS / SNAPSHOT_PAUSE_MS)],
   ["all along beside requests", 100, 100],
 ])("a snapshot rests %s", async (_, requestsMax, rests) => {
-  expect(await restsOf(requestsMax)).toEqual(new Array(rests).fill(SNAPSHOT_REST_MS));
+  expect(await restsOf(requestsMax)).toEqual(new Array(rests).fill(SNAPSHOT_PAUSE_MS));
 });
 
 test("under a CPU limit it rests longer for requests, but not so long that it is spooled", async () => {
   expect(await restsOf(0, 0.5)).toEqual([]);
   expect((await restsOf(100, 0.5)).at(-1)).toBeGreaterThan(3 / 0.5);
   const longestMs = Math.max(...(await restsOf(100, 0.01)));
-  expect(SNAPSHOT_REST_BYTES / longestMs).toBeGreaterThan(SNAPSHOT_BYTES_PER_MS_MIN);
+  expect(SNAPSHOT_PAUSE_BYTES / longestMs).toBeGreaterThan(SNAPSHOT_BYTES_PER_MS_MIN);
 });

@@ -16,7 +16,7 @@ const KINDS: readonly Kind[] = [
 ];
 
 /** Counts this member's v2 requests since its start, for /v2/stats/store. */
-export class StoreFigures {
+export class StoreStats {
   readonly #done = new Map<Kind, number>();
   readonly #failed = new Map<Kind, number>();
 

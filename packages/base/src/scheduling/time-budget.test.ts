@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { SimulatedClock } from "../sim/simulated-clock.js";
-import { TurnShare } from "./turn-share.js";
+import { TimeBudget } from "./time-budget.js";
 
 /** `play` runs long works of 40 pieces each, while others take `othersMs` in every turn. */
 function loop() {
   const clock = new SimulatedClock();
-  const share = new TurnShare(clock);
+  const share = new TimeBudget(clock);
   const play = ({ othersMs = 0, works = 1, areOthersPieces = false }) => {
     let turns = 0;
     let running = works;
@@ -55,7 +55,7 @@ test("work that keeps to its share does not starve beside long pieces", () => {
 
 test("one stall does not make the next pieces long", () => {
   const clock = new SimulatedClock();
-  const share = new TurnShare(clock);
+  const share = new TimeBudget(clock);
   clock.stall(1);
   share.notePiece(0);
   clock.stall(200);

@@ -2,12 +2,12 @@ import { etcdVersion } from "../config/version.js";
 import type { Member } from "../member/member.js";
 import { alarmName } from "../member/member-status.js";
 import type { NodeFacts } from "../observe/metrics.js";
-import type { NodeFigures } from "../observe/node-figures.js";
+import type { NodeStats } from "../observe/node-stats.js";
 import type { BudgetUse } from "../observe/resource-metrics.js";
 import type { MemoryBudgets } from "./memory-budgets.js";
 
 /** The single numbers of the metrics page, from the counters of the member's parts. */
-export function figuresOf(member: Member): NodeFigures {
+export function statsOf(member: Member): NodeStats {
   const { consensus, store: opened, grpc, gateway, quota } = member;
   const { node, proposer, reads } = consensus;
   const store = opened.store.stat();
