@@ -1,5 +1,5 @@
 export type { KeepaliveOptions } from "./connection/keepalive.js";
-export { type Upload, type Uploader, UploadBudget } from "./flow-control/uploads/upload-budget.js";
+export { type Upload, UploadBudget, type Uploader } from "./flow-control/uploads/upload-budget.js";
 export { GrpcServer, type GrpcServerOptions } from "./grpc-server.js";
 export { huffmanDecode } from "./http2/hpack/huffman.js";
 export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
@@ -9,7 +9,6 @@ export { type Protocol, type SniffOptions, sniffProtocol } from "./sniff.js";
 export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
 export {
   type CallObserver,
-  type SendBufferState,
   type FrameSpace,
   type MessagePart,
   type MessageSource,
@@ -18,6 +17,7 @@ export {
   type MethodTable,
   type Peer,
   type ReplyPieces,
+  type SendBufferState,
   type SplicedMessage,
   Status,
   type StatusCode,

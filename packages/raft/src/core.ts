@@ -1,10 +1,10 @@
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
-import type { Delivery } from "./delivery.js";
+import type { Delivery } from "./log/delivery.js";
+import type { RaftLog } from "./log/raft-log.js";
 import { createMessage, type Mutable } from "./messages.js";
-import type { RaftLog } from "./raft-log.js";
 import type { RawNodeOptions } from "./raw-node.js";
-import type { ReadQueue } from "./read-queue.js";
-import type { Tracker } from "./tracker.js";
+import type { ReadQueue } from "./read/read-queue.js";
+import type { Tracker } from "./tracker/tracker.js";
 import { type Message, MessageType, type ReadState, type Role } from "./types.js";
 
 /**

@@ -1,23 +1,23 @@
 import { assert, hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
-import { changeConfiguration } from "./conf-change.js";
-import { encodeConfChange } from "./conf-change-codec.js";
-import { normalizeConfState } from "./conf-state.js";
+import { changeConfiguration } from "./confchange/conf-change.js";
+import { encodeConfChange } from "./confchange/conf-change-codec.js";
+import { normalizeConfState } from "./confchange/conf-state.js";
 import type { Core } from "./core.js";
-import { Delivery } from "./delivery.js";
 import { describeConfState } from "./describe.js";
 import { campaign } from "./election.js";
 import { installSnapshot } from "./follower.js";
+import { Delivery } from "./log/delivery.js";
+import { RaftLog } from "./log/raft-log.js";
 import { createMessage, noEntries } from "./messages.js";
 import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.js";
-import { RaftLog } from "./raft-log.js";
 import type { ProposalResult, RaftStatus, RawNode, RawNodeOptions, Ready } from "./raw-node.js";
 import {
   answerConfirmedReads,
   confirmsReadsAlone,
   forwardRead,
   handleReadRequest,
-} from "./read-index.js";
-import { ReadQueue } from "./read-queue.js";
+} from "./read/read-index.js";
+import { ReadQueue } from "./read/read-queue.js";
 import { ReadyQueue } from "./ready-queue.js";
 import {
   acknowledgeOwn,
@@ -29,7 +29,7 @@ import {
 import { statusOf } from "./status.js";
 import { step } from "./step.js";
 import { tick } from "./tick.js";
-import { Tracker } from "./tracker.js";
+import { Tracker } from "./tracker/tracker.js";
 import { forwardTransfer, startTransfer } from "./transfer.js";
 import { becomeFollower } from "./transitions.js";
 import {

@@ -1,5 +1,5 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import type { FollowerProgress } from "./follower-progress.js";
+import type { FollowerProgress } from "./tracker/follower-progress.js";
 import { type ConfChangeSingle, ConfChangeType, type ConfState } from "./types.js";
 
 /** As etcd logs it, ids in hexadecimal: "voters=(1 2 3)&&(1 2) learners=(4) autoleave". */

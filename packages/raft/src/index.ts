@@ -1,4 +1,4 @@
-export { decodeConfChange, encodeConfChange } from "./conf-change-codec.js";
+export { decodeConfChange, encodeConfChange } from "./confchange/conf-change-codec.js";
 export { createRawNode } from "./create-raw-node.js";
 export { entryBytes, isLocalType, messageName, payloadBytes } from "./messages.js";
 export type {

@@ -1,6 +1,6 @@
 import { hexId, type Term } from "@kvorum/base";
-import { isJoint, leavesJoint, toV2 } from "./conf-change.js";
-import { decodeConfChange } from "./conf-change-codec.js";
+import { isJoint, leavesJoint, toV2 } from "./confchange/conf-change.js";
+import { decodeConfChange } from "./confchange/conf-change-codec.js";
 import { type Core, draft, send } from "./core.js";
 import { describeChanges, describeConfState } from "./describe.js";
 import { emptyBytes, payloadBytes } from "./messages.js";

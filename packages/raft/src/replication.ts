@@ -2,9 +2,9 @@
 import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
 import { type Core, draft, send } from "./core.js";
 import { describeProgress } from "./describe.js";
-import type { FollowerProgress } from "./follower-progress.js";
 import { noEntries } from "./messages.js";
-import { answerReads, readContext, releasePostponedReads } from "./read-index.js";
+import { answerReads, readContext, releasePostponedReads } from "./read/read-index.js";
+import type { FollowerProgress } from "./tracker/follower-progress.js";
 import { sendTimeoutNow } from "./transfer.js";
 import { type Entry, type Message, MessageType } from "./types.js";
 

@@ -1,6 +1,6 @@
 import { createPrng, InvariantError } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { noConfState } from "./conf-state.js";
+import { noConfState } from "./confchange/conf-state.js";
 import { createMessage } from "./messages.js";
 import { Disk } from "./testing/disk.js";
 import { Host } from "./testing/host.js";

@@ -11,7 +11,7 @@ import {
 import { answerOldLeader, concede, handleLeaderMessage } from "./follower.js";
 import { isLeaderType, isLocalType, isResponseType, messageName } from "./messages.js";
 import { proposeEntries } from "./proposal.js";
-import { forwardRead, handleReadRequest, handleReadResponse } from "./read-index.js";
+import { forwardRead, handleReadRequest, handleReadResponse } from "./read/read-index.js";
 import { handleAppendResponse, handleHeartbeatResponse, want } from "./replication.js";
 import { forwardTransfer, startTransfer } from "./transfer.js";
 import { becomeFollower } from "./transitions.js";

@@ -29,7 +29,8 @@ async function stalled() {
 
 test.each(["reads", "leaves"])("portions are short until a slow client %s", async (end) => {
   const [slow, busy, idle] = [await stalled(), await stalled(), await stalled()];
-  const seen = () => [busy, idle].map(({ second, room }) => [second.allowanceBytes, room.isCongested]);
+  const seen = () =>
+    [busy, idle].map(({ second, room }) => [second.allowanceBytes, room.isCongested]);
   busy.first.respond(Buffer.alloc(MIB));
   const before = seen();
   expect(busy.second.allowanceBytes).toBeGreaterThan(defaultLimits.ownQueueBytes);

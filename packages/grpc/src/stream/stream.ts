@@ -51,7 +51,10 @@ export interface StreamSender {
 export interface StreamHost {
   readonly peer: Peer;
   readonly sender: StreamSender;
-  readonly room: Pick<SendBudget, "allowanceBytes" | "promisedBytes" | "defersLarge" | "admitsLarge">;
+  readonly room: Pick<
+    SendBudget,
+    "allowanceBytes" | "promisedBytes" | "defersLarge" | "admitsLarge"
+  >;
   readonly context: ServerContext;
   /** Ends a stream whose answer nobody takes any more. */
   abandon(stream: Stream): void;

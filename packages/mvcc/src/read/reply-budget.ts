@@ -41,7 +41,11 @@ export function fitsReplyBudget(
  * Whether a batch ends before a record of this size, if the consumer defers large records. A large
  * record starts a new batch once the consumer admits it.
  */
-export function endsBatch(consumer: ReplyConsumer, batch: readonly unknown[], bytes: number): boolean {
+export function endsBatch(
+  consumer: ReplyConsumer,
+  batch: readonly unknown[],
+  bytes: number,
+): boolean {
   if (bytes <= limits.largeRecordBytes) return false;
   return batch.length > 0 || consumer.admitsLarge?.(bytes) === false;
 }

@@ -100,7 +100,10 @@ test("one that takes a record of it fails it", async () => {
 
 test("a reply that is put off only for its portion outlasts compactions of all its records", async () => {
   const { store } = opened;
-  const [request, reader] = [requestOf({ limit: 180 }), { cancelled: false, allowanceBytes: 1_000 }];
+  const [request, reader] = [
+    requestOf({ limit: 180 }),
+    { cancelled: false, allowanceBytes: 1_000 },
+  ];
   const whole = await store.range(request);
   const { kvs, unread } = await store.range(request, reader);
   const longer = (await store.range(requestOf(), reader)).unread!;

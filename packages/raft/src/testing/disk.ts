@@ -1,5 +1,5 @@
 import { assert, type LogIndex } from "@kvorum/base";
-import { noConfState } from "../conf-state.js";
+import { noConfState } from "../confchange/conf-state.js";
 import type { ConfState, Entry, HardState, Snapshot } from "../types.js";
 
 /**

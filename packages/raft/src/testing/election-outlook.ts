@@ -1,5 +1,5 @@
 import type { MemberId } from "@kvorum/base";
-import { jointVote, majorityVote } from "../quorum.js";
+import { jointVote, majorityVote } from "../tracker/quorum.js";
 import type { Host } from "./host.js";
 
 /**

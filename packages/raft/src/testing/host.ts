@@ -1,5 +1,5 @@
 import { assert, createPrng, type LogIndex, type MemberId, type Prng } from "@kvorum/base";
-import { decodeConfChange } from "../conf-change-codec.js";
+import { decodeConfChange } from "../confchange/conf-change-codec.js";
 import { createRawNode } from "../create-raw-node.js";
 import type { RawNode, RawNodeOptions, Ready } from "../raw-node.js";
 import {

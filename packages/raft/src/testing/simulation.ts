@@ -1,6 +1,6 @@
 import { assert, createPrng, type MemberId, type Prng } from "@kvorum/base";
-import { changeConfiguration } from "../conf-change.js";
-import { noConfState } from "../conf-state.js";
+import { changeConfiguration } from "../confchange/conf-change.js";
+import { noConfState } from "../confchange/conf-state.js";
 import { messageName } from "../messages.js";
 import {
   type ConfChangeSingle,

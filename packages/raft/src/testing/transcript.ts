@@ -1,5 +1,5 @@
-import { toV2 } from "../conf-change.js";
-import { decodeConfChange } from "../conf-change-codec.js";
+import { toV2 } from "../confchange/conf-change.js";
+import { decodeConfChange } from "../confchange/conf-change-codec.js";
 import { describeChanges, describeConfState } from "../describe.js";
 import { messageName } from "../messages.js";
 import type { RaftStatus, Ready } from "../raw-node.js";

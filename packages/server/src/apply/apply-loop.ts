@@ -1,6 +1,11 @@
 // Step 8 of the write path: applies entries in order, skipping those up to consistentIndex.
 
-import { type ApiError, type DecodedProposal, decodeProposal, type WriteConsumer } from "@kvorum/api";
+import {
+  type ApiError,
+  type DecodedProposal,
+  decodeProposal,
+  type WriteConsumer,
+} from "@kvorum/api";
 import {
   assert,
   type Clock,
@@ -14,7 +19,7 @@ import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvoru
 import { serverLimits } from "../limits.js";
 import type { AppliedResponse } from "./applied-response.js";
 import { isRefusal } from "./applier.js";
-import { type ProposalOwner, consumerOf } from "./pending-proposals.js";
+import { consumerOf, type ProposalOwner } from "./pending-proposals.js";
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;

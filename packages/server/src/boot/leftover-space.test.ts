@@ -7,7 +7,7 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberOptions } from "../member-options.js";
 import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { LEFTOVER_PINS, LEFTOVER_FREE_BYTES_MIN } from "../storage/limits.js";
+import { LEFTOVER_FREE_BYTES_MIN, LEFTOVER_PINS } from "../storage/limits.js";
 import { receivedName } from "../storage/received-marks.js";
 import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
 import { bootOptions } from "./testing/boot-options.js";

@@ -3,7 +3,7 @@ import { type File, freeInSteps, messageOf, type PinnedFiles } from "@kvorum/bas
 import type { MemberOptions } from "../member-options.js";
 import { indexOfDatabase } from "../state/install-snapshot.js";
 import type { DataDirPaths } from "../storage/data-dir-paths.js";
-import { LEFTOVER_PINS, LEFTOVER_FREE_BYTES_MIN } from "../storage/limits.js";
+import { LEFTOVER_FREE_BYTES_MIN, LEFTOVER_PINS } from "../storage/limits.js";
 import { holdsStoreData } from "../storage/unnamed-stores.js";
 
 type Options = Pick<MemberOptions, "fs" | "clock" | "logger" | "engine" | "defragmentAtStartBytes">;

@@ -1,6 +1,6 @@
 import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
 import { type Clock, Fifo, TimeBudget } from "@kvorum/base";
-import type { SendBufferState, MessagePart } from "@kvorum/grpc";
+import type { MessagePart, SendBufferState } from "@kvorum/grpc";
 import type { GatewayLimits } from "./limits.js";
 import { lengthOfParts, wholeOfParts } from "./message-parts.js";
 import { malformedAnswer, type Refusal } from "./refusal.js";

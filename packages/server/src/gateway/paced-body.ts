@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { Upload, Uploader, UploadBudget } from "@kvorum/grpc";
+import type { Upload, UploadBudget, Uploader } from "@kvorum/grpc";
 import type { Waiter, WorkQueue } from "../admission/work-queue.js";
 import type { PageRequest } from "../http/page.js";
 import type { GatewayLimits } from "./limits.js";

@@ -15,7 +15,7 @@ import {
   PeerHistograms,
 } from "./labelled-families.js";
 import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.js";
-import { statFamilies, type NodeStats } from "./node-stats.js";
+import { type NodeStats, statFamilies } from "./node-stats.js";
 import { processFamilies } from "./process-metrics.js";
 import { type BudgetUse, resourceFamilies } from "./resource-metrics.js";
 import {

@@ -49,7 +49,13 @@ export interface IdleOptions {
  * store is never at rest, because its nodes renew their leases, so a light load also counts when
  * much memory is held.
  */
-export function releaseWhenIdle({ clock, workedMs, served, heldBytes, release }: IdleOptions): void {
+export function releaseWhenIdle({
+  clock,
+  workedMs,
+  served,
+  heldBytes,
+  release,
+}: IdleOptions): void {
   let lastMs = workedMs();
   let lastServed = served();
   let restingChecks = 0;

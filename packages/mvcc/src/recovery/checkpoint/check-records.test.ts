@@ -43,7 +43,11 @@ const lose = (main: number): Op => ({
 
 async function expectLossAfterStart(): Promise<void> {
   const told: string[] = [];
-  const checkpoints = { fs, path: PATH, onCorruption: (error: unknown) => told.push(String(error)) };
+  const checkpoints = {
+    fs,
+    path: PATH,
+    onCorruption: (error: unknown) => told.push(String(error)),
+  };
   const opened = await openStore({ disk, store: { checkpoints } });
   await expect.poll(() => told).toEqual([expect.stringContaining("has lost 1 of the records")]);
   await opened.close();

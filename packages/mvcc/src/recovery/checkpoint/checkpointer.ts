@@ -3,8 +3,6 @@ import { isLoss } from "../../error.js";
 import type { RecordTotal } from "../../record/record-sizes.js";
 import type { StoreState } from "../../store-state.js";
 import type { Tombstone } from "../../types.js";
-import { Delta, type DeltaEnd } from "./delta.js";
-import type { DeltaFrame } from "./delta-frame.js";
 import { type CorruptionOptions, checkRecords } from "./check-records.js";
 import {
   type CheckpointHeader,
@@ -12,11 +10,13 @@ import {
   FORMAT_VERSION,
 } from "./checkpoint-location.js";
 import { CommittedHeads } from "./committed-heads.js";
+import { Delta, type DeltaEnd } from "./delta.js";
+import type { DeltaFrame } from "./delta-frame.js";
 import {
-  deltaPauseFactor,
   type DueOptions,
-  isDeltaDue,
+  deltaPauseFactor,
   isCheckpointDue,
+  isDeltaDue,
   isDueBeforeStop,
   type Standing,
 } from "./due-work.js";

@@ -84,9 +84,7 @@ function hasLongNotes({ notesBytes, checkpointBytes }: Standing): boolean {
 
 function hasLargeRecords(standing: Standing): boolean {
   const { count, bytes } = unreadOf(standing);
-  return (
-    bytes >= count * (standing.options.deltaRecordBytesMin ?? limits.deltaRecordBytesMin)
-  );
+  return bytes >= count * (standing.options.deltaRecordBytesMin ?? limits.deltaRecordBytesMin);
 }
 
 /** What a start would read from the engine. */

@@ -2,7 +2,6 @@ import type { File } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import type { RecordSizes } from "../../record/record-sizes.js";
 import type { Tombstone } from "../../types.js";
-import { type DeltaFrame, deltaFrameOf } from "./delta-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
@@ -10,6 +9,7 @@ import {
   INDEX_ENDING,
   TOMBSTONES_ENDING,
 } from "./checkpoint-location.js";
+import { type DeltaFrame, deltaFrameOf } from "./delta-frame.js";
 import { EntryReader } from "./entry-codec.js";
 import { type Frame, readFrames } from "./frame-file.js";
 import { PayloadReader } from "./payload.js";

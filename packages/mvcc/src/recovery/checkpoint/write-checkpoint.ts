@@ -2,7 +2,6 @@ import { dirname } from "node:path";
 import type { File } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.js";
 import type { RecordSizes } from "../../record/record-sizes.js";
-import type { DeltaFrame } from "./delta-frame.js";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
@@ -10,6 +9,7 @@ import {
   INDEX_ENDING,
   removeIfPresent,
 } from "./checkpoint-location.js";
+import type { DeltaFrame } from "./delta-frame.js";
 import { EntryWriter } from "./entry-codec.js";
 import { type FrameKind, FrameWriter } from "./frame-file.js";
 import { limits } from "./limits.js";

@@ -1,12 +1,12 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { paceSnapshot } from "./pace-snapshot.js";
 import {
   SNAPSHOT_BUSY_MS,
   SNAPSHOT_BYTES_PER_MS_MIN,
   SNAPSHOT_PAUSE_BYTES,
   SNAPSHOT_PAUSE_MS,
 } from "./limits.js";
+import { paceSnapshot } from "./pace-snapshot.js";
 
 /** Of 100 chunks, each of which takes 3 ms of a processor. */
 async function restsOf(requestsMax: number, coresMax?: number): Promise<number[]> {

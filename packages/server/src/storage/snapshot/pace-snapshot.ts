@@ -37,7 +37,10 @@ export async function* paceSnapshot(
 }
 
 /** @returns a function that is true for `busyMs` after it has noticed a new request */
-export function watchRequests({ clock, requests }: SnapshotPacerOptions, busyMs: number): () => boolean {
+export function watchRequests(
+  { clock, requests }: SnapshotPacerOptions,
+  busyMs: number,
+): () => boolean {
   let seen = requests();
   let busyUntilMs = Number.NEGATIVE_INFINITY;
   return () => {

@@ -110,7 +110,11 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
  * Both directories must be absent or empty; a fresh volume's lost+found does not count.
  * @throws StorageError "EXISTS"
  */
-export async function requireEmptyDirectories({ fs, dataDir, walDir }: RestoreOptions): Promise<void> {
+export async function requireEmptyDirectories({
+  fs,
+  dataDir,
+  walDir,
+}: RestoreOptions): Promise<void> {
   if (!(await holdsOnly(fs, dataDir, (name) => name === LOST_AND_FOUND))) {
     const { isDirectory } = (await fs.stat(dataDir)) ?? {};
     const reason = isDirectory ? await unfinishedRestore(fs, dataDir) : undefined;

@@ -1,0 +1,93 @@
+import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
+import { CtlError } from "../../cli/ctl-error.js";
+import { flag } from "../../cli/flags.js";
+import { type CtlContext, ctlVerb } from "../context.js";
+import {
+  modelOf,
+  openClients,
+  randomKeys,
+  requireNoKeys,
+  type Tidying,
+  tidyingFlags,
+  tidyUp,
+} from "./check-keys.js";
+import { CountedPermits, errorLines, runLoad } from "./load.js";
+import { residentMemory } from "./resident-memory.js";
+
+/** etcdctl's: pairs to put, and clients that put them. */
+const MODELS = {
+  s: { pairs: 10_000, clients: 50 },
+  m: { pairs: 100_000, clients: 200 },
+  l: { pairs: 1_000_000, clients: 500 },
+  xl: { pairs: 3_000_000, clients: 1_000 },
+};
+
+const KEY_BYTES = 512;
+const VALUE_BYTES = 512;
+
+export const checkDatascale = ctlVerb({
+  name: "datascale",
+  usage: "datascale [options]",
+  summary:
+    "Check the memory usage of holding data for different workloads on a given server endpoint.",
+  description:
+    "If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first endpoint will be used.",
+  flags: {
+    load: flag.string(
+      "The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+      "s",
+      { choices: ["small", "medium", "large", "xLarge"] },
+    ),
+    prefix: flag.string(
+      "The prefix for writing the datascale check's keys.",
+      "/etcdctl-check-datascale/",
+    ),
+    ...tidyingFlags,
+  },
+  argsUsed: 0,
+  run: (context, { flags }) => {
+    return measureMemory(context, { ...modelOf(MODELS, flags.load), ...flags });
+  },
+});
+
+export interface DatascaleOptions extends Tidying {
+  readonly pairs: number;
+  readonly clients: number;
+  readonly prefix: string;
+}
+
+/** Measures the first endpoint's memory for a number of pairs, then deletes them. */
+export async function measureMemory(context: CtlContext, options: DatascaleOptions): Promise<void> {
+  const { io } = context;
+  const { pairs, prefix } = options;
+  const { tls } = await context.clientOptions();
+  const clients = await openClients(context, options.clients);
+  const [first] = clients;
+  await requireNoKeys(first!, prefix);
+  const endpoint = context.endpoints[0]!;
+  const bytesBefore = await residentMemory(endpoint, tls);
+  const what = `${pairs} key-value pairs, ${KEY_BYTES + VALUE_BYTES} bytes per key-value`;
+  io.stdout.write(
+    `Start data scale check for work load [${what}, ${clients.length} concurrent clients].\n`,
+  );
+  const bar = new ProgressBar(io.stderr, "check", String);
+  let done = 0;
+  const { errors } = await runLoad({
+    clients,
+    clock: nodeClock,
+    turns: new CountedPermits(pairs),
+    nextKey: randomKeys(prefix, KEY_BYTES),
+    value: Buffer.alloc(VALUE_BYTES),
+    onDone: () => bar.update(++done, pairs),
+  });
+  bar.stop();
+  const bytesAfter = await residentMemory(endpoint, tls);
+  await tidyUp(context, first!, options);
+  if (errors.size > 0) {
+    io.stdout.write(`${errorLines(errors).join("\n")}\n`);
+    throw new CtlError("error", "");
+  }
+  const usedMb = (bytesAfter - bytesBefore) / (1_024 * 1_024);
+  io.stdout.write(`PASS: Approximate system memory used : ${usedMb.toFixed(2)} MB.\n`);
+}

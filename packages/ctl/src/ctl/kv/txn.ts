@@ -1,0 +1,143 @@
+import { isUtf8 } from "node:buffer";
+import { goQuote } from "@kvorum/base";
+import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
+import { badArguments, CtlError } from "../../cli/ctl-error.js";
+import { flag } from "../../cli/flags.js";
+import { hasLoneQuote, splitWords } from "../../cli/go-words.js";
+import { checkPastedQuotes, readable } from "../../cli/input-line.js";
+import type { Io } from "../../cli/io.js";
+import { LineReader } from "../../cli/line-reader.js";
+import { readFlags } from "../../cli/read-flags.js";
+import { scanArguments } from "../../cli/scan-arguments.js";
+import { warn, warnOfSurplus } from "../../cli/warn.js";
+import { ctlVerb } from "../context.js";
+import { del, deleteFlags, readDelete } from "./delete.js";
+import { get, getFlags, readGet } from "./get.js";
+import { parseCompare } from "./parse-compare.js";
+import { put, putFlags, readPut } from "./put.js";
+
+export const txn = ctlVerb({
+  name: "txn",
+  usage: "txn [options]",
+  summary: "Txn processes all the requests in one transaction",
+  description: `Txn reads multiple etcd requests from standard input and applies them as a single atomic transaction.
+
+A transaction consists of three components:
+1) a list of conditions,
+2) a list of requests to apply if all the conditions are true,
+3) a list of requests to apply if any condition is false.
+
+Example interactive stdin usage:
+
+---
+kvorumctl txn -i
+# compares:
+mod("key1") > "0"
+
+# success requests (get, put, delete):
+put key1 "overwrote-key1"
+
+# failure requests (get, put, delete):
+put key1 "created-key1"
+put key2 "some extra key"
+---`,
+  flags: {
+    interactive: flag.bool("Input transaction in interactive mode", false, { shorthand: "i" }),
+  },
+  async run(context, { args, flags }) {
+    if (args.length !== 0) throw badArguments("txn command does not accept argument");
+    const { io } = context;
+    const prompt = (text: string) => {
+      if (flags.interactive) io.stdout.write(`${text}\n`);
+    };
+    const { kv } = await context.client();
+    const lines = new LineReader(io.stdin);
+    prompt("compares:");
+    const compare: Comparison[] = [];
+    for await (const line of readBlock(lines, io)) compare.push(parseCompare(line));
+    prompt("success requests (get, put, del):");
+    const success = await readOps(lines, io);
+    prompt("failure requests (get, put, del):");
+    const failureOps = await readOps(lines, io);
+    const sent = kv.txn({ compare, success, failure: failureOps });
+    // What is typed next at a terminal is meant for the shell.
+    if (!io.isInputTerminal) await warnOfRest(lines, io, sent);
+    context.display.show("txn", await sent);
+  },
+});
+
+/** Warns of text behind the third part. A pipe may stay open, so it reads only until `sent` ends. */
+async function warnOfRest(lines: LineReader, io: Io, sent: Promise<unknown>): Promise<void> {
+  // The caller reports a failure of `sent`. Input that fails now is no part of the transaction.
+  const nothing = () => undefined;
+  const text = await Promise.race([lines.peekText().catch(nothing), sent.then(nothing, nothing)]);
+  if (text === undefined) return;
+  const reason = "each empty line ends a part, and the third ends the transaction";
+  warn(io, `txn ignores ${goQuote(readable(text))} and what follows: ${reason}`);
+}
+
+/** Lines up to an empty one. @throws CtlError "invalidInput" when the input ends before */
+async function* readBlock(lines: LineReader, io: Io): AsyncGenerator<string, void, undefined> {
+  for (;;) {
+    const raw = await lines.line();
+    if (raw === undefined) throw new CtlError("invalidInput", ENDS_EARLY);
+    // Not `trim`: it takes the last byte of "à" for a space.
+    const line = raw.replaceAll(SPACES_AROUND, "");
+    if (line === "") return;
+    const pasted = checkPastedQuotes(line);
+    if (pasted !== undefined) warn(io, pasted);
+    if (!isUtf8(Buffer.from(line, "latin1"))) warn(io, `${readable(line)}${RAW}`);
+    yield line;
+  }
+}
+
+const SPACES_AROUND = /^[\t\v\f\r ]+|(?<![\t\v\f\r ])[\t\v\f\r ]+$/g;
+const ENDS_EARLY = "EOF: each of the three parts ends with an empty line, the last one as well";
+const RAW = ": this is not UTF-8, and its bytes are taken as they are; save a text as UTF-8";
+
+async function readOps(lines: LineReader, io: Io): Promise<Op[]> {
+  const ops: Op[] = [];
+  for await (const line of readBlock(lines, io)) ops.push(await readOp(line, io));
+  return ops;
+}
+
+const OPERATIONS = { name: "txn", entries: [get, put, del], globals: {} };
+
+/** One line such as `put key "value"`. @throws CtlError */
+async function readOp(line: string, io: Io): Promise<Op> {
+  const words = splitWords(line);
+  if (words === undefined || words.length < 2) {
+    throw new CtlError("invalidInput", `invalid txn compare request: ${readable(line)}`);
+  }
+  const scanned = orInvalid(line, () => scanArguments(OPERATIONS, words));
+  const args: Bytes[] = scanned.args.map((word) => Buffer.from(word, "latin1"));
+  for (const text of scanned.warnings) warn(io, text);
+  if (scanned.verb !== undefined) warnOfSurplus(io, scanned.verb, args);
+  if (hasLoneQuote(line)) warn(io, `${readable(line)}: a quotation mark is not closed`);
+  if (scanned.verb === get) {
+    const { key, options } = readGet(
+      args,
+      orInvalid(line, () => readFlags(getFlags, scanned.flags)),
+    );
+    return op.get(key, options);
+  }
+  if (scanned.verb === put) {
+    const flags = orInvalid(line, () => readFlags(putFlags, scanned.flags));
+    const { key, value, options } = await readPut(args, flags, io);
+    return op.put(key, value, options);
+  }
+  if (scanned.verb !== del) {
+    throw new CtlError("invalidInput", `invalid txn request: ${readable(line)}`);
+  }
+  const flags = orInvalid(line, () => readFlags(deleteFlags, scanned.flags));
+  const { key, options } = await readDelete(args, flags, io);
+  return op.delete(key, options);
+}
+
+function orInvalid<T>(line: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    throw new CtlError("invalidInput", `invalid txn request: ${readable(line)}`, { cause });
+  }
+}

@@ -1,0 +1,90 @@
+import { goDuration, humanBytes } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
+import type { SnapshotChunk } from "@kvorum/client";
+import { badArguments, CtlError, failure } from "../../cli/ctl-error.js";
+import type { Io } from "../../cli/io.js";
+import { logLine } from "../../cli/log-line.js";
+import { refuseSpecialFile, writeSnapshotFile } from "../../output/snapshot-file.js";
+import { type CtlContext, ctlVerb } from "../context.js";
+
+/** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
+const SECTOR_BYTES = 512;
+const HASH_BYTES = 32;
+
+export const snapshotSave = ctlVerb({
+  name: "save",
+  usage: "save <filename>",
+  summary: "Stores an etcd node backend snapshot to a given file",
+  flags: {},
+  async run(context, { args }) {
+    const [path] = args;
+    if (path === undefined || args.length !== 1) {
+      throw badArguments("snapshot save expects one argument <filename>");
+    }
+    const version = await save(context, path);
+    context.io.stdout.write(`Snapshot saved at ${path}\n`);
+    if (version !== "") context.io.stdout.write(`Server version ${version}\n`);
+  },
+});
+
+/** @returns the version that the server names */
+async function save(context: CtlContext, path: string): Promise<string> {
+  const [endpoint, ...others] = context.endpoints;
+  if (endpoint === undefined || others.length > 0) {
+    const list = context.endpoints.join(" ");
+    const text = `snapshot must be requested to one selected node, not multiple [${list}]`;
+    throw new CtlError("interrupted", text);
+  }
+  await refuseSpecialFile(path);
+  const client = await context.client();
+  const transfer: Transfer = { endpoint, version: "", sizeBytes: 0 };
+  const startMs = nodeClock.nowMs();
+  try {
+    // A transfer has no time limit unless one was asked for.
+    const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
+    const chunks = client.maintenance.snapshot({ timeoutMs, signal: context.io.interrupted });
+    await writeSnapshotFile(path, (partial) => {
+      logLine(context.io, "info", "created temporary db file", { path: partial });
+      return fetched(context.io, chunks, transfer);
+    });
+  } catch (cause) {
+    throw failure("interrupted", cause);
+  }
+  const { version, sizeBytes } = transfer;
+  const [size, took] = [humanBytes(sizeBytes), goDuration(nodeClock.nowMs() - startMs)];
+  const report = { endpoint, size, took, "etcd-version": version };
+  logLine(context.io, "info", "fetched snapshot", report);
+  logLine(context.io, "info", "saved", { path });
+  return version;
+}
+
+interface Transfer {
+  readonly endpoint: string;
+  /** Set by the first chunk that names one. */
+  version: string;
+  sizeBytes: number;
+}
+
+/** The bytes of the chunks. @throws CtlError when they end without a hash */
+async function* fetched(
+  io: Io,
+  chunks: AsyncIterable<SnapshotChunk>,
+  transfer: Transfer,
+): AsyncGenerator<Uint8Array> {
+  logLine(io, "info", "fetching snapshot", { endpoint: transfer.endpoint });
+  const bar = new ProgressBar(io.stderr, "snapshot");
+  try {
+    for await (const chunk of chunks) {
+      transfer.version ||= chunk.version;
+      yield chunk.blob;
+      transfer.sizeBytes += chunk.blob.length;
+      bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
+    }
+  } finally {
+    bar.stop();
+  }
+  if (transfer.sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
+    throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${transfer.sizeBytes}]`);
+  }
+}

@@ -1,0 +1,89 @@
+import { nodeClock } from "@kvorum/base/node";
+import { badArguments } from "../../cli/ctl-error.js";
+import { type FlagValues, flag } from "../../cli/flags.js";
+import { type CtlContext, ctlVerb } from "../context.js";
+import { readAuth, readTls } from "../security.js";
+import { Mirror } from "./mirror.js";
+
+/** How often the number of mirrored keys is printed, as etcdctl does. */
+const REPORT_EVERY_MS = 30_000;
+
+const mirrorFlags = {
+  prefix: flag.string("Key-value prefix to mirror"),
+  rev: flag.int("Specify the kv revision to start to mirror"),
+  "max-txn-ops": flag.uint(
+    "Maximum number of operations permitted in a transaction during syncing updates.",
+    128,
+  ),
+  "dest-prefix": flag.string(
+    "destination prefix to mirror a prefix to a different prefix in the destination cluster",
+  ),
+  "no-dest-prefix": flag.bool("mirror key-values to the root of the destination cluster"),
+  "dest-cert": flag.string(
+    "Identify secure client using this TLS certificate file for the destination cluster",
+  ),
+  "dest-key": flag.string("Identify secure client using this TLS key file"),
+  "dest-cacert": flag.string(
+    "Verify certificates of TLS enabled secure servers using this CA bundle",
+  ),
+  "dest-insecure-transport": flag.bool("Disable transport security for client connections", true),
+  "dest-user": flag.string(
+    "Destination username[:password] for authentication (prompt if password is not supplied)",
+  ),
+  "dest-password": flag.string(
+    "Destination password for authentication (if this option is used, --user option shouldn't include password)",
+  ),
+} as const;
+
+export const makeMirror = ctlVerb({
+  name: "make-mirror",
+  usage: "make-mirror [options] <destination>",
+  summary: "Makes a mirror at the destination etcd cluster",
+  flags: mirrorFlags,
+  async run(context, { args, flags }) {
+    const [destination] = args;
+    if (destination === undefined || args.length > 1) {
+      throw badArguments("make-mirror takes one destination argument");
+    }
+    if (flags["no-dest-prefix"] && flags["dest-prefix"] !== "") {
+      throw badArguments(
+        "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
+      );
+    }
+    if (flags["max-txn-ops"] === 0) throw badArguments("--max-txn-ops must be at least 1");
+    const mirror = new Mirror({
+      source: await context.client(),
+      destination: await context.clientOf(destination, await security(context, flags)),
+      prefix: flags.prefix,
+      destinationPrefix: flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix,
+      txnOpsMax: flags["max-txn-ops"],
+      onWait: ({ message }) => context.io.stderr.write(`waiting for the destination: ${message}\n`),
+    });
+    const report = () => context.io.stdout.write(`${mirror.copiedCount}\n`);
+    const reports = nodeClock.every(REPORT_EVERY_MS, report);
+    try {
+      // A revision asked for means that the destination has what came before it.
+      const from = flags.rev > 1 ? flags.rev : await mirror.copyAll(context.io.interrupted);
+      await mirror.follow(from, context.io.interrupted);
+    } finally {
+      reports.clear();
+    }
+    report();
+  },
+});
+
+async function security(context: CtlContext, flags: FlagValues<typeof mirrorFlags>) {
+  const tls = await readTls({
+    cert: flags["dest-cert"],
+    key: flags["dest-key"],
+    cacert: flags["dest-cacert"],
+    insecureTransport: flags["dest-insecure-transport"],
+    insecureSkipVerify: false,
+  });
+  const auth = await readAuth(context.io, {
+    user: flags["dest-user"],
+    password: flags["dest-password"],
+    prompt: "Destination Password: ",
+  });
+  return { tls, auth };
+}

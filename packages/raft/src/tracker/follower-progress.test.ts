@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { EntryType } from "../types.js";
+import { FollowerProgress } from "./follower-progress.js";
+
+test("tiny entries fill the bytes in flight with their objects", () => {
+  const bounds = { inflightMessagesMax: 512, inflightBytesMax: 1_000, entryOverheadBytes: 200 };
+  const progress = new FollowerProgress(2n, { next: 1, ...bounds });
+  progress.becomeReplicate();
+  for (let index = 1; !progress.paused; index++) {
+    progress.sent([{ type: EntryType.Normal, term: 1, index, data: new Uint8Array(1) }], 0);
+  }
+  expect(progress.next).toBe(6);
+});
