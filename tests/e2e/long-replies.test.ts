@@ -137,7 +137,7 @@ test("of a transaction, and to those who watch it, in gRPC and in JSON", async (
 test("a transaction that lists more than can be sent is refused, and what it wrote stands", async () => {
   const lists = Array.from({ length: 100 }, () => op.get("k", { prefix: true }));
   for (const success of [lists, [...lists, op.put("j", "stands")]]) {
-    await expect(client.kv.txn({ success })).rejects.toThrow("list too much for one reply");
+    await expect(client.kv.txn({ success })).rejects.toThrow("transaction response too large");
   }
   expect(String((await client.kv.get("j")).kvs[0]!.value)).toBe("stands");
 });

@@ -147,6 +147,6 @@ async function checkDisk(directory: string, neededBytes: number): Promise<void> 
   throw new BenchError(
     "USAGE",
     `${directory} has ${formatBytes(freeBytes)} free, and this run needs about ` +
-      `${formatBytes(neededBytes)}: make room, or name another disk with --scratch-dir DIR`,
+      `${formatBytes(neededBytes)}: free some space, or name another disk with --scratch-dir DIR`,
   );
 }

@@ -83,6 +83,7 @@ export const ShellContext = createContext<Shell | undefined>(undefined);
 
 export function useShell(): Shell {
   const shell = useContext(ShellContext);
-  if (shell === undefined) throw new Error("this component stands outside of the page");
+  if (shell === undefined)
+    throw new Error("this component is rendered outside the console's shell");
   return shell;
 }

@@ -50,7 +50,7 @@ async function refuseOwnFile(path: string, places: readonly (string | undefined)
     const starts = [resolve(place), await real(place)].map((each) => each + sep);
     if (!parents.some((parent) => starts.some((start) => (parent + sep).startsWith(start))))
       continue;
-    throw badArguments(`${path} is among the member's own files in ${place}; name another place`);
+    throw badArguments(`${path} is among the member's own files in ${place}; choose another path`);
   }
 }
 

@@ -39,7 +39,7 @@ async function outwait(): Promise<void> {
 }
 
 test("beyond the hard limit a long reply fails alone, and a client that reads stays", async () => {
-  expect((await client.trailers(7)).get("grpc-message")).toContain("what the request wrote stands");
+  expect((await client.trailers(7)).get("grpc-message")).toContain("any writes were committed");
   client.send(windowUpdate(1, 1_000));
   await client.waitFor(({ type }) => type === FrameType.DATA);
   await outwait();

@@ -22,7 +22,7 @@ import type { DeadlineEntry } from "./deadline-wheel.js";
 import type { MessageReader } from "./message-reader.js";
 
 const OVER_BUDGET_TEXT =
-  "too many replies wait on this connection; what the request wrote stands. Send fewer at once";
+  "too many responses are queued on this connection; any writes were committed. Send fewer requests at once";
 
 /** How a stream's messages go out; `Sender` does it. */
 export interface StreamSender {

@@ -36,5 +36,5 @@ it("behaves as a plain list does, through growth and wrapping", () => {
 it("takes no message above its bound", () => {
   const inflights = new Inflights({ messagesMax: 1, bytesMax: 0 });
   inflights.add(1, 1);
-  expect(() => inflights.add(2, 1)).toThrow("no room");
+  expect(() => inflights.add(2, 1)).toThrow("is full");
 });

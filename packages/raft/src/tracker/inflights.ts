@@ -35,7 +35,7 @@ export class Inflights {
   }
 
   add(lastIndex: LogIndex, bytes: number): void {
-    assert(!this.full, "no room for a further MsgApp in flight");
+    assert(!this.full, "the window of MsgApps in flight is full");
     if (this.#count === this.#indexes.length) this.#grow();
     const slot = (this.#start + this.#count) % this.#indexes.length;
     this.#indexes[slot] = lastIndex;

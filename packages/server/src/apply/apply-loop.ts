@@ -180,7 +180,7 @@ export class ApplyLoop {
     const first = this.#head;
     for (; this.#head < end && !this.#isSliceOver; this.#head++) {
       const entry = batch[this.#head];
-      assert(entry !== undefined, "an entry stands at each place of a batch");
+      assert(entry !== undefined, "a batch has no holes");
       this.#queuedBytes -= entry.data.length;
       this.#applyEntry(entry);
     }

@@ -62,8 +62,8 @@ const table = [
   row("cacheHits", "counter", "kvorum_cache_hits_total", "Records read from the cache or the write buffer."),
   row("cacheMisses", "counter", "kvorum_cache_misses_total", "Records read from the storage engine."),
   row("committedRevision", "gauge", "kvorum_engine_committed_revision", "Newest revision that the storage engine has committed."),
-  row("defragDoneBytes", "gauge", "kvorum_defrag_done_bytes", "Bytes that the defragmentation under way has done."),
-  row("defragTotalBytes", "gauge", "kvorum_defrag_total_bytes", "Bytes that the defragmentation under way has to do."),
+  row("defragDoneBytes", "gauge", "kvorum_defrag_done_bytes", "Bytes that the running defragmentation has done."),
+  row("defragTotalBytes", "gauge", "kvorum_defrag_total_bytes", "Bytes that the running defragmentation has to do."),
   row("snapshotApplies", "gauge", "etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot from the leader is being applied."),
 ] as const;
 

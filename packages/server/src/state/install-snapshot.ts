@@ -187,7 +187,7 @@ export async function buildStore(
 function checkPosition(backend: Backend, index: LogIndex): void {
   const found = readPosition((bucket, key) => backend.get(bucket, key));
   if (found.index === index) return;
-  const what = `the leader's store stands for index ${found.index}`;
+  const what = `the leader's store is at index ${found.index}`;
   throw new StorageError("CORRUPT", `${what}, not for its snapshot's index ${index}`);
 }
 

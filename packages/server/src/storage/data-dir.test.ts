@@ -64,7 +64,7 @@ describe("openDataDir", () => {
   test("says what to do about a place that can't be used", async () => {
     await fs.writeFile(DATA_DIR, Buffer.from("a file"));
     await expect(open("lmdb")).rejects.toThrow(
-      /^cannot prepare the data directory \/data: ENOTDIR.*: name another place$/,
+      /^cannot prepare the data directory \/data: ENOTDIR.*: choose another path$/,
     );
     await fs.remove(DATA_DIR);
     fs.inject({ operation: "makeDirectory", code: "EACCES" });

@@ -178,7 +178,7 @@ async function refuseDanglingLink(fs: FileSystem, walDirectory: string): Promise
 function refuseRemovedLog(place: Readonly<Record<"directory" | "path", string>>): void {
   if (pathWithin(place) === undefined) return;
   const { directory, path } = place;
-  const message = `--wal-dir ${path} would be removed with ${directory}: name a place outside it`;
+  const message = `--wal-dir ${path} would be removed with ${directory}: choose a path outside it`;
   throw new StorageError("INVALID", message, { path });
 }
 

@@ -37,11 +37,11 @@ export class StorageError extends Error {
 /** What to do about the errors that a wrong place causes. */
 const ADVICE: Readonly<Record<string, string>> = {
   EBUSY: "; if that is a mount point, name a directory inside it",
-  EACCES: "; let the user of this process write there, or name another place",
-  EPERM: "; let the user of this process write there, or name another place",
+  EACCES: "; let the user of this process write there, or choose another path",
+  EPERM: "; let the user of this process write there, or choose another path",
   ESTALE: "; the file is gone on the server of its file system (ESTALE)",
-  EROFS: "; the file system is read-only: mount it for writing, or name another place",
-  ENOTDIR: "; a file stands where a directory is wanted: name another place",
+  EROFS: "; the file system is read-only: mount it for writing, or choose another path",
+  ENOTDIR: "; a component of the path is not a directory: choose another path",
 };
 
 /**

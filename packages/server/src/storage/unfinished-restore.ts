@@ -10,7 +10,7 @@ export async function unfinishedRestore(
   const building = restoringPath(dataDir);
   if ((await fs.stat(dataDirPaths(building).memberDirectory)) === undefined) return undefined;
   return (
-    "a restore of a snapshot is under way there, or was cut off. Let it end; or, if none runs, " +
+    "a snapshot restore is running there, or was interrupted. Let it finish; or, if none runs, " +
     `remove ${building} and restore again`
   );
 }

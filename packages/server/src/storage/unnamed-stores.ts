@@ -39,7 +39,7 @@ export async function refuseUnnamedStore(fs: FileSystem, paths: DataDirPaths): P
     if (!STORE.test(name) || name === basename(engineDirectory)) continue;
     if ((await filesOfStore(fs, join(memberDirectory, name))).length === 0) continue;
     const message =
-      `${engineDirectory} has no data, but ${name} stands beside it. If ${engineFile} was written ` +
+      `${engineDirectory} has no data, but ${name} exists beside it. If ${engineFile} was written ` +
       `again, give it "directory":"${name}". If the disk of the data is not mounted, mount it. If ` +
       `${name} is of no use, remove it.`;
     throw new StorageError("CORRUPT", message, { path: engineFile });

@@ -39,7 +39,7 @@ export async function warnOfRefusedCertificates(options: SelfCheckOptions): Prom
       const issuers = authorities.filter((ca) => chain.some((one) => belongsTo(one, ca)));
       // The other side may well have another CA file for this certificate.
       if (issuers.length === 0) continue;
-      // The listener has already warned of damaged certificates.
+      // The listener has already warned of corrupt certificates.
       const { ca, trust } = readAuthorities(trustedCaFile, undefined);
       const key = readPemFile(keyPath, "private key");
       const error = await refusalOf({ cert, key, ca }, { trust, purpose });

@@ -349,7 +349,7 @@ describe("a wrong configuration", () => {
   it("with a damaged authority trusts the others, and is refused if there are none", async () => {
     const config = { ...SERVER_TLS, trustedCaFile: join(directory, "ca.pem") };
     const damaged = testAuthority().toString().replace(/\n.+/, "");
-    const problem = `${config.trustedCaFile} has a damaged certificate, number 1`;
+    const problem = `${config.trustedCaFile} has a corrupt certificate, number 1`;
     writeFileSync(config.trustedCaFile, damaged);
     await expect(serve(config)).rejects.toThrow(problem);
     writeFileSync(config.trustedCaFile, damaged + testAuthority());

@@ -35,7 +35,7 @@ export function asTrustAnchors(pem: Buffer, warn: (text: string) => void): Buffe
     }
   });
   if (corrupt.length > 0) {
-    const problem = `has a damaged certificate, number ${corrupt.join(", ")}: replace or remove it`;
+    const problem = `has a corrupt certificate, number ${corrupt.join(", ")}: replace or remove it`;
     if (!/^-----BEGIN (TRUSTED )?CERTIFICATE-----/m.test(text)) throw new Error(problem);
     warn(problem);
   }

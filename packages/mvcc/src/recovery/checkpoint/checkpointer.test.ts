@@ -285,7 +285,7 @@ describe("the whole store is read", () => {
     for (const bytes of [changed, whole.subarray(0, -1)]) {
       lines = [];
       await fs.writeFile(`${PATH}.index`, bytes);
-      await expectWholeScan(disk, "it is damaged");
+      await expectWholeScan(disk, "it is corrupt");
     }
   });
 

@@ -99,7 +99,7 @@ async function readIndex(
     if (kind === "sizes") readSizes(payload, sizes);
     if (kind === "keys") entries.read(payload);
   }
-  return "it is damaged";
+  return "it is corrupt";
 }
 
 /** Stops at a gap: after a frame torn by a crash, others may remain that no longer follow on. */

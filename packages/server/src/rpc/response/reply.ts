@@ -28,7 +28,7 @@ import { isLongerThan, RecordsSource } from "./records-source.js";
 const COPIED_BYTES_MAX = 16 * 1024;
 
 const CUT_TEXT =
-  "the ranges of this transaction list too much for one reply; what it wrote stands. Ask for them in parts";
+  "transaction response too large; its writes were committed. Read the ranges separately or set a limit";
 
 /**
  * Encodes replies with this member's header. One writer serves every call: a reply is encoded and

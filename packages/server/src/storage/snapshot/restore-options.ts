@@ -75,7 +75,7 @@ function refuseRemovedLog({ dataDir, walDir }: RestoreOptions): void {
   for (const directory of [restoringPath(dataDir), dataDirPaths(dataDir).engineDirectory]) {
     if (pathWithin({ directory, path: walDir }) === undefined) continue;
     throw invalid(
-      `--wal-dir ${walDir} would be removed with ${directory}: name a place outside it`,
+      `--wal-dir ${walDir} would be removed with ${directory}: choose a path outside it`,
     );
   }
 }

@@ -140,7 +140,7 @@ describe("on a disk without room for the rest", () => {
     }
     await settled(() => state.ended === 1);
     expect(fs.occupiedBytes).toBe(0);
-    await expect(collect(ahead)).rejects.toThrow(/taken nothing for 60 s.*no room/);
+    await expect(collect(ahead)).rejects.toThrow(/read nothing for 60 s.*no free space/);
   });
 
   test("a spool stops growing when others take the room", async () => {

@@ -169,8 +169,8 @@ class RunAhead {
   #stalled(): StorageError {
     const { path } = this.#spool;
     const text =
-      `the receiver of a snapshot has taken nothing for ${SNAPSHOT_STALL_MS / 1000} s, and the disk ` +
-      `has no room to keep the rest in ${path}; ask for it again, and keep reading`;
+      `the receiver of a snapshot has read nothing for ${SNAPSHOT_STALL_MS / 1000} s, and the disk ` +
+      `has no free space to spool the rest in ${path}; ask for it again, and keep reading`;
     return new StorageError("NO_SPACE", text, { path });
   }
 

@@ -67,7 +67,7 @@ export function corruptLog(
   what: string,
   place: { readonly path: string; readonly offsetBytes: number; readonly cause?: unknown },
 ): StorageError {
-  const advice = `the log is damaged in a place that power loss does not explain; ${REPLACE_MEMBER}`;
+  const advice = `the WAL is corrupt in a way that a power loss does not explain; ${REPLACE_MEMBER}`;
   const message = `${place.path} at offset ${place.offsetBytes}: ${what}; ${advice}`;
   return new StorageError("CORRUPT", message, place);
 }
@@ -122,7 +122,7 @@ class SegmentScan {
       if (this.#crc !== 0 && record.crc !== this.#crc) {
         throw this.#corrupt(
           `a crc record of ${hex(record.crc)} where the segment before ends with ` +
-            `${hex(this.#crc)}: a segment is damaged, replaced or missing`,
+            `${hex(this.#crc)}: a segment is corrupt, replaced or missing`,
         );
       }
       this.#crc = record.crc;
