@@ -111,14 +111,6 @@ export const watchLimits = {
   turnBytesMax: 512 * 1024,
   /** Lagging watchers scan a revision of up to this many events. Longer revisions are indexed. */
   scannedEventsMax: 256,
-  /** The most bytes of responses to one stream that are cached for streams with the same ids. */
-  repeatedBytesMax: 8 * 1024,
-  /** The size of that cache, allocated on first use: half of a CPU's L2 cache. */
-  repeatRingBytes: 512 * 1024,
-  /** The most entries in that cache. */
-  repeatsMax: 2_048,
-  /** The most entries for one batch, across different sets of ids and id lengths. */
-  repeatsOfBatchMax: 8,
   /** Ranges without a watcher are swept out when they exceed this share of all. Own figure. */
   deadRangesShareMax: 0.75,
   /** The same when keys have matched this share: one revision may match them all. Own figure. */

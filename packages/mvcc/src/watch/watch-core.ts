@@ -1,7 +1,6 @@
 import type { Clock, MainRevision } from "@kvorum/base";
 import type { WatchSource } from "../types.js";
 import type { EventLog } from "./catch-up/event-log.js";
-import type { FrameWriter } from "./delivery/frame-writer.js";
 import type { FutureWatchers } from "./future-watchers.js";
 import type { WatchCounters } from "./output.js";
 import type { SelectorIndex } from "./selector-index.js";
@@ -19,7 +18,6 @@ export interface WatchCore {
   readonly streams: Set<HubStream>;
   /** Streams whose queues were left full, longest stalled first. */
   readonly bursts: Set<HubStream>;
-  readonly frames: FrameWriter;
   /** Scratch memory of `watchLimits.chunkBytes`, used within one call at a time. */
   readonly chunk: Uint8Array;
   /** Called when a watcher is created, before its state is decided. */

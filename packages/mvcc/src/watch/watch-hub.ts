@@ -4,7 +4,6 @@ import { CatchUp } from "./catch-up/catch-up.js";
 import { EventLog, LoggedEvent } from "./catch-up/event-log.js";
 import { Batch } from "./delivery/batch.js";
 import { encodeEvents } from "./delivery/encoded-events.js";
-import { FrameWriter } from "./delivery/frame-writer.js";
 import { encodeHead } from "./delivery/wire.js";
 import { FutureWatchers } from "./future-watchers.js";
 import { watchLimits } from "./limits.js";
@@ -12,7 +11,7 @@ import type { WatchCounters } from "./output.js";
 import { SelectorIndex } from "./selector-index.js";
 import type { WatchCore } from "./watch-core.js";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
-import type { Cohort, HubStream, Selector } from "./watcher.js";
+import type { HubStream, Selector } from "./watcher.js";
 
 export interface WatchHubOptions {
   readonly source: WatchSource;
@@ -51,7 +50,6 @@ export class WatchHub implements WatchSink {
     pendingBytes: 0,
   };
   readonly #dirty = new DirtyStreams();
-  readonly #frames = new FrameWriter();
   #willFlush = false;
   readonly #overfull: HubStream[] = [];
   /** Scratch of a dispatch. */
@@ -75,7 +73,6 @@ export class WatchHub implements WatchSink {
       future: this.#future,
       streams: this.#streams,
       bursts: new Set(),
-      frames: this.#frames,
       chunk: Buffer.allocUnsafeSlow(watchLimits.chunkBytes),
       onCreate: () => this.#noteRevision(),
       flushSoon: (stream) => this.#flushSoon(stream),
@@ -109,7 +106,6 @@ export class WatchHub implements WatchSink {
   passed(main: MainRevision): void {
     this.#revision = main;
     this.#log.clear();
-    this.#frames.clear();
   }
 
   /** Synchronous; sends nothing itself. */
@@ -196,10 +192,8 @@ export class WatchHub implements WatchSink {
         if (kind.prevKv) bytesWithPrevious += encoded.bytes;
         if (encoded.events.length === 0) continue;
         head ??= encodeHead(this.#header(main));
-        const { cohorts } = kind;
-        const isShared = areOfSeveralStreams(cohorts);
-        const batch = new Batch({ from: main, next: main + 1, head, encoded, isShared });
-        for (const cohort of cohorts) cohort.stream.deliver(cohort, batch);
+        const batch = new Batch({ from: main, next: main + 1, head, encoded });
+        for (const cohort of kind.cohorts) cohort.stream.deliver(cohort, batch);
       }
       selector.matched.length = 0;
     }
@@ -235,13 +229,6 @@ function hasBacklog({ pendingEvents, pendingBytes }: WatchCounters): boolean {
 
 function wantsPrevious({ kinds }: Selector): boolean {
   return kinds.some(({ prevKv, cohorts }) => prevKv && cohorts.length > 0);
-}
-
-/** A stream has several cohorts of one kind where its ids have several lengths. */
-function areOfSeveralStreams(cohorts: readonly Cohort[]): boolean {
-  const { stream } = cohorts[0]!;
-  for (const cohort of cohorts) if (cohort.stream !== stream) return true;
-  return false;
 }
 
 /**

@@ -193,8 +193,8 @@ export class WatchStream implements HubStream {
   flush(): void {
     if (this.#isBlocked || this.#isClosed || this.#queue.isEmpty) return;
     const { output, fragmentBytes } = this.#options;
-    const { chunk, frames } = this.#core;
-    const isOpen = this.#queue.flush({ output, chunk, frames, fragmentBytes });
+    const { chunk } = this.#core;
+    const isOpen = this.#queue.flush({ output, chunk, fragmentBytes });
     this.#core.bursts.delete(this);
     if (this.#queue.isFull) this.#core.bursts.add(this);
     if (!isOpen) this.#isBlocked = true;

@@ -108,11 +108,8 @@ export interface Recipients {
   readonly isOwn: boolean;
   count: number;
   readonly idLength: number;
-  /**
-   * Their id fields, back to back and immutable; undefined means they are read from each watcher.
-   * Streams whose watchers have the same ids come to share one array; see `RepeatRing`.
-   */
-  ids: Uint8Array | undefined;
+  /** Their id fields, back to back; undefined means they are read from each watcher. */
+  readonly ids: Uint8Array | undefined;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
 }

@@ -109,7 +109,7 @@ export class SliceReader {
     }
     if (encoded.events.length === 0) return { batch: undefined, next };
     const head = this.#headBefore(next);
-    return { batch: new Batch({ from, next, head, encoded, isShared: false }), next };
+    return { batch: new Batch({ from, next, head, encoded }), next };
   }
 
   /**

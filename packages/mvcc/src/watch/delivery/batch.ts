@@ -18,10 +18,6 @@ export class Batch {
   readonly bodyLength: number;
   /** Length of a response to watcher 0, whose id field is left out. */
   readonly length: number;
-  /** Several streams get it. */
-  readonly isShared: boolean;
-  /** Belongs to the hub's `RepeatRing`. */
-  readonly repeats: BatchRepeats = { newest: -1, count: 0 };
   /** The number of queued deliveries of this batch, maintained by the queues. */
   queued = 0;
   #body: Uint8Array | undefined;
@@ -32,7 +28,6 @@ export class Batch {
     readonly next: MainRevision;
     readonly head: Uint8Array;
     readonly encoded: Pick<Batch, "events" | "unread"> & { readonly bytes: number };
-    readonly isShared: boolean;
   }) {
     this.from = options.from;
     this.next = options.next;
@@ -40,7 +35,6 @@ export class Batch {
     const { events, bytes, unread } = options.encoded;
     this.events = events;
     this.unread = unread;
-    this.isShared = options.isShared;
     this.count = events.length + (unread?.count ?? 0);
     this.bodyLength = bytes + (unread?.bodyLength ?? 0);
     this.length = options.head.length + this.bodyLength;
@@ -81,12 +75,4 @@ export class Batch {
 /** Whether events of this total size are better handed over one by one than joined. */
 export function areLarge(events: readonly Uint8Array[], bytes: number): boolean {
   return bytes >= events.length * watchLimits.joinedEventBytesMax;
-}
-
-/** What a `RepeatRing` knows of a batch. */
-export interface BatchRepeats {
-  /** The number of its newest entry, which may have been evicted; -1 if there was none. */
-  newest: number;
-  /** How many were made. */
-  count: number;
 }

@@ -2,16 +2,15 @@ import { watchLimits } from "../limits.js";
 import type { FrameSpace, WatchCounters, WatchOutput } from "../output.js";
 import type { Recipients, Watcher } from "../watcher.js";
 import type { Batch } from "./batch.js";
-import type { FrameWriter } from "./frame-writer.js";
 import { type Delivery, responseSize } from "./recipients.js";
 import { piecesOf, wholeResponses } from "./response-chunks.js";
+import { writeResponses } from "./write-responses.js";
 
 /** gRPC's message prefix: compressed flag and length. */
 const PREFIX_BYTES = 5;
 
 export interface FlushOptions {
   readonly output: WatchOutput;
-  readonly frames: FrameWriter;
   /** Scratch memory of `watchLimits.chunkBytes`. */
   readonly chunk: Uint8Array;
   /** Size from which a response is split for watchers that allow it. */
@@ -155,11 +154,10 @@ export class DeliveryQueue {
       const fits = Math.floor((end - at) / (PREFIX_BYTES + responseSize(recipients, batch)));
       if (fits === 0 || isSingle(recipients, batch, options)) break;
       const count = Math.min(recipients.count - sent, fits);
-      at = options.frames.write(target, at, { recipients, batch, sent }, count);
+      at = writeResponses(target, at, { recipients, batch, sent }, count);
       this.#responses += count;
       this.#advance(recipients, batch, count);
     }
-    options.frames.finish();
     this.#counters.bytesSent += at - start;
     return at;
   }
