@@ -273,16 +273,8 @@ export const THREAD_START_PAUSE_MS_MAX = 2_000;
  */
 export const THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 } as const;
 
-/**
- * The largest buffer kept between commits. Source: a full commit of lmdb, and one large request.
- */
-export const SPARE_MEMORY_BYTES_MAX = 10 << 20;
-/**
- * A shorter commit takes a buffer of this size. V8 counts a buffer that a thread receives as growth
- * of its heap, and 8 MB of growth can start a full collection. Source: twice a commit without a
- * backlog; MinimumAllocationLimitGrowingStep in V8.
- */
-export const USUAL_COMMIT_BYTES = 2 << 20;
+/** A longer commit to LevelDB is huge. Source: a full commit, and one large request. */
+export const LEVELDB_HUGE_BATCH_BYTES = 10 << 20;
 
 /**
  * A LevelDB batch that has held more than that is dropped after this many smaller commits in a row.

@@ -2,7 +2,10 @@ import type { SentError } from "../scan/scan-messages.js";
 
 /** A store's requests to its commit thread, which answers them in order. */
 export type CommitRequest<Work> =
-  /** The first `length` bytes of `packed` are the operations; the answer returns the buffer. */
+  /**
+   * The first `length` bytes of `packed` are the operations. The answer returns the buffer, so that
+   * the main thread frees it: that thread collects garbage far more often.
+   */
   | {
       readonly id: number;
       readonly kind: "commit";

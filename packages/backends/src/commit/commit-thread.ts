@@ -4,7 +4,6 @@ import { THREAD_RESOURCE_LIMITS } from "../limits.js";
 import { BackendError } from "../port.js";
 import type { CommitAnswer, CommitRequest, CommitWarning } from "./commit-messages.js";
 import { type AnyOps, packOps } from "./packed-ops.js";
-import { SpareMemory } from "./spare-memory.js";
 
 export interface CommitThreadOptions {
   /** The built script; it calls `serveCommits`. */
@@ -32,7 +31,6 @@ interface Waiter<Result> {
 export class CommitThread<Work, Result> {
   readonly #file: string;
   readonly #worker: Worker;
-  readonly #spare = new SpareMemory();
   readonly #waiters = new Map<number, Waiter<Result>>();
   #nextId = 1;
   #gone: BackendError | undefined;
@@ -65,7 +63,7 @@ export class CommitThread<Work, Result> {
 
   /** Resolves when the commit is synced. The operations are copied at once. */
   commit(ops: AnyOps): Promise<Result> {
-    const { memory, length } = packOps(ops, this.#spare);
+    const { memory, length } = packOps(ops);
     const packed = memory.buffer as ArrayBuffer;
     return this.#ask({ id: this.#nextId++, kind: "commit", packed, length }, [packed]);
   }
@@ -111,7 +109,6 @@ export class CommitThread<Work, Result> {
     this.#waiters.delete(answer.id);
     if (this.#waiters.size === 0) this.#worker.unref();
     if ("result" in answer) {
-      if (answer.packed !== undefined) this.#spare.give(Buffer.from(answer.packed));
       waiter?.resolve(answer.result);
     } else if ("error" in answer) {
       waiter?.end(new BackendError(answer.error.code, answer.error.message));

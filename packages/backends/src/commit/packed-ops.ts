@@ -2,7 +2,6 @@ import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CHECKSUM_BYTES, checksumOf, compressSealed } from "../checksum/record-checksum.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import type { CompressedOp } from "../fast-paths.js";
-import type { SpareMemory } from "./spare-memory.js";
 
 /**
  * The operations of one commit in one buffer, which is transferred to the worker without a copy:
@@ -34,11 +33,11 @@ export interface OpTotals {
 /** The operations of one commit, as objects or packed. */
 export type AnyOps = readonly CompressedOp[] | PackedOps;
 
-export function packOps(ops: AnyOps, spare: SpareMemory): PackedOps {
+export function packOps(ops: AnyOps): PackedOps {
   if ("memory" in ops) return ops;
   const totals = totalsOf(ops);
   const length = packedLength(totals);
-  const memory = spare.take(length);
+  const memory = Buffer.allocUnsafeSlow(length);
   packOpsAt(ops, memory, 0);
   return { ...totals, memory, length };
 }

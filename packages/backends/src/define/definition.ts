@@ -128,7 +128,7 @@ export interface EngineDefinition<Settings extends SettingsDeclaration> {
   readonly compactsDuringWrites?: boolean;
   /**
    * Whether the store is done with a write's keys and values when `write` returns or its promise
-   * settles. Default false. If true, an engine with a `module` gets its writes in reused memory.
+   * settles. Default false. If true, an engine with a `module` has that memory freed sooner.
    */
   readonly copiesWrites?: boolean;
   /**

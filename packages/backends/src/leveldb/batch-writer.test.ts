@@ -3,8 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../commit/packed-ops.js";
-import { SpareMemory } from "../commit/spare-memory.js";
-import { LEVELDB_HUGE_BATCH_COMMITS, SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
 import { BatchWriter } from "./batch-writer.js";
 import { storedKey } from "./key-codec.js";
 import { openStore } from "./open-store.js";
@@ -20,16 +19,16 @@ test("commits share one batch, which forgets each of them and is given up once h
   const writer = new BatchWriter(store, "plain");
   const put = (key: string, bytes: number): Promise<void> => {
     const op = { bucket: "meta", key: Buffer.from(key), value: Buffer.alloc(bytes) } as const;
-    const { memory, length } = packOps([op], new SpareMemory());
+    const { memory, length } = packOps([op]);
     return writer.write(memory.subarray(0, length), undefined);
   };
   const stored = (key: string): Buffer => storedKey("meta", Buffer.from(key));
 
   await put("a", 10);
   await store.del(stored("a"));
-  await put("b", SPARE_MEMORY_BYTES_MAX);
+  await put("b", LEVELDB_HUGE_BATCH_BYTES);
   await put("b", 10);
-  await put("b", SPARE_MEMORY_BYTES_MAX);
+  await put("b", LEVELDB_HUGE_BATCH_BYTES);
   for (let i = 0; i < LEVELDB_HUGE_BATCH_COMMITS; i++) await put("b", 10);
   expect(made).toHaveBeenCalledTimes(1);
   await put("c", 10);
@@ -41,7 +40,7 @@ test("commits share one batch, which forgets each of them and is given up once h
 test("LevelDB is told to sync each commit", async () => {
   const batch = { _write: vi.fn(), _clear() {} };
   const store = { batch: () => batch } as unknown as Awaited<ReturnType<typeof openStore>>;
-  const { memory, length } = packOps([], new SpareMemory());
+  const { memory, length } = packOps([]);
   await new BatchWriter(store, "plain").write(memory.subarray(0, length), undefined);
   expect(batch._write).toHaveBeenCalledExactlyOnceWith({ sync: true });
 });

@@ -1,6 +1,6 @@
 import { unpackOps } from "../commit/packed-ops.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
-import { LEVELDB_HUGE_BATCH_COMMITS, SPARE_MEMORY_BYTES_MAX } from "../limits.js";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
 import { prefixInto } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 
@@ -52,7 +52,7 @@ export class BatchWriter {
     await batch._write({ sync: true });
     batch._clear();
     // An empty batch keeps the memory of its largest commit, which further huge ones can use.
-    if (packed.length > SPARE_MEMORY_BYTES_MAX) this.#commitsLeft = LEVELDB_HUGE_BATCH_COMMITS;
+    if (packed.length > LEVELDB_HUGE_BATCH_BYTES) this.#commitsLeft = LEVELDB_HUGE_BATCH_COMMITS;
     if (this.#commitsLeft-- > 0) {
       this.#batch = batch;
       return;

@@ -14,7 +14,7 @@ export interface StoreThreadData {
 
 /** The store's requests to its worker, other than scans; answered in order. */
 export type ThreadRequest =
-  /** The first `length` bytes of `packed` are the operations; the memory comes back. */
+  /** The first `length` bytes of `packed` are the operations, as in `CommitRequest`. */
   | {
       readonly kind: "commit";
       readonly id: number;

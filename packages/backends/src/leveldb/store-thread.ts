@@ -1,6 +1,5 @@
 import { asBuffer } from "@kvorum/base";
 import { type AnyOps, packOps } from "../commit/packed-ops.js";
-import { SpareMemory } from "../commit/spare-memory.js";
 import type { ValueEncoding } from "../compression/value-encoding.js";
 import { BackendError } from "../port.js";
 import { ScanThread } from "../scan/scan-thread.js";
@@ -23,7 +22,6 @@ interface Waiter {
  */
 export class StoreThread {
   readonly scans: ScanThread;
-  readonly #spare = new SpareMemory();
   readonly #waiters = new Map<number, Waiter>();
   #nextId = 1;
 
@@ -58,7 +56,7 @@ export class StoreThread {
 
   /** Resolves when the commit is synced. The operations are copied at once. */
   async commit(ops: AnyOps): Promise<void> {
-    const { memory, length } = packOps(ops, this.#spare);
+    const { memory, length } = packOps(ops);
     const packed = memory.buffer as ArrayBuffer;
     await this.#ask({ kind: "commit", id: this.#nextId++, packed, length }, [packed]);
   }
@@ -105,10 +103,9 @@ export class StoreThread {
   }
 
   #receive(answer: ThreadAnswer): void {
-    const { id, packed, error } = answer;
+    const { id, error } = answer;
     const waiter = this.#waiters.get(id);
     this.#waiters.delete(id);
-    if (packed !== undefined) this.#spare.give(Buffer.from(packed));
     if (error === undefined) waiter?.resolve(answer);
     else waiter?.reject(new BackendError(error.code, error.message));
   }

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
 import { afterAll, expect, test } from "vitest";
 import { packOps } from "../commit/packed-ops.js";
-import { SpareMemory } from "../commit/spare-memory.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { LMDB_COPY_STEP_BYTES } from "../limits.js";
 import { BUCKETS, type Op } from "../port.js";
@@ -20,7 +19,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const STEP_BYTES = 20_000;
 
 function write(environment: Environment, ops: readonly Op[], copy?: StoreCopy): void {
-  const { memory, length } = packOps(ops, new SpareMemory());
+  const { memory, length } = packOps(ops);
   writeOps(environment, memory.subarray(0, length), { observer: copy });
 }
 

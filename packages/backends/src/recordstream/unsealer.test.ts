@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { BUCKET_IDS } from "../checksum/bucket-id.js";
 import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../checksum/record-checksum.js";
 import { packOps, unpackOps } from "../commit/packed-ops.js";
-import { SpareMemory } from "../commit/spare-memory.js";
 import { textOf } from "../compression/test-values.js";
 import { assertRecords } from "../conformance/assertions.js";
 import { collectNow } from "../conformance/context.js";
@@ -101,7 +100,7 @@ test("a frame that comes with a put is stored, not made again", () => {
     { ...TEXT, compressed },
     { ...TEXT, value: undefined },
   ];
-  const { memory, length } = packOps(ops, new SpareMemory());
+  const { memory, length } = packOps(ops);
   const seen: unknown[] = [];
   unpackOps(memory.subarray(0, length), "plain", {
     put: (_, key, sealed) => seen.push([key, sealed]),

@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../commit/packed-ops.js";
-import { SpareMemory } from "../commit/spare-memory.js";
 import { noise, revisionKey } from "../conformance/model.js";
 import { SCAN_WAITING_BATCHES } from "../limits.js";
 import { openEnvironment } from "../lmdb/environment.js";
@@ -30,7 +29,7 @@ function lmdbView(file: string, values: "plain" | "zstd") {
   const environment = openEnvironment(file);
   onTestFinished(() => environment.root.close());
   const ops = RECORDS.map(([key, value]) => ({ bucket: "key" as const, key, value }));
-  const { memory, length } = packOps(ops, new SpareMemory());
+  const { memory, length } = packOps(ops);
   writeOps(environment, memory.subarray(0, length), { values });
   return new FileView({ file, isVerified: true });
 }
