@@ -3,8 +3,8 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPLACE_MEMBER } from "@kvorum/backends/define";
-import { checkMark, removeMark, writeMark } from "./closed-mark.js";
-import { refusePartial } from "./refuse-partial.js";
+import { refusePartial } from "./format/refuse-partial.js";
+import { checkMark, removeMark, writeMark } from "./repair/closed-mark.js";
 import { forgetUnfinished } from "./repair/forget-unfinished.js";
 
 type Library = typeof import("@harperfast/rocksdb-js");

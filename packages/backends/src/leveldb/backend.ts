@@ -38,7 +38,7 @@ import { KeyScratch, rangeOfKey } from "./key-codec.js";
 import type { LeveldbStore } from "./open-store.js";
 import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./repair/table-links.js";
 import { UnverifiedTables } from "./repair/unverified-tables.js";
-import { StoreThread } from "./store-thread.js";
+import { StoreThread } from "./thread/store-thread.js";
 
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: true, zeroCopyReads: false },

@@ -28,17 +28,17 @@ import { ReadAhead } from "../prefetch/read-ahead.js";
 import { ScanThread } from "../scan/scan-thread.js";
 import type { VerifyMessage } from "../scan/serve-verification.js";
 import { Verification } from "../scan/verification.js";
+import type { Commits, Result } from "./commit/messages.js";
+import { awaitCommits } from "./commit/start-commits.js";
 import { removeDataInSteps } from "./data-file.js";
-import { type DefragmentHost, defragment } from "./defragment.js";
+import { type DefragmentHost, defragment } from "./defragment/defragment.js";
 import { type Environment, pinNow, statOf } from "./environment.js";
 import { prefetchRecords } from "./format/prefetch-records.js";
 import { RecordFinder } from "./format/record-finder.js";
 import { type Structure, verifyTables } from "./format/verify.js";
 import { isLongKey, splitLong, storedKey } from "./key-codec.js";
-import type { Commits, Result } from "./messages.js";
-import { awaitCommits } from "./start-commits.js";
-import { LmdbView } from "./view.js";
-import type { ScanThreadData } from "./worker.js";
+import type { ScanThreadData } from "./scan/scan-worker.js";
+import { LmdbView } from "./scan/view.js";
 
 export const CAPABILITIES: Capabilities = {
   ...{ persistent: true, onlineDefragment: true, compression: false, zeroCopyReads: false },
@@ -284,7 +284,7 @@ export class LmdbBackend implements FastBackend {
     if (this.#startedThread?.isGone) this.#startedThread = undefined;
     this.#startedThread ??= new ScanThread({
       // Always the built file, even when run from source: a worker can't run TypeScript.
-      script: new URL("../../dist/lmdb/worker.js", import.meta.url),
+      script: new URL("../../dist/lmdb/scan/scan-worker.js", import.meta.url),
       workerData: this.#verification.done
         ? { ...this.#threadData, structure: undefined }
         : this.#threadData,

@@ -8,6 +8,7 @@ import type { StoredEntry, StoredRange } from "../define/definition.js";
 import { explainWrite } from "../errors/write-error.js";
 import { BackendError, BUCKETS, type Bucket, type Op } from "../port.js";
 import { yieldToEvents } from "../scan/scan-batch.js";
+import { startCommits } from "./commit/start-commits.js";
 import {
   copyFile,
   currentDataFile,
@@ -15,7 +16,7 @@ import {
   removeOlderData,
   requireSpaceForLock,
 } from "./data-file.js";
-import { openCopy } from "./defragment.js";
+import { openCopy } from "./defragment/defragment.js";
 import {
   type Environment,
   openEnvironment,
@@ -25,7 +26,6 @@ import {
 import { storedRange } from "./format/file-view.js";
 import { versionOfFile } from "./format/page-format.js";
 import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
-import { startCommits } from "./start-commits.js";
 
 /** The same stores, read and written by LMDB alone, whatever its pages look like. */
 export const engine = defineEngine({

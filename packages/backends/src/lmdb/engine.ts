@@ -7,11 +7,11 @@ import { pagedEngine } from "../lifecycle/paged-engine.js";
 import { prepareDirectory, syncDirectory } from "../os/directory.js";
 import type { Backend, OpenOptions } from "../port.js";
 import { CAPABILITIES, LmdbBackend } from "./backend.js";
+import { startCommits } from "./commit/start-commits.js";
 import { currentDataFile, dataFile, removeOlderData, requireSpaceForLock } from "./data-file.js";
 import { openEnvironment } from "./environment.js";
 import { verifyRoots } from "./format/verify.js";
 import { recoverFile } from "./repair/recover-file.js";
-import { startCommits } from "./start-commits.js";
 
 /** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
 export const engine: FastEngine = pagedEngine({

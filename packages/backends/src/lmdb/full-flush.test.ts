@@ -14,7 +14,7 @@ import { isMainThread } from "node:worker_threads";
 if (!isMainThread) {
   // The libraries choose their binaries by the real system.
   await import("${built("environment")}");
-  await import("${built("write-ops")}");
+  await import("${built("commit/write-ops")}");
   Object.defineProperty(process, "platform", { value: "${platform}" });
   let syncs = 0;
   fs.fdatasyncSync = (fd) => {

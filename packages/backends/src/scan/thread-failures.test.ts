@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { collectNow } from "../conformance/context.js";
-import { StoreThread } from "../leveldb/store-thread.js";
+import { StoreThread } from "../leveldb/thread/store-thread.js";
 import { loadEngine } from "../load-engine.js";
 import { ScanThread } from "./scan-thread.js";
 

@@ -45,7 +45,7 @@ async function open({ directory, warn }: OpenOptions, values: ValueEncoding): Pr
     await recoverFile(file);
     committer = new CommitThread({
       // Always the built file, even when run from source: a worker can't run TypeScript.
-      script: new URL("../../dist/sqlite/worker.js", import.meta.url),
+      script: new URL("../../dist/sqlite/commit/commit-worker.js", import.meta.url),
       workerData: { file, values } satisfies WriterData,
       file,
       warn,
@@ -79,7 +79,7 @@ async function openToFill(
   });
   const file = join(directory, FILE);
   const thread = new CommitThread<"open", undefined>({
-    script: new URL("../../dist/sqlite/fill-worker.js", import.meta.url),
+    script: new URL("../../dist/sqlite/commit/fill-worker.js", import.meta.url),
     workerData: { file, values } satisfies WriterData,
     file,
   });
@@ -88,7 +88,7 @@ async function openToFill(
 
 function startScanThread(file: string, warn: OpenOptions["warn"]): ScanThread {
   return new ScanThread({
-    script: new URL("../../dist/sqlite/scan-worker.js", import.meta.url),
+    script: new URL("../../dist/sqlite/scan/scan-worker.js", import.meta.url),
     workerData: { file },
     file,
     reusesMemory: true,

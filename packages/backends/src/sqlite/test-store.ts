@@ -4,9 +4,9 @@ import { CHECKSUM_BYTES, writeSealed } from "../checksum/record-checksum.js";
 import type { Bucket, ScanRange } from "../port.js";
 import type { ReadAhead } from "../prefetch/read-ahead.js";
 import { BatchMemory } from "../scan/batch-memory.js";
+import { openTableWriter } from "./commit/table-writer.js";
 import { type Connection, openConnection } from "./connection.js";
 import { FileView } from "./format/file-view.js";
-import { openTableWriter } from "./table-writer.js";
 import { prepareTables } from "./tables.js";
 
 /** Records in their order, as one text with a character for each byte, which is compared fast. */

@@ -11,7 +11,7 @@ import type { StoreFiles } from "../format/store-files.js";
 import type { LiveTable } from "../format/version-edit.js";
 import { FIRST_KEY, LAST_KEY, storedKey } from "../key-codec.js";
 import { openStore } from "../open-store.js";
-import { StoreView } from "../store-view.js";
+import { StoreView } from "../thread/store-view.js";
 import { linkTables, releaseLinks, removeLinks } from "./table-links.js";
 import { UnverifiedTables } from "./unverified-tables.js";
 

@@ -10,7 +10,7 @@ import type { ReadAhead } from "../../prefetch/read-ahead.js";
 import type { BatchMemory } from "../../scan/batch-memory.js";
 import type { ServedView } from "../../scan/serve-scans.js";
 import { type Connection, openConnection } from "../connection.js";
-import { type Asker, beginSnapshot } from "../snapshot.js";
+import { type Asker, beginSnapshot } from "../scan/snapshot.js";
 import { LARGE_VALUES, SPLIT_BUCKET, tableOf } from "../tables.js";
 import type { KeyPlace } from "./compare-keys.js";
 import { LargeValues } from "./large-values.js";

@@ -4,7 +4,7 @@ import { missingFile } from "../../errors/missing-file.js";
 import { syncDirectory } from "../../os/directory.js";
 import { loadTryLock } from "../../os/load-try-lock.js";
 import { BackendError } from "../../port.js";
-import { READERS_LOCK } from "../readers-lock.js";
+import { READERS_LOCK } from "../commit/readers-lock.js";
 import { verifyWal } from "./verify-wal.js";
 
 /**

@@ -1,0 +1,57 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nodeClock } from "@kvorum/base/node";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { engine } from "../engine.js";
+
+const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0 }));
+
+vi.mock("node:worker_threads", async (original) => {
+  const threads = await original<typeof import("node:worker_threads")>();
+  const Worker = new Proxy(threads.Worker, {
+    construct(target, args) {
+      if (refusals.left-- > 0) throw new Error("EAGAIN");
+      const lateFailure = 'throw new Error("Cannot find native binding")';
+      if (refusals.lateLeft-- > 0) return new target(lateFailure, { eval: true });
+      return Reflect.construct(target, args);
+    },
+  });
+  return { ...threads, Worker };
+});
+
+const key = Buffer.from("k");
+const ops = [{ bucket: "key", key, value: key }] as const;
+
+async function openStore(warn: (message: string) => void) {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  const store = await engine.open({ directory, warn });
+  onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
+  return store;
+}
+
+test.each([
+  ["at the limit of processes", { left: 3 }, "ulimit -u"],
+  ["while it can't load its libraries", { lateLeft: 2 }, "Cannot find"],
+])("a commit waits for its thread %s", async (_when, shortage, text) => {
+  const warn = vi.fn();
+  const store = await openStore(warn);
+  Object.assign(refusals, shortage);
+  await store.commit(ops);
+  expect(store.get("key", key)).toEqual(key);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(text)]]);
+});
+
+test("a scan names the limit of processes", async () => {
+  const store = await openStore(() => {});
+  refusals.left = 1;
+  await expect(store.view()).rejects.toThrow("raise the limit of processes");
+});
+
+test("a commit gives up after a minute, however few tries that took", async () => {
+  const now = vi.spyOn(nodeClock, "nowMs");
+  onTestFinished(() => now.mockRestore());
+  const store = await openStore(() => void now.mockReturnValue(Number.MAX_SAFE_INTEGER));
+  refusals.lateLeft = 2;
+  await expect(store.commit(ops)).rejects.toThrow("Cannot find");
+});

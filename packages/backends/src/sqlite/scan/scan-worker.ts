@@ -1,0 +1,19 @@
+import { parentPort, workerData } from "node:worker_threads";
+import { assert } from "@kvorum/base";
+import { warnThrough } from "../../commit/serve-commits.js";
+import { ReadAhead } from "../../prefetch/read-ahead.js";
+import { serveScans } from "../../scan/serve-scans.js";
+import { type Connection, openConnection } from "../connection.js";
+import { FileView } from "../format/file-view.js";
+import type { ViewParameters } from "../messages.js";
+
+/** The scan thread. Each view has its own connection here. */
+assert(parentPort !== null, "this script runs in a worker thread");
+const file: string = workerData.file;
+const readAhead = new ReadAhead({ warn: warnThrough(parentPort) });
+let asker: Connection | undefined;
+serveScans(parentPort, file, (parameters) => {
+  const { descriptor } = parameters as ViewParameters;
+  asker ??= openConnection(file, { mayCreate: false });
+  return new FileView({ file, descriptor, asker, readAhead });
+});
