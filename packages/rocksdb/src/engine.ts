@@ -56,7 +56,6 @@ export const engine = defineEngine({
     let pace: DiskPace | undefined;
     return {
       get: (bucket, key) => database[bucket].getSync(key),
-      scan: scanOf(database),
 
       write(ops) {
         pace ??= new DiskPace(directory);
@@ -71,6 +70,8 @@ export const engine = defineEngine({
         );
         database.key.syncWalSync();
       },
+
+      scan: scanOf(database),
 
       view() {
         const transaction = new library.Transaction(database.key.store);

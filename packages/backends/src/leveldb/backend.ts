@@ -135,23 +135,6 @@ export class LeveldbBackend implements FastBackend {
     return unseal({ bucket, key, stored, file: this.#directory });
   }
 
-  get isCold(): boolean {
-    return this.#coldReads.isCold;
-  }
-
-  readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
-    this.#hints ??= new BlockHints({
-      ...{ directory: this.#directory, clock: nodeClock, indexes: this.#indexes },
-      liveTables: () => this.#thread().liveTables(),
-    });
-    try {
-      this.#coldReads.readAhead(keys.length, (by) => this.#hints!.give(by, keys));
-    } catch (error) {
-      throw toBackendError(error, this.#directory);
-    }
-  }
-
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
     return this.#beginCommit(ops, onCopied);
@@ -229,6 +212,23 @@ export class LeveldbBackend implements FastBackend {
     await this.#size.close();
     await this.#store.close();
     if (this.#links !== undefined) await releaseLinks(this.#directory, this.#links);
+  }
+
+  get isCold(): boolean {
+    return this.#coldReads.isCold;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    this.#hints ??= new BlockHints({
+      ...{ directory: this.#directory, clock: nodeClock, indexes: this.#indexes },
+      liveTables: () => this.#thread().liveTables(),
+    });
+    try {
+      this.#coldReads.readAhead(keys.length, (by) => this.#hints!.give(by, keys));
+    } catch (error) {
+      throw toBackendError(error, this.#directory);
+    }
   }
 
   #beginCommit(ops: AnyOps, onCopied?: () => void): Promise<void> {

@@ -9,10 +9,7 @@ import { type Backend, BackendError, type OpenOptions } from "../port.js";
 import { ownEngine } from "../port-only.js";
 import { CAPABILITIES, LeveldbBackend } from "./backend.js";
 import { readLiveFiles } from "./format/read-live-files.js";
-import { TableFiles } from "./format/table-files.js";
 import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
-import { verifyTables } from "./format/verify-tables.js";
-import type { LiveFiles } from "./format/version-edit.js";
 import { type LeveldbStore, openStore, type StoreSettings } from "./open-store.js";
 import { joinVersions } from "./repair/join-versions.js";
 import { redoLogs } from "./repair/redo-logs.js";
@@ -21,15 +18,17 @@ import { repairManifest } from "./repair/repair-manifest.js";
 import {
   type LinkedTables,
   linkReplaced,
-  linkTables,
   oldLinks,
   releaseLinks,
   removeLinks,
-  replacedUnchecked,
 } from "./repair/table-links.js";
+import { verifyBeforeOpen, verifyReplaced } from "./repair/verify-at-open.js";
 import { settingsOf } from "./settings.js";
 
-/** LevelDB: a log-structured merge tree with Snappy. The smallest files. */
+/**
+ * LevelDB: a log-structured merge tree with Snappy. The smallest files. This file opens a store;
+ * `backend.ts` has its `get`, `commit` and `view`.
+ */
 export const engine: FastEngine = engineWith({});
 
 function engineWith(given: Readonly<Record<string, string>>): FastEngine {
@@ -96,45 +95,6 @@ async function openOrRepair(directory: string, settings: StoreSettings): Promise
     const isLocked = toBackendError(refusal, directory).code === "LOCKED";
     if (isLocked || !(await repairManifest(directory))) throw refusal;
     return openStore(directory, settings);
-  }
-}
-
-/** @throws BackendError "CORRUPT" naming a table that LevelDB has replaced since */
-async function verifyReplaced(directory: string, live: LiveFiles): Promise<void> {
-  for await (const { links, numbers } of replacedUnchecked(directory, live)) {
-    const files = new TableFiles(links);
-    try {
-      for (const number of numbers) for (const _ of verifyTables([files.table(number)], ["large"]));
-    } catch (error) {
-      // Another process has the store open and has verified the table. LevelDB's lock reports that.
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    } finally {
-      files.close();
-    }
-  }
-}
-
-/**
- * Verifies each SSTable's index and filter, and the data blocks of the small buckets. Returns the
- * tables whose large part remains to be verified in the background.
- */
-async function verifyBeforeOpen(
-  directory: string,
-  live: LiveFiles,
-): Promise<LinkedTables | undefined> {
-  const tables = [...live.tables.values()];
-  if (tables.length === 0) return undefined;
-  const linked = await linkTables(directory, tables);
-  const files = new TableFiles(directory);
-  try {
-    const opened = tables.map(({ number }) => files.table(number));
-    for (const _ of verifyTables(opened, linked ? ["small"] : ["small", "large"]));
-    return linked;
-  } catch (error) {
-    if (linked !== undefined) await removeLinks(linked.links);
-    throw error;
-  } finally {
-    files.close();
   }
 }
 

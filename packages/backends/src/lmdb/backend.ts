@@ -123,24 +123,6 @@ export class LmdbBackend implements FastBackend {
     return isLongKey(key) ? splitLong(value)?.value : value;
   }
 
-  get isCold(): boolean {
-    return this.#coldReads.isCold;
-  }
-
-  readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
-    const { file: path } = this.#environment;
-    const pin = pinNow(this.#environment);
-    try {
-      const target = { path, purpose: "read" } as const;
-      this.#coldReads.readAhead(keys.length, (by) => prefetchRecords(by, target, keys));
-    } catch (error) {
-      throw toBackendError(error, path);
-    } finally {
-      pin.done();
-    }
-  }
-
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
     return this.#beginCommit(ops, onCopied);
@@ -202,6 +184,24 @@ export class LmdbBackend implements FastBackend {
     await this.#startedThread?.close();
     this.#verification.fail(new BackendError("CLOSED", `${this.#directory}: the store is closed`));
     await this.#environment.root.close();
+  }
+
+  get isCold(): boolean {
+    return this.#coldReads.isCold;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    const { file: path } = this.#environment;
+    const pin = pinNow(this.#environment);
+    try {
+      const target = { path, purpose: "read" } as const;
+      this.#coldReads.readAhead(keys.length, (by) => prefetchRecords(by, target, keys));
+    } catch (error) {
+      throw toBackendError(error, path);
+    } finally {
+      pin.done();
+    }
   }
 
   /**

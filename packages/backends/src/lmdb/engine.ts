@@ -13,7 +13,10 @@ import { openEnvironment } from "./environment.js";
 import { verifyRoots } from "./format/verify.js";
 import { recoverFile } from "./repair/recover-file.js";
 
-/** LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. */
+/**
+ * LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. This file opens a store;
+ * `backend.ts` has its `get`, `commit` and `view`.
+ */
 export const engine: FastEngine = pagedEngine({
   name: "lmdb",
   capabilities: CAPABILITIES,

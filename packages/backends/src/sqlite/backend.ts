@@ -139,24 +139,6 @@ export class SqliteBackend implements FastBackend {
     return unseal({ bucket, key, stored, file: this.#file });
   }
 
-  /**
-   * False for a small store: its memory map is read in large chunks, which soon cache all of it.
-   * Source: a 1 GB store read 14,000 records a second that way, and 10,000 with prefetching.
-   */
-  get isCold(): boolean {
-    return this.#coldReads.isCold && this.#stat.sizeBytes > this.#smallBytesMax;
-  }
-
-  readAhead(keys: readonly Buffer[]): void {
-    this.#health.check();
-    try {
-      this.#pagedTables ??= new PagedTables(this.#connection, this.#descriptor, "read");
-      this.#coldReads.readAhead(keys.length, (by) => this.#pagedTables!.readAhead(by, keys));
-    } catch (error) {
-      throw toBackendError(error, this.#file);
-    }
-  }
-
   commit(ops: readonly Op[], onCopied?: () => void): Promise<void> {
     checkOps(ops);
     return this.#beginCommit(ops, onCopied);
@@ -212,6 +194,24 @@ export class SqliteBackend implements FastBackend {
     this.#connection.close();
     await this.#committer.close();
     closeSync(this.#descriptor);
+  }
+
+  /**
+   * False for a small store: its memory map is read in large chunks, which soon cache all of it.
+   * Source: a 1 GB store read 14,000 records a second that way, and 10,000 with prefetching.
+   */
+  get isCold(): boolean {
+    return this.#coldReads.isCold && this.#stat.sizeBytes > this.#smallBytesMax;
+  }
+
+  readAhead(keys: readonly Buffer[]): void {
+    this.#health.check();
+    try {
+      this.#pagedTables ??= new PagedTables(this.#connection, this.#descriptor, "read");
+      this.#coldReads.readAhead(keys.length, (by) => this.#pagedTables!.readAhead(by, keys));
+    } catch (error) {
+      throw toBackendError(error, this.#file);
+    }
   }
 
   #scans(): ScanThread {

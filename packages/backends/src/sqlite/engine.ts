@@ -17,7 +17,10 @@ import { checkVersion } from "./format/check-version.js";
 import type { Committer, WriterData } from "./messages.js";
 import { recoverFile } from "./repair/recover-file.js";
 
-/** SQLite: one file that every tool can open. */
+/**
+ * SQLite: one file that every tool can open. This file opens a store; `backend.ts` has its `get`,
+ * `commit` and `view`.
+ */
 export const engine: FastEngine = pagedEngine({
   name: "sqlite",
   capabilities: CAPABILITIES,
