@@ -5,9 +5,9 @@ import { BUCKETS, type Bucket, type Op } from "../port.js";
 import { openConnection } from "./connection.js";
 
 /**
- * The fallback engine: the same stores, accessed only through SQL statements. Scans take several
- * times as long. It is for files whose page format Kvorum can't read directly, which a future
- * SQLite may write.
+ * The fallback engine: the same stores, accessed only through SQL statements. It is for files
+ * whose page format Kvorum can't read directly, which a future SQLite may write. Its scans of small
+ * records are slower, and don't notice a corrupt page that hides records.
  */
 export const engine = defineEngine({
   name: "sqlite",
