@@ -196,7 +196,7 @@ describe.each(sampleOf(["lmdb", "sqlite"]))("in %s, which checks no keys,", (eng
     }
     const refused = await launchKvorum(engine, { dataDir: node.dataDir });
     onTestFinished(() => refused.stop("SIGKILL"));
-    await expect(refused.serving()).rejects.toThrow(`of bucket \\"${bucket}\\" is damaged`);
+    await expect(refused.serving()).rejects.toThrow(`of bucket \\"${bucket}\\" is corrupt`);
   });
 });
 

@@ -165,7 +165,7 @@ test("a corrupt store is refused, and stays", async () => {
   const corrupt = fs.readFileSync(file, "latin1").replaceAll("29292929", "29292920");
   fs.writeFileSync(file, corrupt, "latin1");
   await expect(startEmbedded({ dataDir, backend: "leveldb" })).rejects.toThrow(
-    /not converted to "leveldb": .* damaged.*start with backend: "lmdb"/,
+    /not converted to "leveldb": .* corrupt.*start with backend: "lmdb"/,
   );
   expect(storesIn(dataDir)).toEqual(["db"]);
   expect(fs.readFileSync(file, "latin1") === corrupt).toBe(true);

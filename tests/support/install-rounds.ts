@@ -186,7 +186,7 @@ class ScatteredLoad {
   #writers: Promise<void>[] = [];
   #isStopped = true;
   /** At full speed only while a test waits for writes or for the moment of a kill. */
-  #isHurried = false;
+  #skipsPauses = false;
   acknowledged = 0;
 
   constructor(cluster: TestCluster, prng: Prng) {
@@ -226,9 +226,9 @@ class ScatteredLoad {
   }
 
   async hurried(wait: () => Promise<unknown>): Promise<void> {
-    this.#isHurried = true;
+    this.#skipsPauses = true;
     await wait().finally(() => {
-      this.#isHurried = false;
+      this.#skipsPauses = false;
     });
   }
 
@@ -240,7 +240,7 @@ class ScatteredLoad {
         if (member === undefined) throw new Error("no member runs");
         await this.#write(member);
         this.acknowledged++;
-        if (!this.#isHurried) await sleep(WRITER_REST_MS);
+        if (!this.#skipsPauses) await sleep(WRITER_REST_MS);
       } catch {
         place++;
         await sleep(20);

@@ -38,7 +38,7 @@ function plainBackend(backend: Backend): Backend {
     commit: (ops) => backend.commit(ops),
     view: async () => plainView(await backend.view()),
     stat: () => backend.stat(),
-    defragment: (onProgress, mayHurry) => backend.defragment(onProgress, mayHurry),
+    defragment: (onProgress, maySkipPauses) => backend.defragment(onProgress, maySkipPauses),
     close: () => backend.close(),
   };
 }

@@ -128,13 +128,13 @@ export interface Backend {
    * may join the defragmentation that is already running.
    * @param onProgress called before each step; if it throws, the defragmentation stops there and
    *   rejects, and the store remains usable as it is
-   * @param mayHurry true while the engine need not sleep between steps to make way for requests
+   * @param maySkipPauses true while the engine need not sleep between steps to make way for requests
    * @throws BackendError "NO_SPACE" | "IO" | "CORRUPT" | "CLOSED"; "CLOSED" if the store is closed
    *   meanwhile, which ends the defragmentation at its next step
    */
   defragment(
     onProgress: (progress: DefragmentProgress) => void,
-    mayHurry?: () => boolean,
+    maySkipPauses?: () => boolean,
   ): Promise<void>;
 
   /**

@@ -41,7 +41,7 @@ export class BatchChecksum {
    * The index of the first corrupt record, or undefined. Resets for the next batch.
    * @param records one for each call of `expect`
    */
-  findDamaged({ count, bytes, bounds }: PackedRecords): number | undefined {
+  findCorrupt({ count, bytes, bounds }: PackedRecords): number | undefined {
     const expected = this.#expected;
     this.#expected = this.#head;
     this.#count = 0;
@@ -49,7 +49,7 @@ export class BatchChecksum {
     if (crc32c(whole.subarray(bounds[0]), ~this.#head >>> 0) === ~expected >>> 0) return undefined;
     let corrupt = 0;
     while (corrupt < count && this.#isIntact(corrupt, whole, bounds)) corrupt++;
-    assert(corrupt < count, "what is damaged as a whole has a damaged record");
+    assert(corrupt < count, "a corrupt batch has a corrupt record");
     return corrupt;
   }
 

@@ -63,9 +63,9 @@ test("a wrong checksum, another bucket and a record without a checksum are found
   const builder = new CheckedBuilder({ file: FILE, bucket: "key" });
   const [key, value] = [Buffer.from("key"), Buffer.from("value")];
   builder.addParts(key, value, recordChecksum("key", key, value) ^ 1);
-  expect(() => builder.take()).toThrow(/\/data\/file.*damaged/);
+  expect(() => builder.take()).toThrow(/\/data\/file.*corrupt/);
   builder.addParts(key, value, recordChecksum("meta", key, value));
-  expect(() => builder.take()).toThrow(/damaged/);
+  expect(() => builder.take()).toThrow(/corrupt/);
   const short = { key: Buffer.from("0key"), keyLength: 4, values: Buffer.alloc(3) };
-  expect(() => builder.addStored({ ...short, valueStart: 0, valueEnd: 3 })).toThrow(/damaged/);
+  expect(() => builder.addStored({ ...short, valueStart: 0, valueEnd: 3 })).toThrow(/corrupt/);
 });

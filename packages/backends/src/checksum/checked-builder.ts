@@ -103,7 +103,7 @@ export class CheckedBuilder {
   take(): PackedRecords {
     const { inOrder } = this.#options;
     const records = { ...this.#builder.take(), inOrder, sealed: this.#sealed?.take() };
-    const index = this.#checksum.findDamaged(records);
+    const index = this.#checksum.findCorrupt(records);
     if (index === undefined) return records;
     const { bytes, bounds } = records;
     throw this.#corruptionError(bytes.subarray(bounds[3 * index], bounds[3 * index + 1]));

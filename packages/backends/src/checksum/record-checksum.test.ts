@@ -34,9 +34,9 @@ test("each changed bit, another key and another bucket are found", () => {
   for (let bit = 0; bit < stored.length * 8; bit++) {
     const damaged = Buffer.from(stored);
     damaged[bit >> 3]! ^= 1 << (bit & 7);
-    expect(() => unseal({ ...record, stored: damaged })).toThrow(/\/data\/file.*damaged/);
+    expect(() => unseal({ ...record, stored: damaged })).toThrow(/\/data\/file.*corrupt/);
   }
-  expect(() => unseal({ ...record, bucket: "meta" })).toThrow(/damaged/);
-  expect(() => unsealCopy({ ...record, key: Buffer.from("kez") })).toThrow(/damaged/);
-  expect(() => unseal({ ...record, stored: Buffer.alloc(3) })).toThrow(/damaged/);
+  expect(() => unseal({ ...record, bucket: "meta" })).toThrow(/corrupt/);
+  expect(() => unsealCopy({ ...record, key: Buffer.from("kez") })).toThrow(/corrupt/);
+  expect(() => unseal({ ...record, stored: Buffer.alloc(3) })).toThrow(/corrupt/);
 });

@@ -129,7 +129,7 @@ export function corruptRecord(file: string, bucket: Bucket, key: Uint8Array): Ba
   const shown = asBuffer(key.subarray(0, 64)).toString("hex");
   return new BackendError(
     "CORRUPT",
-    `${file}: the record ${shown} of bucket "${bucket}" is damaged (wrong checksum); ` +
+    `${file}: the record ${shown} of bucket "${bucket}" is corrupt (wrong checksum); ` +
       REPLACE_MEMBER,
   );
 }

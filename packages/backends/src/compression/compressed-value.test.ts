@@ -54,7 +54,7 @@ describe.each(Object.entries(READERS))("%s", (_, read) => {
   test("gives the value of a frame, under its own key alone", () => {
     expect(stored.length).toBeLessThan(500);
     expect(value.equals(read(KEY, stored))).toBe(true);
-    expect(() => read(revisionKey(8, 0), stored)).toThrow(/the-file: the record .* is damaged/);
+    expect(() => read(revisionKey(8, 0), stored)).toThrow(/the-file: the record .* is corrupt/);
   });
 
   test("gives a value that is itself a frame as it is", () => {

@@ -30,7 +30,7 @@ test("without koffi Node's own zstd takes over with a warning, or the error says
 test("nothing is compressed with a damaged dictionary", () => {
   const output = outputAfter(`const fs = require("node:fs"), { readFileSync: read } = fs;
     fs.readFileSync = (path, how) => /zdict$/.test(path) ? read(path).fill(0, 900, 909) : read(path, how)`);
-  expect(output).toMatch(/^plain works\nENGINE .*kubernetes.zdict \(it is damaged\): install/);
+  expect(output).toMatch(/^plain works\nENGINE .*kubernetes.zdict \(it is corrupt\): install/);
 });
 
 test("a shortage of descriptors is no broken installation", () => {

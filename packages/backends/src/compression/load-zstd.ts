@@ -50,7 +50,7 @@ const DICTIONARY_CHECKSUM = 0xa4f10dd7;
 /** It is part of format version 3: never change it. @throws BackendError "ENGINE" | "IO" */
 export function readDictionary(): Buffer {
   const path = fileURLToPath(new URL("../../dictionaries/kubernetes.zdict", import.meta.url));
-  let reason = "it is damaged";
+  let reason = "it is corrupt";
   try {
     const dictionary = readFileSync(path);
     if (crc32c(dictionary) === DICTIONARY_CHECKSUM) return dictionary;

@@ -87,6 +87,6 @@ function outOfOrder(file: string, bucket: Bucket, key: unknown): BackendError {
   return new BackendError(
     "CORRUPT",
     `${file}: a scan of bucket "${bucket}" came to the key ${shown}, which is out of order or ` +
-      "outside the range: the data are damaged, or the engine doesn't sort keys by their bytes",
+      "outside the range: the data is corrupt, or the engine doesn't sort keys by their bytes",
   );
 }

@@ -49,7 +49,7 @@ function isUnmapped(reason: unknown): boolean {
 const ADVICE: Readonly<Record<BackendErrorCode, string>> = {
   IO: "the medium or the engine failed",
   NO_SPACE: "no space is left; free some and start again",
-  CORRUPT: `the stored data are damaged; ${REPLACE_MEMBER}`,
+  CORRUPT: `the stored data is corrupt; ${REPLACE_MEMBER}`,
   CLOSED: "the store is closed",
   LOCKED: "in use by another process",
   ENGINE: "the engine can't be used",

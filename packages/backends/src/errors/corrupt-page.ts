@@ -4,6 +4,6 @@ import { BackendError } from "../port.js";
 export function corruptPage(path: string, page: number, what: string): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${path}: damaged at page ${page}: ${what}; ${REPLACE_MEMBER}`,
+    `${path}: corrupt at page ${page}: ${what}; ${REPLACE_MEMBER}`,
   );
 }

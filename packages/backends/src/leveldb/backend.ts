@@ -171,14 +171,14 @@ export class LeveldbBackend implements FastBackend {
 
   async defragment(
     onProgress: (progress: DefragmentProgress) => void,
-    mayHurry?: () => boolean,
+    maySkipPauses?: () => boolean,
   ): Promise<void> {
     this.#health.check();
     this.#isDefragmentAsked = true;
     await this.#reclaiming;
     this.#isDefragmentAsked = false;
     await this.#defragmentation.run(async () => {
-      await this.#defragment((host) => defragment(host, onProgress, mayHurry));
+      await this.#defragment((host) => defragment(host, onProgress, maySkipPauses));
       await this.#replacedChecked();
     });
   }
@@ -306,7 +306,7 @@ export class LeveldbBackend implements FastBackend {
   }
 
   #receive(message: VerifyMessage): void {
-    if (message.kind === "damaged") {
+    if (message.kind === "corrupt") {
       this.#health.fail(new BackendError(message.error.code, message.error.message));
       return;
     }

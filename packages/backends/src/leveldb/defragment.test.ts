@@ -77,8 +77,8 @@ test("the parts cover all keys, and are cut where tables begin", async () => {
 test("it rests only while it may not hurry", async () => {
   const steps = new Defragmentation(directory);
   const rest = vi.spyOn(steps, "rest");
-  const mayHurry = () => rest.mock.calls.length === 0;
-  await defragment(host(steps), () => {}, mayHurry);
+  const maySkipPauses = () => rest.mock.calls.length === 0;
+  await defragment(host(steps), () => {}, maySkipPauses);
   expect(rest.mock.calls.map(([ms]) => ms > 0)).toEqual([false, true]);
 });
 

@@ -57,12 +57,12 @@ interface Sampled extends Part {
 export async function defragment(
   host: DefragmentHost,
   onProgress: (progress: DefragmentProgress) => void,
-  mayHurry = (): boolean => false,
+  maySkipPauses = (): boolean => false,
 ): Promise<void> {
   const { totalBytes } = host;
   await spanned(host, {
     partBytes: LEVELDB_DEFRAGMENT_PART_BYTES,
-    mayHurry,
+    maySkipPauses,
     parts: async () => partsOf(await host.cutTables(LEVELDB_DEFRAGMENT_PART_BYTES)),
     async isDue(_part, share) {
       await backlogDone(host, { shortMs: 0, isWanted: () => true });
@@ -92,21 +92,21 @@ export async function reclaim(host: DefragmentHost, isWanted = (): boolean => tr
   const worthwhile = sampled.filter(({ unused }) => unused >= UNUSED_SHARE_MAX);
   if (worthwhile.length === 0) return;
   const share = sampled.reduce((sum, { unused }) => sum + unused, 0) / sampled.length;
-  const isHurried =
+  const skipsPauses =
     share >= LEVELDB_URGENT_RECLAIM.share &&
     share * host.totalBytes >= LEVELDB_URGENT_RECLAIM.bytes;
   const grownBytesMax = Math.max(
     LEVELDB_URGENT_RECLAIM.bytes,
     LEVELDB_URGENT_RECLAIM.share * host.totalBytes,
   );
-  const goesOn = (): boolean => isWanted() && (isHurried || host.grownBytes() < grownBytesMax);
+  const goesOn = (): boolean => isWanted() && (skipsPauses || host.grownBytes() < grownBytesMax);
   await spanned(host, {
     partBytes: LEVELDB_RECLAIM_PART_BYTES,
-    mayHurry: () => isHurried,
-    parts: async () => (isHurried ? joined(worthwhile) : worthwhile),
+    maySkipPauses: () => skipsPauses,
+    parts: async () => (skipsPauses ? joined(worthwhile) : worthwhile),
     async isDue(part) {
       await backlogDone(host, {
-        shortMs: isHurried ? 0 : LEVELDB_BACKLOG_WAIT_MS,
+        shortMs: skipsPauses ? 0 : LEVELDB_BACKLOG_WAIT_MS,
         isWanted: goesOn,
       });
       // LevelDB takes whole tables, so a part's compaction often does that of the next ten.
@@ -167,7 +167,7 @@ async function backlogDone(
 interface PartsWork {
   readonly partBytes: number;
   /** Whether to skip the sleep after a part. */
-  mayHurry(): boolean;
+  maySkipPauses(): boolean;
   /** Asked for once commits are spanned, and memory is in tables. */
   parts(): Promise<readonly Part[]>;
   /** Asked right before each part. @param share of the parts that are done */
@@ -195,7 +195,7 @@ async function spanned(host: DefragmentHost, work: PartsWork): Promise<void> {
       const startMs = performance.now();
       await store.compactRange(gte, lt);
       const tookMs = performance.now() - startMs;
-      const ratio = work.mayHurry() ? 0 : LEVELDB_DEFRAGMENT_SLEEP_RATIO;
+      const ratio = work.maySkipPauses() ? 0 : LEVELDB_DEFRAGMENT_SLEEP_RATIO;
       if (i + 1 < parts.length) await steps.pace(tookMs, ratio);
     }
     await work.finish?.();

@@ -105,7 +105,7 @@ function explainOpen(error: BackendError, directory: string): BackendError {
   if (error.code !== "IO" || !isOfName || /create_if_missing/.test(error.message)) return error;
   return new BackendError(
     "CORRUPT",
-    `${directory}: a file that the store names is missing, or its name is damaged; ` +
+    `${directory}: a file that the store names is missing, or its name is corrupt; ` +
       `${REPLACE_MEMBER}: ${error.message}`,
     { cause: error },
   );

@@ -98,7 +98,7 @@ export class LmdbBackend implements FastBackend {
         const tables = structure!.tables.filter(({ name }) => name === bucket);
         for (const _ of verifyTables(file, { meta: structure!.meta, tables }, readAhead));
       },
-      onDamage: (error) => this.#health.fail(error),
+      onCorruption: (error) => this.#health.fail(error),
     });
     this.#finder = structure && new RecordFinder(file, structure);
     this.#threadData = { file, structure };
@@ -164,10 +164,10 @@ export class LmdbBackend implements FastBackend {
 
   async defragment(
     onProgress: (progress: DefragmentProgress) => void,
-    mayHurry = (): boolean => false,
+    maySkipPauses = (): boolean => false,
   ): Promise<void> {
     this.#health.check();
-    await this.#defragmentation.run(() => this.#defragment(onProgress, mayHurry));
+    await this.#defragmentation.run(() => this.#defragment(onProgress, maySkipPauses));
   }
 
   async close(): Promise<void> {
@@ -302,12 +302,12 @@ export class LmdbBackend implements FastBackend {
 
   async #defragment(
     onProgress: (progress: DefragmentProgress) => void,
-    mayHurry: () => boolean,
+    maySkipPauses: () => boolean,
   ): Promise<void> {
     const commits = await this.#withCommits((started) => started);
     let resume = (): void => {};
     const host: DefragmentHost = {
-      mayHurry,
+      maySkipPauses,
       directory: this.#directory,
       environment: this.#environment,
       commits,

@@ -69,10 +69,10 @@ export async function removeData(file: string): Promise<void> {
 
 /**
  * Like `removeData`, but paced for a store under load. The file must no longer be open.
- * @param isHurried see `removeInSteps`
+ * @param skipsPauses see `removeInSteps`
  */
-export async function removeDataInSteps(file: string, isHurried: () => boolean): Promise<void> {
+export async function removeDataInSteps(file: string, skipsPauses: () => boolean): Promise<void> {
   await rm(`${file}-lock`, { force: true });
   const place = { fs: nodeFileSystem, directory: dirname(file), name: basename(file) };
-  await removeInSteps({ ...place, clock: nodeClock, isHurried });
+  await removeInSteps({ ...place, clock: nodeClock, skipsPauses });
 }

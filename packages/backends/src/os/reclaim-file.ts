@@ -23,5 +23,5 @@ export function reclaimFile(
   { sizeBytes, isUrgent = false, signal }: ReclaimOptions,
 ): Promise<void> {
   const pace = isUrgent ? { stepBytes: URGENT_STEP_BYTES } : { clock: nodeClock };
-  return freeInSteps(file, sizeBytes, { ...pace, isHurried: () => signal?.aborted === true });
+  return freeInSteps(file, sizeBytes, { ...pace, skipsPauses: () => signal?.aborted === true });
 }

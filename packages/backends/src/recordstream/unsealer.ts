@@ -33,8 +33,8 @@ export class Unsealer {
       return new PackedBatch(this.#builder.take());
     } catch (error) {
       // "CORRUPT" would blame this member's store.
-      const isDamage = error instanceof BackendError && error.code === "CORRUPT";
-      throw isDamage ? corruptStream("a stored value does not fit its checksum") : error;
+      const isCorruption = error instanceof BackendError && error.code === "CORRUPT";
+      throw isCorruption ? corruptStream("a stored value does not fit its checksum") : error;
     }
   }
 }

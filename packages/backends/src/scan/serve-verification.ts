@@ -7,7 +7,7 @@ import { sentError } from "./serve-scans.js";
 /** Progress of the background verification that follows opening. */
 export type VerifyMessage =
   | { readonly kind: "verified"; readonly bucket: string }
-  | { readonly kind: "damaged"; readonly error: SentError };
+  | { readonly kind: "corrupt"; readonly error: SentError };
 
 /** A verification that is running in the thread. */
 export interface ServedVerification {
@@ -46,7 +46,7 @@ export function serveVerification(
       if (restRatio === 0) setImmediate(step);
       else void pacer.pace(nodeClock.nowMs() - startMs, restRatio).then(step);
     } catch (error) {
-      send({ kind: "damaged", error: sentError(error, file) });
+      send({ kind: "corrupt", error: sentError(error, file) });
     }
   };
   setImmediate(step);

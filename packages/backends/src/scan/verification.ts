@@ -6,7 +6,7 @@ export interface VerificationOptions {
   readonly left: readonly string[];
   /** Checks one of them in this thread. Throws BackendError "CORRUPT". */
   readonly check: (bucket: Bucket) => void;
-  readonly onDamage: (error: BackendError) => void;
+  readonly onCorruption: (error: BackendError) => void;
 }
 
 /**
@@ -42,7 +42,7 @@ export class Verification {
 
   /** Takes a message of the thread. */
   receive(message: VerifyMessage): void {
-    if (message.kind === "damaged") {
+    if (message.kind === "corrupt") {
       this.fail(new BackendError(message.error.code, message.error.message));
       return;
     }
@@ -53,7 +53,7 @@ export class Verification {
   fail(error: BackendError): void {
     if (this.#done || this.#error !== undefined) return;
     this.#error = error;
-    this.#options.onDamage(error);
+    this.#options.onCorruption(error);
     this.#wake();
   }
 

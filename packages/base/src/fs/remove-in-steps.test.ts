@@ -95,14 +95,14 @@ test("there is a rest after each step, until there is no time for it", async () 
   const create = fileOf(fs, "/", SIZE_BYTES);
   await clock.run(100);
   await create;
-  let isHurried = false;
+  let skipsPauses = false;
   const removed = removeInSteps({
     ...{ fs: recorded(fs, events), directory: "/", name: "large", clock },
-    isHurried: () => isHurried,
+    skipsPauses: () => skipsPauses,
   });
   while (events.length < 3) await clock.run(0.1);
   expect(events.slice(2)).toEqual([1.5 * FREE_STEP_BYTES]);
-  isHurried = true;
+  skipsPauses = true;
   await clock.run(100);
   await removed;
   expect(events.slice(3)).toEqual(["close"]);

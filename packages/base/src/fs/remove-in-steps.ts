@@ -26,7 +26,7 @@ export interface RemoveInStepsOptions {
   /** Times the sleeps. Without it there are none. */
   readonly clock?: Clock | undefined;
   /** Asked before each step; once true, all that is left is freed at once. */
-  readonly isHurried?: () => boolean;
+  readonly skipsPauses?: () => boolean;
   /** Called when a large file has been unlinked, before that is durable. */
   readonly onNameGone?: () => void;
 }
@@ -69,7 +69,7 @@ export interface FreeInStepsOptions {
   /** Times the sleeps. Without it there are none. */
   readonly clock?: Clock | undefined;
   /** Asked before each step; once true, what is left stays for the caller's close. */
-  readonly isHurried?: () => boolean | Promise<boolean>;
+  readonly skipsPauses?: () => boolean | Promise<boolean>;
   readonly stepBytes?: number;
 }
 
@@ -81,11 +81,11 @@ export interface FreeInStepsOptions {
 export async function freeInSteps(
   file: Pick<File, "truncate" | "nameCount">,
   sizeBytes: number,
-  { clock, isHurried, stepBytes = FREE_STEP_BYTES }: FreeInStepsOptions,
+  { clock, skipsPauses, stepBytes = FREE_STEP_BYTES }: FreeInStepsOptions,
 ): Promise<void> {
   if (((await file.nameCount?.()) ?? 0) > 0) return;
   const pacer = clock && new Pacer("file_reclaim", clock);
-  for (let left = sizeBytes; left > 0 && !(await isHurried?.()); ) {
+  for (let left = sizeBytes; left > 0 && !(await skipsPauses?.()); ) {
     const startMs = clock?.nowMs() ?? 0;
     left = Math.max(0, left - stepBytes);
     await file.truncate(left);

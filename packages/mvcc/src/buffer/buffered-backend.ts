@@ -238,10 +238,10 @@ export class BufferedBackend implements RecordStore {
     return this.#bounds.deletionStep;
   }
 
-  throttleDeletions({ isHurried = false } = {}): Promise<void> {
+  throttleDeletions({ skipsPauses = false } = {}): Promise<void> {
     if (this.#fault !== undefined) return Promise.reject(this.#faultError());
-    if (isHurried) this.share.lift();
-    if (this.#bounds.takesDeletions(this.unsettled(), { isHurried })) return Promise.resolve();
+    if (skipsPauses) this.share.lift();
+    if (this.#bounds.takesDeletions(this.unsettled(), { skipsPauses })) return Promise.resolve();
     return new Promise((resolve, reject) => this.#sealed[0]!.waiters.push({ resolve, reject }));
   }
 

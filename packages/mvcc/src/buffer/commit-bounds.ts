@@ -66,10 +66,10 @@ export class CommitBounds {
    * Whether a compaction may make its next step without waiting for a commit.
    * @param unsettled oldest first; the last one would get the deletions
    */
-  takesDeletions(unsettled: readonly WriteGeneration[], { isHurried = false } = {}): boolean {
+  takesDeletions(unsettled: readonly WriteGeneration[], { skipsPauses = false } = {}): boolean {
     if (this.#capabilities.blindDeletes) return true;
     const sealed = unsettled.slice(0, -1);
-    if (!isHurried) return sealed.length < 2 || this.#takesAnotherStep(unsettled.at(-1)!);
+    if (!skipsPauses) return sealed.length < 2 || this.#takesAnotherStep(unsettled.at(-1)!);
     const queued = sealed.reduce((sum, { deletedBytes }) => sum + deletedBytes, 0);
     const buffered = unsettled.reduce((sum, { bytes }) => sum + bytes, 0);
     const { commits, perWrittenByte } = limits.urgentDeletions;

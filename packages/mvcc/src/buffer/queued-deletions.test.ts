@@ -15,11 +15,11 @@ const STEP_BYTES = limits.compactionStepRecords * VALUE.length;
 afterEach(() => vi.restoreAllMocks());
 
 test.each([
-  { blindDeletes: false, isHurried: false, queued: 2 },
-  { blindDeletes: false, isHurried: true, queued: limits.urgentDeletions.commits },
-  { blindDeletes: true, isHurried: false, queued: STEPS },
-])("commits of deletions queue up: %j", async ({ blindDeletes, isHurried, queued }) => {
-  vi.spyOn(CompactionPace.prototype, "isHurried", "get").mockReturnValue(isHurried);
+  { blindDeletes: false, skipsPauses: false, queued: 2 },
+  { blindDeletes: false, skipsPauses: true, queued: limits.urgentDeletions.commits },
+  { blindDeletes: true, skipsPauses: false, queued: STEPS },
+])("commits of deletions queue up: %j", async ({ blindDeletes, skipsPauses, queued }) => {
+  vi.spyOn(CompactionPace.prototype, "skipsPauses", "get").mockReturnValue(skipsPauses);
   const manual = await ManualBackend.open();
   const backend = {
     ...manual.backend,
@@ -48,11 +48,11 @@ test.each([
 });
 
 test.each([
-  { logMs: 1, isHurried: false, isSmall: false },
-  { logMs: 100, isHurried: false, isSmall: true },
-  { logMs: 100, isHurried: true, isSmall: false },
+  { logMs: 1, skipsPauses: false, isSmall: false },
+  { logMs: 100, skipsPauses: false, isSmall: true },
+  { logMs: 100, skipsPauses: true, isSmall: false },
 ])("a compaction's commits shrink while they delay the log: %j", async (each) => {
-  vi.spyOn(CompactionPace.prototype, "isHurried", "get").mockReturnValue(each.isHurried);
+  vi.spyOn(CompactionPace.prototype, "skipsPauses", "get").mockReturnValue(each.skipsPauses);
   const manual = await ManualBackend.open();
   const capabilities = { ...manual.backend.capabilities, deletedBytesMax: STEP_BYTES };
   const { store, buffered, close } = await openStore({

@@ -42,7 +42,7 @@ export interface RecordStore extends BufferedStore {
    * @param pace an urgent compaction waits only beyond `limits.urgentDeletions`
    * @throws MvccError "CLOSED" when the engine has failed
    */
-  throttleDeletions(pace?: { readonly isHurried?: boolean }): Promise<void>;
+  throttleDeletions(pace?: { readonly skipsPauses?: boolean }): Promise<void>;
   /**
    * Stops committing, since the buffer may hold half of a change, and notifies the owner. Only the
    * first call counts.

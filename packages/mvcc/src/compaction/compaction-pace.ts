@@ -50,7 +50,7 @@ export class CompactionPace {
   }
 
   /** Whether the compaction is so far behind that it no longer pauses. */
-  get isHurried(): boolean {
+  get skipsPauses(): boolean {
     return this.#slack() <= 0;
   }
 

@@ -25,9 +25,9 @@ export async function defragmentAtStart(
   }
   logger.info("starting defragment", fields);
   const startMs = clock.nowMs();
-  const mayHurry = () => true;
+  const maySkipPauses = () => true;
   try {
-    await backend.defragment(() => options.signal?.throwIfAborted(), mayHurry);
+    await backend.defragment(() => options.signal?.throwIfAborted(), maySkipPauses);
   } catch (error) {
     if (!(error instanceof BackendError) || error.code !== "NO_SPACE") throw error;
     // Throws if the store has failed; one that has only refused goes on.

@@ -22,7 +22,7 @@ export class LeftoverSpace {
   #directory = "";
   #pinned: PinnedFiles | undefined;
   #freeing = Promise.resolve();
-  #isHurried = false;
+  #skipsPauses = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -55,7 +55,7 @@ export class LeftoverSpace {
 
   /** Frees what is left at once. @returns as `beginFreeing`, if that was not called before */
   async close(): Promise<boolean> {
-    this.#isHurried = true;
+    this.#skipsPauses = true;
     const isAnyFreed = await this.beginFreeing();
     await this.#freeing;
     return isAnyFreed;
@@ -66,9 +66,10 @@ export class LeftoverSpace {
   }
 
   async #free(file: File): Promise<void> {
-    const isHurried = async (): Promise<boolean> => this.#isHurried || (await this.#isSpaceLow());
+    const skipsPauses = async (): Promise<boolean> =>
+      this.#skipsPauses || (await this.#isSpaceLow());
     try {
-      await freeInSteps(file, await file.sizeBytes(), { clock: this.#options.clock, isHurried });
+      await freeInSteps(file, await file.sizeBytes(), { clock: this.#options.clock, skipsPauses });
     } finally {
       await file.close();
     }

@@ -88,7 +88,7 @@ export async function takeUpReceived(
     const { engineDirectory } = place.dataDir;
     if (place.engine.capabilities.persistent) {
       // No log write waits yet; steps would only hold up the start.
-      await removeStore({ fs: place.fs, directory: engineDirectory, isHurried: () => true });
+      await removeStore({ fs: place.fs, directory: engineDirectory, skipsPauses: () => true });
     }
   } catch (error) {
     await built.backend.close();

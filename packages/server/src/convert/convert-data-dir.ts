@@ -178,7 +178,7 @@ async function buildVerified(conversion: Conversion, digest: StoreDigest): Promi
     refuseAboveQuota({ beforeBytes, afterBytes, margin: 1, quotaBytes: options.quotaBytes });
     return afterBytes;
   } catch (error) {
-    await removeStore({ fs: options.fs, directory, isHurried: () => true });
+    await removeStore({ fs: options.fs, directory, skipsPauses: () => true });
     throw error;
   }
 }
@@ -243,7 +243,7 @@ async function removeOldStore({ options, source }: Conversion): Promise<void> {
   const { engineDirectory: directory } = source.dataDir;
   try {
     await source.backend.close();
-    await removeStore({ fs: options.fs, directory, isHurried: () => true });
+    await removeStore({ fs: options.fs, directory, skipsPauses: () => true });
   } catch (error) {
     const message = "failed to remove the old store; the next start tries again";
     options.logger.warn(message, { path: directory, error: messageOf(error) });

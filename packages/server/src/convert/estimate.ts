@@ -25,7 +25,7 @@ export async function measureSample(
     for (const run of sample.runs) await importer.add(run.bucket, run);
     await importer.finish();
   };
-  const remove = () => removeStore({ fs, directory, isHurried: () => true });
+  const remove = () => removeStore({ fs, directory, skipsPauses: () => true });
   await remove();
   try {
     await (await fillStore(engine, { directory, warn, fill })).close();

@@ -87,14 +87,14 @@ test("a defragmentation may hurry in an unused store, and under NOSPACE", async 
     snapDirectory: "/snap",
   }).defragment();
   await clock.run(0);
-  const mayHurry = defragment.mock.calls[0]![1]!;
+  const maySkipPauses = defragment.mock.calls[0]![1]!;
   const request = () => (opened.store.counters as { ranges: number }).ranges++;
-  expect(mayHurry()).toBe(true);
+  expect(maySkipPauses()).toBe(true);
   request();
-  expect([mayHurry(), mayHurry()]).toEqual([false, false]);
+  expect([maySkipPauses(), maySkipPauses()]).toEqual([false, false]);
   await clock.run(1_000);
-  expect(mayHurry()).toBe(true);
+  expect(maySkipPauses()).toBe(true);
   request();
   opened.alarms.activate({ memberID: 1n, alarm: etcdserverpb.AlarmType.NOSPACE });
-  expect(mayHurry()).toBe(true);
+  expect(maySkipPauses()).toBe(true);
 });

@@ -242,7 +242,8 @@ export async function removeReceived(place: InstallContext, inUse: string): Prom
   for (const { name } of await readReceivedMarks(place)) {
     await removeMark(place, name);
     const directory = join(place.dataDir.memberDirectory, name);
-    if (directory !== inUse) await removeStore({ fs: place.fs, directory, isHurried: () => true });
+    if (directory !== inUse)
+      await removeStore({ fs: place.fs, directory, skipsPauses: () => true });
   }
 }
 

@@ -15,7 +15,7 @@ test("the files of an engine go with the checkpoint of their index, and no other
   for (const name of [...files, ...checkpoints]) {
     await fs.writeFile(`/member/${name}`, Buffer.alloc(name === "db/large" ? 7 << 20 : 10));
   }
-  const removing = removeStore({ fs, directory: "/member/db", clock, isHurried: () => false });
+  const removing = removeStore({ fs, directory: "/member/db", clock, skipsPauses: () => false });
   let isDone = false;
   void removing.then(() => {
     isDone = true;

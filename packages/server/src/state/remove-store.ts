@@ -10,7 +10,7 @@ export interface RemoveStoreOptions {
   /** For sleeping between the steps. Without it the removal is not throttled. */
   readonly clock?: Clock;
   /** True while the member starts or stops: the remaining files are then removed at once. */
-  readonly isHurried?: () => boolean;
+  readonly skipsPauses?: () => boolean;
 }
 
 /**
@@ -26,7 +26,7 @@ export async function removeStore(options: RemoveStoreOptions): Promise<void> {
   const isOwn = (await fs.stat(directory)) !== undefined && !(await fs.isElsewhere?.(directory));
   if (isOwn && !(await holdsWal(fs, directory))) {
     for (const name of await fs.list(directory)) {
-      if (options.isHurried?.()) break;
+      if (options.skipsPauses?.()) break;
       const isDirectory = (await fs.stat(join(directory, name)))?.isDirectory;
       if (!isDirectory) await removeInSteps({ ...options, name });
     }

@@ -21,8 +21,8 @@ export function defragmentDataDir(options: DefragmentDataDirOptions): Promise<Ba
   const { onOpened, onProgress } = options;
   return withStoppedStore(options, async (backend, path) => {
     onOpened?.({ path, ...backend.stat() });
-    const mayHurry = () => true;
-    await backend.defragment((progress) => onProgress?.(progress), mayHurry);
+    const maySkipPauses = () => true;
+    await backend.defragment((progress) => onProgress?.(progress), maySkipPauses);
     return backend.stat();
   });
 }

@@ -38,15 +38,15 @@ test("in a hurry it ends with the file under way", async () => {
   const create = filled(fs);
   await clock.run(200);
   await create;
-  let isHurried = false;
+  let skipsPauses = false;
   const files = { fs, directory: "/", suffix: ".wal", keep: 1 };
-  const purged = purgeOldest({ ...files, clock, isHurried: () => isHurried });
+  const purged = purgeOldest({ ...files, clock, skipsPauses: () => skipsPauses });
   for (let found = 4; found === 4; ) {
     const names = fs.list("/");
     await clock.run(2);
     found = (await names).length;
   }
-  isHurried = true;
+  skipsPauses = true;
   await clock.run(50);
   expect(await purged).toEqual(["1.wal"]);
 });

@@ -12,7 +12,7 @@ export interface PurgeOptions {
   /** For the rests while a large file is freed, which is done at once without it. */
   readonly clock?: Clock | undefined;
   /** True when the caller can't wait any longer: no more files, and no more rests. */
-  readonly isHurried?: () => boolean;
+  readonly skipsPauses?: () => boolean;
   /** True when files come faster than they go: each is then freed at once. */
   readonly isBehind?: () => boolean;
 }
@@ -23,16 +23,16 @@ export interface PurgeOptions {
  * @returns the names removed
  */
 export async function purgeOldest(options: PurgeOptions): Promise<string[]> {
-  const { fs, directory, suffix, keep, isFree, isHurried, isBehind } = options;
+  const { fs, directory, suffix, keep, isFree, skipsPauses, isBehind } = options;
   if (keep === 0) return [];
   const names = (await fs.list(directory)).filter((name) => name.endsWith(suffix));
   const removed: string[] = [];
   for (const name of names.slice(0, Math.max(0, names.length - keep))) {
-    if (isHurried?.() || (isFree !== undefined && !isFree(name))) break;
+    if (skipsPauses?.() || (isFree !== undefined && !isFree(name))) break;
     await removeInSteps({
       ...options,
       name,
-      isHurried: () => Boolean(isHurried?.() || isBehind?.()),
+      skipsPauses: () => Boolean(skipsPauses?.() || isBehind?.()),
     });
     removed.push(name);
   }

@@ -1,5 +1,5 @@
 import { isZero, logRecords } from "./log-format.js";
-import { damagedLog } from "./log-tail.js";
+import { corruptLog } from "./log-tail.js";
 import type { RecordCursor } from "./record-cursor.js";
 import { readVarint } from "./varint.js";
 import { unknownFormat } from "./version-edit.js";
@@ -64,7 +64,7 @@ export function readLogs(
     const batches = logRecords(bytes);
     let next = batches.next();
     for (; !next.done; next = batches.next()) readBatch(file, next.value, versions);
-    if (!isZero(bytes, next.value, bytes.length)) throw damagedLog(file, next.value);
+    if (!isZero(bytes, next.value, bytes.length)) throw corruptLog(file, next.value);
   }
   return versions.sort((a, b) => compareKeys(a, b) || b.sequence - a.sequence);
 }

@@ -35,30 +35,30 @@ export function checkLogTail(file: string, log: Buffer, recordsEnd: number): voi
     const blockEnd = endOfBlock(log, at);
     const next = at + HEADER_BYTES > blockEnd ? blockEnd : endOfFragment(log, at);
     if (next <= blockEnd && (next - at < HEADER_BYTES || isWhole(log, at, next))) {
-      if (at !== first && isStart(log, at, next)) throw damagedLog(file, recordsEnd);
+      if (at !== first && isStart(log, at, next)) throw corruptLog(file, recordsEnd);
       at = next;
       continue;
     }
     // If the checksum matches all remaining bytes, nothing was cut off: the length is corrupt.
     const isCutShort = next > log.length && !isWhole(log, at, log.length);
     if (!isCutShort && !hasZeroSector(log, at, Math.min(next, blockEnd), recordsEnd)) {
-      throw damagedLog(file, at);
+      throw corruptLog(file, at);
     }
     // A record has one fragment in a block, so whatever follows in this one is another record.
     for (let start = at + 1; start + HEADER_BYTES <= blockEnd; start++) {
       const end = endOfFragment(log, start);
       if (end <= blockEnd && isStart(log, start, end) && isWhole(log, start, end)) {
-        throw damagedLog(file, at);
+        throw corruptLog(file, at);
       }
     }
     at = blockEnd;
   }
 }
 
-export function damagedLog(file: string, at: number): BackendError {
+export function corruptLog(file: string, at: number): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${file}: the log is damaged at byte ${at}; ${REPLACE_MEMBER}`,
+    `${file}: the log is corrupt at byte ${at}; ${REPLACE_MEMBER}`,
   );
 }
 

@@ -5,7 +5,7 @@ import { inflateInto, plainLength } from "./snappy.js";
 import {
   type Block,
   checkBlock,
-  damaged,
+  corrupt,
   endOf,
   type IndexEntry,
   type OpenTable,
@@ -95,7 +95,7 @@ export class TableCursor implements RecordCursor {
       sharedLength > this.#storedLength ||
       stored <= SUFFIX_BYTES
     ) {
-      throw this.#damaged();
+      throw this.#corrupt();
     }
     this.#storedLength = stored;
     if (stored > this.key.length) {
@@ -127,7 +127,7 @@ export class TableCursor implements RecordCursor {
     if (byte < 0x80) return byte;
     let value = byte & 0x7f;
     for (let scale = 128; byte >= 0x80; scale *= 128) {
-      if (scale > 2 ** 28) throw this.#damaged();
+      if (scale > 2 ** 28) throw this.#corrupt();
       byte = values[this.#at++]!;
       value += (byte & 0x7f) * scale;
     }
@@ -165,7 +165,7 @@ export class TableCursor implements RecordCursor {
   #openEntries(bytes: Buffer, start: number, end: number): void {
     const restarts = bytes.readUInt32LE(end - 4);
     const entriesEnd = end - 4 - 4 * restarts;
-    if (entriesEnd < start || bytes.readUInt32LE(entriesEnd) !== 0) throw this.#damaged();
+    if (entriesEnd < start || bytes.readUInt32LE(entriesEnd) !== 0) throw this.#corrupt();
     this.values = bytes;
     this.#storedLength = 0;
     this.#at = start;
@@ -189,7 +189,7 @@ export class TableCursor implements RecordCursor {
     }
     const { file, descriptor } = this.#table;
     if (readSync(descriptor, this.#read, 0, length, first.offset) !== length) {
-      throw damaged(file, `block at byte ${first.offset}`);
+      throw corrupt(file, `block at byte ${first.offset}`);
     }
     this.#readAt = first.offset;
     this.#nextRead = next;
@@ -199,9 +199,9 @@ export class TableCursor implements RecordCursor {
     return this.#tables[this.#nextTable - 1]!;
   }
 
-  #damaged(): Error {
+  #corrupt(): Error {
     const { block } = this.#blocks[this.#nextBlock - 1]!;
-    return damaged(this.#table.file, `block at byte ${block.offset}`);
+    return corrupt(this.#table.file, `block at byte ${block.offset}`);
   }
 }
 

@@ -75,17 +75,17 @@ function readFooter({ file, descriptor }: OpenTable): {
   readonly magic: Buffer;
 } {
   const { size } = fstatSync(descriptor);
-  if (size < FOOTER_BYTES) throw damaged(file, "footer");
+  if (size < FOOTER_BYTES) throw corrupt(file, "footer");
   const footer = readAt(descriptor, size - FOOTER_BYTES, FOOTER_BYTES);
   const magic = footer.subarray(40);
   // Corruption changes only a few bytes of the magic; another format changes most.
   if (magic.filter((byte, i) => byte === MAGIC[i]).length >= 4 && !magic.equals(MAGIC)) {
-    throw damaged(file, "footer");
+    throw corrupt(file, "footer");
   }
   const metaindex = readHandle(footer, 0);
   const index = readHandle(footer, metaindex.next);
   for (const block of [metaindex, index]) {
-    if (block.offset + block.length + TRAILER_BYTES > size) throw damaged(file, "footer");
+    if (block.offset + block.length + TRAILER_BYTES > size) throw corrupt(file, "footer");
   }
   return { metaindex, index, magic };
 }
@@ -111,7 +111,7 @@ export function checkBlock(file: string, bytes: Buffer, block: Block): void {
   const covered = block.length + 1;
   const whole = bytes.length === block.length + TRAILER_BYTES;
   if (!whole || unmask(bytes.readUInt32LE(covered)) !== crc32c(bytes.subarray(0, covered))) {
-    throw damaged(file, `block at byte ${block.offset}`);
+    throw corrupt(file, `block at byte ${block.offset}`);
   }
   const compression = bytes[block.length]!;
   if (compression > SNAPPY) throw unknownFormat(file, `a block has compression ${compression}`);
@@ -196,9 +196,9 @@ export function readAt(descriptor: number, position: number, length: number): Bu
 }
 
 /** The error for a corrupt part of a table. */
-export function damaged(file: string, part: string): BackendError {
+export function corrupt(file: string, part: string): BackendError {
   return new BackendError(
     "CORRUPT",
-    `${file}: the ${part} is damaged (wrong checksum); ${REPLACE_MEMBER}`,
+    `${file}: the ${part} is corrupt (wrong checksum); ${REPLACE_MEMBER}`,
   );
 }

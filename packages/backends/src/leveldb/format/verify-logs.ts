@@ -5,7 +5,7 @@ import { missingFile } from "../../errors/missing-file.js";
 import { filesOf } from "../../os/directory.js";
 import { BackendError } from "../../port.js";
 import { isZero, logRecords } from "./log-format.js";
-import { checkLogTail, damagedLog } from "./log-tail.js";
+import { checkLogTail, corruptLog } from "./log-tail.js";
 import { fileNumber } from "./manifest.js";
 import type { LiveFiles } from "./version-edit.js";
 
@@ -29,7 +29,7 @@ export async function verifyLogs(directory: string, live: LiveFiles): Promise<Re
     if (live.firstLog > 0 && !files.includes(first)) throw missingFile(first);
     const read = readLog(file, log);
     if (logs.length === 0) checkLogTail(file, log, read.recordsEnd);
-    else if (!isZero(log, read.recordsEnd, log.length)) throw damagedLog(file, read.recordsEnd);
+    else if (!isZero(log, read.recordsEnd, log.length)) throw corruptLog(file, read.recordsEnd);
     logs.unshift(read);
   }
   refuseGap(logs, live.lastSequence);

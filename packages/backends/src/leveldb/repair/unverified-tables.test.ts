@@ -154,7 +154,7 @@ test("what a process has left that was killed does no harm", async () => {
   expect(linksLeft()).toEqual([]);
 });
 
-/** Runs something while a block in the middle of the middle table is damaged. */
+/** Runs something while a block in the middle of the middle table is corrupt. */
 async function damaged(run: (path: string) => Promise<void>): Promise<void> {
   const sorted = [...tables].sort((a, b) => a.smallest.compare(b.smallest));
   const { number } = sorted[sorted.length >> 1]!;

@@ -44,7 +44,7 @@ export class StoreThread {
       onOther: (other) => {
         const message = other as ThreadAnswer | VerifyMessage;
         if (message.kind === "done") this.#receive(message);
-        else if (message.kind === "verified" || message.kind === "damaged")
+        else if (message.kind === "verified" || message.kind === "corrupt")
           options.onVerify(message);
       },
       onGone: (error) => {

@@ -79,7 +79,7 @@ test("a damaged block is found by the scan and named", async () => {
   }
   const view = await openView();
   const verify = vi.spyOn(StoreFiles.prototype, "verify");
-  await expect(contents(view, {})).rejects.toThrow(/\d\.ldb: the block at byte \d+ is damaged/);
+  await expect(contents(view, {})).rejects.toThrow(/\d\.ldb: the block at byte \d+ is corrupt/);
   expect(verify).not.toHaveBeenCalled();
   verify.mockRestore();
   await view.close();

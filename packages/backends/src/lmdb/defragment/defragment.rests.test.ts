@@ -28,8 +28,15 @@ test("a defragmentation rests after each step, unless commits have made it large
     bytes += steps.shift()!;
     return { copied: { bytes, pagesBytes: bytes, isComplete: steps.length === 0 } };
   };
-  const mayHurry = () => false;
-  const host = { mayHurry, directory, environment, commits: { ask }, check() {}, async pause() {} };
+  const maySkipPauses = () => false;
+  const host = {
+    maySkipPauses,
+    directory,
+    environment,
+    commits: { ask },
+    check() {},
+    async pause() {},
+  };
   const copy = await defragment(host as unknown as DefragmentHost, () => {});
   await copy.root.close();
   expect(restsBefore).toEqual([0, 1, 1, 2]);

@@ -36,13 +36,13 @@ async function filled(directory: string): Promise<Backend> {
   return store;
 }
 
-test.each([true, false])("it rests unless it may hurry: %s", async (isHurried) => {
-  const store = await filled(join(parent, `hurried-${isHurried}`));
+test.each([true, false])("it rests unless it may hurry: %s", async (skipsPauses) => {
+  const store = await filled(join(parent, `hurried-${skipsPauses}`));
   const timers = vi.spyOn(nodeClock, "after");
   onTestFinished(() => timers.mockRestore());
   const onStep = vi.fn();
-  await store.defragment(onStep, () => isHurried);
-  expect(timers.mock.calls.length < onStep.mock.calls.length / 2).toBe(isHurried);
+  await store.defragment(onStep, () => skipsPauses);
+  expect(timers.mock.calls.length < onStep.mock.calls.length / 2).toBe(skipsPauses);
   await store.close();
 });
 

@@ -22,7 +22,7 @@ export interface DefragmentHost {
   readonly environment: Environment;
   readonly commits: Commits;
   /** See `Backend.defragment`. */
-  mayHurry(): boolean;
+  maySkipPauses(): boolean;
   /** @throws BackendError when the store has failed or is being closed */
   check(): void;
   /** Ends the use of the store; returns the error that it ends with. */
@@ -120,7 +120,8 @@ async function copyInSteps(
     const startMs = performance.now();
     const { copied } = await ask(host, { kind: "copyStep" });
     isComplete = copied!.isComplete;
-    const isHurried = host.mayHurry() || copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
+    const skipsPauses =
+      host.maySkipPauses() || copied!.bytes - copiedBytes > LMDB_COPY_URGENT_BYTES;
     copiedBytes = copied!.bytes;
     if (isComplete || copiedBytes - syncedBytes >= LMDB_COPY_SYNC_BYTES) {
       await file.datasync();
@@ -129,7 +130,7 @@ async function copyInSteps(
     const tookMs = performance.now() - startMs;
     // In pages, as the total: a value of 2.1 kB takes one of 4 KiB.
     doneBytes = Math.min(totalBytes, copied!.pagesBytes);
-    if (!isComplete && !isHurried) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
+    if (!isComplete && !skipsPauses) await pacer.pace(tookMs, LMDB_SLEEP_RATIO);
   }
   onProgress({ doneBytes: totalBytes, totalBytes });
 }

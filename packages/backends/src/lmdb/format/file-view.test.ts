@@ -24,7 +24,7 @@ test("a long key whose head is damaged where it is stored is found", async () =>
   const at = bytes.indexOf(storedKey(key));
   bytes[at + HEAD_BYTES - 1]! ^= 1;
   writeFileSync(file, bytes);
-  expect(() => keysOf("lease")).toThrow(/record .* of bucket "lease" is damaged/);
+  expect(() => keysOf("lease")).toThrow(/record .* of bucket "lease" is corrupt/);
 });
 
 function keysOf(bucket: "lease"): string[] {

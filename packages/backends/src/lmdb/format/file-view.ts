@@ -152,7 +152,7 @@ class Collector {
     }
     if (this.#group.length > 0) this.#drain();
     const valueEnd = storedEnd - CHECKSUM_BYTES;
-    if (valueEnd < valueStart) throw this.#damaged(bytes.subarray(keyStart, valueStart));
+    if (valueEnd < valueStart) throw this.#corrupt(bytes.subarray(keyStart, valueStart));
     this.#builder.addJoined(bytes, keyStart, valueStart, valueEnd);
     this.#flush();
   }
@@ -164,7 +164,7 @@ class Collector {
     }
     if (this.#group.length > 0) this.#drain();
     const end = stored.length - CHECKSUM_BYTES;
-    if (end < 0) throw this.#damaged(key);
+    if (end < 0) throw this.#corrupt(key);
     this.#builder.addParts(key, stored.subarray(0, end), stored.readUInt32LE(end));
     this.#flush();
   }
@@ -188,7 +188,7 @@ class Collector {
     const pair = splitLong(this.#unseal(key, value));
     // The order of heads was compared as they are stored.
     const head = stored.subarray(0, HEAD_BYTES);
-    if (pair === undefined || compareBytes(headOf(pair.key), head) !== 0) throw this.#damaged(key);
+    if (pair === undefined || compareBytes(headOf(pair.key), head) !== 0) throw this.#corrupt(key);
     const [first] = this.#group;
     if (first !== undefined && compareBytes(headOf(first.key), headOf(pair.key)) !== 0) {
       this.#drain();
@@ -223,10 +223,10 @@ class Collector {
       const value = stored.subarray(0, end);
       if (this.#checksum.ofParts(key, value) === stored.readUInt32LE(end)) return value;
     }
-    throw this.#damaged(key);
+    throw this.#corrupt(key);
   }
 
-  #damaged(key: Uint8Array): Error {
+  #corrupt(key: Uint8Array): Error {
     return corruptRecord(this.#file, this.#bucket, asBuffer(key));
   }
 }

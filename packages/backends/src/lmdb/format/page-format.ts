@@ -113,7 +113,7 @@ function readMeta(path: string, bytes: Buffer, position: number): Meta {
   if (!isMeta) {
     throw new BackendError(
       "CORRUPT",
-      `${path}: the meta page at byte ${position} is damaged; ${REPLACE_MEMBER}`,
+      `${path}: the meta page at byte ${position} is corrupt; ${REPLACE_MEMBER}`,
     );
   }
   return {

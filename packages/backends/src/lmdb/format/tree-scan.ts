@@ -84,7 +84,7 @@ export class TreeScan {
     else if (root !== undefined) yield* this.#leafRun([{ number: root, ...bounds }]);
     // A corrupt reference may lead to an older copy of its page, which looks intact.
     const isAll = this.#range.start === undefined && this.#range.end === undefined;
-    if (isAll && this.#entriesLeft !== 0) throw this.#damaged(root ?? 0, "the number of records");
+    if (isAll && this.#entriesLeft !== 0) throw this.#corrupt(root ?? 0, "the number of records");
   }
 
   *#branch(number: number, level: number, bounds: Bounds): Generator<void, void> {
@@ -118,7 +118,7 @@ export class TreeScan {
   /** The children to visit for the range. */
   #children(page: Buffer, number: number, bounds: Bounds): readonly Child[] {
     const count = this.#checkHeader(page, 0, { number, kind: BRANCH });
-    if (count < 2) throw this.#damaged(number, "a branch");
+    if (count < 2) throw this.#corrupt(number, "a branch");
     const numbers: number[] = [];
     const keys: Buffer[] = [];
     let nodeBytes = 0;
@@ -126,7 +126,7 @@ export class TreeScan {
       const node = HEADER_BYTES + page.readUInt16LE(HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
       const keyEnd = keyStart <= page.length ? keyStart + page.readUInt16LE(node + 6) : Infinity;
-      if (keyEnd > page.length) throw this.#damaged(number, "a branch");
+      if (keyEnd > page.length) throw this.#corrupt(number, "a branch");
       numbers.push(page.readUInt32LE(node) + page.readUInt16LE(node + 4) * 2 ** 32);
       keys.push(page.subarray(keyStart, keyEnd));
       nodeBytes += padded(keyEnd - node);
@@ -137,7 +137,7 @@ export class TreeScan {
       // The first key of a branch says nothing: its child has all that is less than the second.
       const low = i === 0 ? bounds.low : keys[i];
       const high = i + 1 < count ? keys[i + 1] : bounds.high;
-      if (low && high && compareBytes(low, high) >= 0) throw this.#damaged(number, ORDER);
+      if (low && high && compareBytes(low, high) >= 0) throw this.#corrupt(number, ORDER);
       children.push({ number: numbers[i]!, low, high });
     }
     return childrenOf(this.#range, children, this.#options.mayMiss ? 0 : 1);
@@ -161,19 +161,19 @@ export class TreeScan {
     for (let i = 0; i < count; i++) {
       const node = at + HEADER_BYTES + numbers.getUint16(at + HEADER_BYTES + 2 * i, true);
       const keyStart = node + NODE_BYTES;
-      if (keyStart > pageEnd) throw this.#damaged(number, "a record");
+      if (keyStart > pageEnd) throw this.#corrupt(number, "a record");
       const keyEnd = keyStart + numbers.getUint16(node + 6, true);
       const dataBytes = numbers.getUint32(node, true);
       const flags = numbers.getUint16(node + 4, true);
       const stored = flags === BIG_DATA ? HEADER_BYTES : dataBytes;
       if ((flags & ~BIG_DATA) !== 0 || keyEnd === keyStart || keyEnd + stored > pageEnd) {
-        throw this.#damaged(number, "a record");
+        throw this.#corrupt(number, "a record");
       }
       const rises =
         previous < 0
           ? low === undefined || compareKey(bytes, keyStart, keyEnd, low) >= 0
           : this.#rises(previous, node);
-      if (!rises) throw this.#damaged(number, ORDER);
+      if (!rises) throw this.#corrupt(number, ORDER);
       previous = node;
       nodeBytes += padded(keyEnd + stored - node);
       if (i < from || (cutsLow && compareKey(bytes, keyStart, keyEnd, start) < 0)) continue;
@@ -187,7 +187,7 @@ export class TreeScan {
     if (high !== undefined && previous >= 0) {
       const lastStart = previous + NODE_BYTES;
       const lastEnd = lastStart + numbers.getUint16(previous + 6, true);
-      if (compareKey(bytes, lastStart, lastEnd, high) >= 0) throw this.#damaged(number, ORDER);
+      if (compareKey(bytes, lastStart, lastEnd, high) >= 0) throw this.#corrupt(number, ORDER);
     }
     return undefined;
   }
@@ -218,7 +218,7 @@ export class TreeScan {
     const first = Number(at.bytes.readBigUInt64LE(at.keyEnd));
     const pages = Math.ceil((at.dataBytes + HEADER_BYTES) / pageBytes);
     const heldPages = Number(at.bytes.readBigUInt64LE(at.keyEnd + 16));
-    if (heldPages < pages) throw this.#damaged(number, "a large record");
+    if (heldPages < pages) throw this.#corrupt(number, "a large record");
     const length = pages * pageBytes;
     if (this.#value.length < length) this.#value = Buffer.allocUnsafeSlow(length);
     const bytes = this.#value;
@@ -229,7 +229,7 @@ export class TreeScan {
       !isLaterThan({ bytes, at: 0 }, this.#options.transaction) &&
       // LMDB frees as many pages as this says.
       bytes.readUInt32LE(20) === heldPages;
-    if (!isWhole) throw this.#damaged(first, "a large record");
+    if (!isWhole) throw this.#corrupt(first, "a large record");
     this.#visitor.large(key, bytes.subarray(HEADER_BYTES, HEADER_BYTES + at.dataBytes));
   }
 
@@ -241,13 +241,13 @@ export class TreeScan {
   ): number {
     const { pageBytes, transaction } = this.#options;
     const count = nodeCount({ bytes, at }, { number, kind, pageBytes, transaction });
-    if (count === undefined) throw this.#damaged(number, "a page");
+    if (count === undefined) throw this.#corrupt(number, "a page");
     return count;
   }
 
   #account(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
-      throw this.#damaged(number, "a page");
+      throw this.#corrupt(number, "a page");
   }
 
   #readLeaves(page: number, count: number): void {
@@ -263,13 +263,13 @@ export class TreeScan {
     const { descriptor, pageBytes } = this.#options;
     const length = count * pageBytes;
     if (page < 2 || page > PAGE_NUMBER_MAX) {
-      throw this.#damaged(page, "a reference to a page outside the file");
+      throw this.#corrupt(page, "a reference to a page outside the file");
     }
     const read = readSync(descriptor, target, 0, length, page * pageBytes);
-    if (read < length) throw this.#damaged(page, "a reference to a page outside the file");
+    if (read < length) throw this.#corrupt(page, "a reference to a page outside the file");
   }
 
-  #damaged(page: number, what: string): Error {
+  #corrupt(page: number, what: string): Error {
     return corruptPage(this.#options.path, page, what);
   }
 }

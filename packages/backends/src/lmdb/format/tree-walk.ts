@@ -53,7 +53,7 @@ export class TreeWalk {
     this.#file = new PageFile(descriptor, pageBytes);
     // A file may be shorter than its last page says, when its last pages are free.
     this.#pages = Math.floor(this.#file.sizeBytes / pageBytes);
-    if (lastPage > 2 ** 40) throw this.#damaged(0, "the number of pages");
+    if (lastPage > 2 ** 40) throw this.#corrupt(0, "the number of pages");
   }
 
   /** Checks one tree and returns the tables that its records name. */
@@ -89,7 +89,7 @@ export class TreeWalk {
     if (this.#range !== undefined) return this.#tables;
     for (const count of ["branchPages", "leafPages", "overflowPages", "entries"] as const) {
       if (this.#found[count] !== tree[count]) {
-        throw this.#damaged(tree.root ?? 0, `a tree, which has other ${count} than it says`);
+        throw this.#corrupt(tree.root ?? 0, `a tree, which has other ${count} than it says`);
       }
     }
     return this.#tables;
@@ -97,7 +97,7 @@ export class TreeWalk {
 
   *#branchPage(branch: Child, level: number): Generator<void, void> {
     // A tree that doesn't end is found here at the latest.
-    if (level >= this.#depth) throw this.#damaged(branch.number, "a branch");
+    if (level >= this.#depth) throw this.#corrupt(branch.number, "a branch");
     const all = this.#branch(branch);
     const children = this.#range === undefined ? all : childrenOf(this.#range, all, 1);
     if (level + 1 === this.#depth) {
@@ -124,7 +124,7 @@ export class TreeWalk {
     const page = this.#file.page(number, runEnd);
     const { pageBytes, transaction } = this.#options;
     const count = nodeCount(page, { number, kind, pageBytes, transaction });
-    if (count === undefined) throw this.#damaged(number, "a page");
+    if (count === undefined) throw this.#corrupt(number, "a page");
     return { page, count };
   }
 
@@ -137,13 +137,13 @@ export class TreeWalk {
     for (let i = 0; i < count; i++) {
       const node = at + HEADER_BYTES + bytes.readUInt16LE(at + HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
-      if (keyStart > end) throw this.#damaged(number, "a record");
+      if (keyStart > end) throw this.#corrupt(number, "a record");
       const data = keyStart + bytes.readUInt16LE(node + 6);
       const dataBytes = bytes.readUInt32LE(node);
       const flags = bytes.readUInt16LE(node + 4);
       const stored = flags & BIG_DATA ? HEADER_BYTES : dataBytes;
       if (flags > (BIG_DATA | TABLE) || data === keyStart || data + stored > end) {
-        throw this.#damaged(number, "a record");
+        throw this.#corrupt(number, "a record");
       }
       if (!this.#hasIntegerKeys) {
         this.#checkOrder(number, bytes, { previous, keyStart, keyEnd: data });
@@ -156,7 +156,7 @@ export class TreeWalk {
       nodeBytes += padded(data + stored - node);
       if (flags & BIG_DATA) this.#overflow(number, bytes, data, dataBytes);
       if (flags & TABLE) {
-        if (dataBytes !== TREE_BYTES) throw this.#damaged(number, "the record of a table");
+        if (dataBytes !== TREE_BYTES) throw this.#corrupt(number, "the record of a table");
         // lmdb-js stores the zero byte that ends a name.
         const name = bytes.latin1Slice(keyStart, data).replace("\0", "");
         this.#tables.push({ name, tree: readTree(bytes, data) });
@@ -177,13 +177,13 @@ export class TreeWalk {
       const node = at + HEADER_BYTES + bytes.readUInt16LE(at + HEADER_BYTES + 2 * i);
       const keyStart = node + NODE_BYTES;
       const keyEnd = keyStart <= end ? keyStart + bytes.readUInt16LE(node + 6) : end + 1;
-      if (keyEnd > end) throw this.#damaged(number, "a branch");
+      if (keyEnd > end) throw this.#corrupt(number, "a branch");
       nodeBytes += padded(keyEnd - node);
       numbers.push(bytes.readUInt32LE(node) + bytes.readUInt16LE(node + 4) * 2 ** 32);
       // A copy, because the memory is used for other pages below.
       keys.push(Buffer.from(bytes.subarray(keyStart, keyEnd)));
     }
-    if (count < 2) throw this.#damaged(number, "a branch");
+    if (count < 2) throw this.#corrupt(number, "a branch");
     this.#account(number, page, nodeBytes);
     return numbers.map((child, i) => {
       // The first key of a branch says nothing: its child has all that is less than the second.
@@ -198,7 +198,7 @@ export class TreeWalk {
 
   #account(number: number, page: PageAt, nodeBytes: number): void {
     if (nodeBytes !== nodeBytesOf(page, this.#options.pageBytes))
-      throw this.#damaged(number, "a page");
+      throw this.#corrupt(number, "a page");
   }
 
   #overflow(number: number, bytes: Buffer, data: number, dataBytes: number): void {
@@ -206,7 +206,7 @@ export class TreeWalk {
     const pages = Number(bytes.readBigUInt64LE(data + 16));
     // More than it takes when the record was put twice in a commit, first with a longer value.
     const least = Math.ceil((dataBytes + HEADER_BYTES) / this.#options.pageBytes);
-    if (pages < least) throw this.#damaged(number, "a large record");
+    if (pages < least) throw this.#corrupt(number, "a large record");
     this.#found.overflowPages += pages;
     this.#visit(first, pages);
   }
@@ -224,18 +224,18 @@ export class TreeWalk {
 
   #visit(first: number, pages: number): void {
     if (first < 2 || first + pages > this.#pages) {
-      throw this.#damaged(first, "a reference to a page outside the file");
+      throw this.#corrupt(first, "a reference to a page outside the file");
     }
     for (let page = first; page < first + pages; page++) {
-      if (!this.#seen.add(page)) throw this.#damaged(page, "a second reference to a page");
+      if (!this.#seen.add(page)) throw this.#corrupt(page, "a second reference to a page");
     }
   }
 
   #outside(number: number): Error {
-    return this.#damaged(number, "the order of keys");
+    return this.#corrupt(number, "the order of keys");
   }
 
-  #damaged(number: number, what: string): Error {
+  #corrupt(number: number, what: string): Error {
     return corruptPage(this.#options.path, number, what);
   }
 }

@@ -48,14 +48,14 @@ export class CellReader {
     const start = at + varintBytes(payloadBytes);
     if (payloadBytes <= this.#sizes.whole) {
       const end = start + payloadBytes;
-      if (end > pageEnd) throw this.#damaged(number);
+      if (end > pageEnd) throw this.#corrupt(number);
       this.#split(bytes, { start, end, number });
       return;
     }
     const localEnd = start + this.#sizes.of(payloadBytes);
-    if (!(localEnd + OVERFLOW_HEADER_BYTES <= pageEnd)) throw this.#damaged(number);
+    if (!(localEnd + OVERFLOW_HEADER_BYTES <= pageEnd)) throw this.#corrupt(number);
     const pages = Math.ceil((payloadBytes - (localEnd - start)) / this.#sizes.overflowBytes);
-    if (pages > this.#pages.pageCount) throw this.#damaged(number);
+    if (pages > this.#pages.pageCount) throw this.#corrupt(number);
     const payload = this.#memory(payloadBytes);
     bytes.copy(payload, 0, start, localEnd);
     this.#overflow ??= new OverflowPages(this.#pages);
@@ -100,7 +100,7 @@ export class CellReader {
       keyKind >= BLOB_KIND &&
       keyKind % 2 === 0 &&
       valueStart + (valueBytes ?? Number.NaN) === end;
-    if (!isRecord) throw this.#damaged(number);
+    if (!isRecord) throw this.#corrupt(number);
     this.valueId = isBlob ? 0 : readId(bytes, valueStart, end);
     this.bytes = bytes;
     this.keyStart = keyStart;
@@ -108,8 +108,8 @@ export class CellReader {
     this.storedEnd = end;
   }
 
-  #damaged(number: number): Error {
-    return this.#pages.damaged(number, "a record");
+  #corrupt(number: number): Error {
+    return this.#pages.corrupt(number, "a record");
   }
 }
 

@@ -59,7 +59,7 @@ export class LargeValues {
     const cellEnd = isWhole ? localEnd : localEnd + OVERFLOW_HEADER_BYTES;
     const { usableBytes } = this.#sizes;
     const isCell = cellEnd <= usableBytes && valueAt <= localEnd;
-    if (!isCell || payloadBytes > this.#pages.pageCount * usableBytes) throw this.#damaged(leaf);
+    if (!isCell || payloadBytes > this.#pages.pageCount * usableBytes) throw this.#corrupt(leaf);
     const keyBytes = valueStart - keyStart;
     const record = this.#take(keyBytes + payloadBytes - (valueAt - start));
     bytes.copy(record, 0, keyStart, valueStart);
@@ -79,12 +79,12 @@ export class LargeValues {
         this.#depth = level;
         return page;
       }
-      if (page.bytes[0] !== VALUES_BRANCH) throw this.#damaged(page);
+      if (page.bytes[0] !== VALUES_BRANCH) throw this.#corrupt(page);
       const index = this.#firstFrom(page, id);
       if (level + 1 === this.#depth && index >= page.looked) this.#lookAhead(page, index);
       number = this.#childOf(page, index);
     }
-    throw this.#pages.damaged(number, "the depth of a tree");
+    throw this.#pages.corrupt(number, "the depth of a tree");
   }
 
   /** Has the values of the next leaves fetched, where that pays. */
@@ -105,7 +105,7 @@ export class LargeValues {
   #find(leaf: Page, id: number): number {
     const index = this.#firstFrom(leaf, id);
     const cell = index === cellsOf(leaf) ? undefined : this.#cellAt(leaf, index);
-    if (cell === undefined || idAt(leaf.bytes, cell) !== id) throw this.#damaged(leaf);
+    if (cell === undefined || idAt(leaf.bytes, cell) !== id) throw this.#corrupt(leaf);
     return cell;
   }
 
@@ -113,7 +113,7 @@ export class LargeValues {
   #firstFrom(page: Page, id: number): number {
     const { bytes } = page;
     const count = cellsOf(page);
-    if (BRANCH_HEADER_BYTES + 2 * count > this.#sizes.usableBytes) throw this.#damaged(page);
+    if (BRANCH_HEADER_BYTES + 2 * count > this.#sizes.usableBytes) throw this.#corrupt(page);
     let [from, to] = [0, count];
     while (from < to) {
       const middle = (from + to) >> 1;
@@ -126,7 +126,7 @@ export class LargeValues {
   #cellAt(page: Page, index: number): number {
     const cellsAt = page.bytes[0] === VALUES_LEAF ? LEAF_HEADER_BYTES : BRANCH_HEADER_BYTES;
     const cell = readUint16(page.bytes, cellsAt + 2 * index);
-    if (cell + CHILD_BYTES >= this.#sizes.usableBytes) throw this.#damaged(page);
+    if (cell + CHILD_BYTES >= this.#sizes.usableBytes) throw this.#corrupt(page);
     return cell;
   }
 
@@ -151,8 +151,8 @@ export class LargeValues {
     return this.#memory.subarray(0, bytes);
   }
 
-  #damaged({ number }: Page): Error {
-    return this.#pages.damaged(number, "a large value");
+  #corrupt({ number }: Page): Error {
+    return this.#pages.corrupt(number, "a large value");
   }
 }
 

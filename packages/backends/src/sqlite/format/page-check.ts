@@ -46,7 +46,7 @@ export class PageCheck {
     const cellsStart = readUint16(bytes, at + CELLS_START_AT) || 65_536;
     const isPage =
       bytes[at] === kind && headerBytes + 2 * count <= cellsStart && cellsStart <= usableBytes;
-    if (!isPage) throw this.#pages.damaged(number, "a page");
+    if (!isPage) throw this.#pages.corrupt(number, "a page");
     let used = bytes[at + FRAGMENTS_AT]! + this.#freeBytes(bytes, at, cellsStart);
     for (let i = 0; i < count; i++) {
       const cell = readUint16(bytes, at + headerBytes + 2 * i);
@@ -56,7 +56,7 @@ export class PageCheck {
       used += payloadAt + varintBytes(payloadBytes) + localBytes;
       if (localBytes < payloadBytes) used += OVERFLOW_HEADER_BYTES;
     }
-    if (used !== usableBytes - cellsStart) throw this.#pages.damaged(number, "the cells of a page");
+    if (used !== usableBytes - cellsStart) throw this.#pages.corrupt(number, "the cells of a page");
     return count;
   }
 

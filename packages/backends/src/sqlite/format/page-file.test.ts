@@ -23,6 +23,6 @@ test("a run passes over SQLite's lock while only the journal reaches beyond it",
   const pages = new PageFile({ path, descriptor, pageBytes: PAGE_BYTES, pageCount, frames });
   const run = Buffer.alloc(16 * PAGE_BYTES);
   expect(() => pages.read(run, LOCK_PAGE - 8, 16)).not.toThrow();
-  expect(() => pages.read(run, LOCK_PAGE, 1)).toThrow(`damaged at page ${LOCK_PAGE}`);
-  expect(() => pages.read(run, LOCK_PAGE + 40, 16)).toThrow(`damaged at page ${LOCK_PAGE + 50}`);
+  expect(() => pages.read(run, LOCK_PAGE, 1)).toThrow(`corrupt at page ${LOCK_PAGE}`);
+  expect(() => pages.read(run, LOCK_PAGE + 40, 16)).toThrow(`corrupt at page ${LOCK_PAGE + 50}`);
 });

@@ -44,7 +44,7 @@ export class PageFile {
   get usableBytes(): number {
     if (this.#usableBytes === undefined) {
       this.#usableBytes = this.pageBytes - this.#header()[RESERVED_AT]!;
-      if (this.#usableBytes < USABLE_BYTES_MIN) throw this.damaged(1, "the size of pages");
+      if (this.#usableBytes < USABLE_BYTES_MIN) throw this.corrupt(1, "the size of pages");
     }
     return this.#usableBytes;
   }
@@ -61,7 +61,7 @@ export class PageFile {
   read(target: Buffer, page: number, count: number): void {
     const { pageBytes, pageCount } = this;
     const frames = this.#frames;
-    if (page < 1 || page + count - 1 > pageCount) throw this.damaged(page, OUTSIDE);
+    if (page < 1 || page + count - 1 > pageCount) throw this.corrupt(page, OUTSIDE);
     if (count === 1 && frames.read(target, 0, page)) return;
     const start = (page - 1) * pageBytes;
     const length = readSync(this.#descriptor, target, 0, count * pageBytes, start);
@@ -72,7 +72,7 @@ export class PageFile {
       if (frames.read(target, i * pageBytes, page + i) || isRead) continue;
       // A run may pass over the page that nothing refers to.
       const isPassed = count > 1 && page + i === lockPageOf(pageBytes);
-      if (!isPassed) throw this.damaged(page + i, OUTSIDE);
+      if (!isPassed) throw this.corrupt(page + i, OUTSIDE);
       target.fill(0, i * pageBytes, (i + 1) * pageBytes);
     }
   }
@@ -95,7 +95,7 @@ export class PageFile {
     return there;
   }
 
-  damaged(page: number, what: string): Error {
+  corrupt(page: number, what: string): Error {
     return corruptPage(this.#path, page, what);
   }
 

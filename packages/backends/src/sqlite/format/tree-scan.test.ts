@@ -71,7 +71,7 @@ test("the order of keys ends a walk in a circle", () => {
   bytes.copy(bytes, at + 8, at + bytes.readUInt16BE(at + 12), at + bytes.readUInt16BE(at + 12) + 4);
   writeFileSync(store.file, bytes);
   const damaged = new TestStore(store.file);
-  expect(() => damaged.scan("key")).toThrow(/damaged at page \d+: the order of keys/);
+  expect(() => damaged.scan("key")).toThrow(/corrupt at page \d+: the order of keys/);
   damaged.close();
 });
 

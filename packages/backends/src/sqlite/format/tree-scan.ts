@@ -132,7 +132,7 @@ export class TreeScan {
       }
       number = this.#childOf(branch, branch.index);
     }
-    throw this.#pages.damaged(number, "the depth of a tree");
+    throw this.#pages.corrupt(number, "the depth of a tree");
   }
 
   /** Visits the record behind the last leaf, and goes down to the next one. */
@@ -163,7 +163,7 @@ export class TreeScan {
     const at = (number - this.#firstLeaf) * this.#pages.pageBytes;
     const count = this.#check.count(bytes, at, { kind: LEAF, number });
     // Only a tree without records has a page without any.
-    if (count === 0 && depth > 0) throw this.#pages.damaged(number, "an empty page");
+    if (count === 0 && depth > 0) throw this.#pages.corrupt(number, "an empty page");
     const pageEnd = at + this.#usableBytes;
     for (let i = this.#visited; i < count && !this.#ended; i++) {
       if (this.#visitor.isFull) {
@@ -221,7 +221,7 @@ export class TreeScan {
   #enter(branch: Branch): void {
     const { bytes, number } = branch;
     branch.count = this.#check.count(bytes, 0, { kind: BRANCH, number });
-    if (branch.count === 0) throw this.#pages.damaged(number, "an empty page");
+    if (branch.count === 0) throw this.#pages.corrupt(number, "an empty page");
     const children = Array.from({ length: branch.count + 1 }, (_, i) => this.#childOf(branch, i));
     if (this.#pages.areScattered(children)) this.#pages.fetch(children);
   }
@@ -239,7 +239,7 @@ export class TreeScan {
   #visitCell(number: number): void {
     const cell = this.#cell;
     if (!this.#isFirst && compareKeys(this.#previous, cell) >= 0) {
-      throw this.#pages.damaged(number, ORDER);
+      throw this.#pages.corrupt(number, ORDER);
     }
     this.#keepKey();
     if (this.#isAtStart && compareKeys(cell, this.#start!) < 0) {
@@ -268,7 +268,7 @@ export class TreeScan {
       if (branch.number === number) break;
       if (branch.index === branch.count) continue;
       this.#readCellOf(branch);
-      if (compareKeys(record, this.#cell) >= 0) throw this.#pages.damaged(number, ORDER);
+      if (compareKeys(record, this.#cell) >= 0) throw this.#pages.corrupt(number, ORDER);
     }
     this.#ended = true;
   }

@@ -52,7 +52,7 @@ export class WalFrames {
     while (index.frameCount < frameCount) {
       const at = this.#startOf(index.frameCount);
       const length = readSync(this.#descriptor, frame, 0, FRAME_HEADER_BYTES, at);
-      if (length < FRAME_HEADER_BYTES || !frameSalts.equals(salts)) throw this.#damaged(at);
+      if (length < FRAME_HEADER_BYTES || !frameSalts.equals(salts)) throw this.#corrupt(at);
       index.add(frame.readUInt32BE(0));
     }
   }
@@ -63,7 +63,7 @@ export class WalFrames {
     if (frame === undefined) return false;
     const position = this.#startOf(frame) + FRAME_HEADER_BYTES;
     const length = readSync(this.#descriptor, target, offset, this.#pageBytes, position);
-    if (length < this.#pageBytes) throw this.#damaged(position);
+    if (length < this.#pageBytes) throw this.#corrupt(position);
     return true;
   }
 
@@ -75,10 +75,10 @@ export class WalFrames {
     return WAL_HEADER_BYTES + frame * (FRAME_HEADER_BYTES + this.#pageBytes);
   }
 
-  #damaged(at: number): BackendError {
+  #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the journal is damaged at byte ${at}; ${REPLACE_MEMBER}`,
+      `${this.#path}: the WAL is corrupt at byte ${at}; ${REPLACE_MEMBER}`,
     );
   }
 }

@@ -92,7 +92,7 @@ class Journal {
     this.#sum.add(header, 0, WAL_SUM_AT);
     if ((magic & ~1) >>> 0 !== MAGIC || !this.#sum.equals(header, WAL_SUM_AT)) {
       // The header is written and synced before any frame, so frames need a good one.
-      if (size >= WAL_HEADER_BYTES + FRAME_HEADER_BYTES) throw this.#damaged(0);
+      if (size >= WAL_HEADER_BYTES + FRAME_HEADER_BYTES) throw this.#corrupt(0);
       return undefined;
     }
     header.copy(this.#salts, 0, WAL_SALTS_AT);
@@ -135,7 +135,7 @@ class Journal {
         continue;
       }
       if (isCurrent && pageCount !== 0) this.#commitsAfter++;
-      if (this.#commitsAfter > 1) throw this.#damaged(this.#badAt);
+      if (this.#commitsAfter > 1) throw this.#corrupt(this.#badAt);
     }
   }
 
@@ -143,7 +143,7 @@ class Journal {
     for (let done = 0; done < target.length; ) {
       const left = target.length - done;
       const { bytesRead } = await this.#source.read(target, done, left, position + done);
-      if (bytesRead === 0) throw this.#damaged(position + done);
+      if (bytesRead === 0) throw this.#corrupt(position + done);
       done += bytesRead;
     }
     return target;
@@ -162,10 +162,10 @@ class Journal {
     this.#syncing.catch(() => {});
   }
 
-  #damaged(at: number): BackendError {
+  #corrupt(at: number): BackendError {
     return new BackendError(
       "CORRUPT",
-      `${this.#path}: the journal is damaged at byte ${at}, before commits that are whole; ` +
+      `${this.#path}: the WAL is corrupt at byte ${at}, before commits that are whole; ` +
         REPLACE_MEMBER,
     );
   }

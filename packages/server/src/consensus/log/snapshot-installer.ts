@@ -102,9 +102,9 @@ export class SnapshotInstaller implements SnapshotSink {
   /** Removes an old engine's files in the background. */
   #remove(directory: string): void {
     const { place, clock, logger } = this.#options;
-    const isHurried = () => this.#isStopped;
+    const skipsPauses = () => this.#isStopped;
     this.#removing = this.#removing
-      .then(() => removeStore({ fs: place.fs, directory, clock, isHurried }))
+      .then(() => removeStore({ fs: place.fs, directory, clock, skipsPauses }))
       .catch((error: unknown) => {
         rethrowInvariant(error);
         const text = "failed to remove the files of the engine before the snapshot";

@@ -249,10 +249,10 @@ export class Wal {
       const segment = parseSegmentName(name);
       return segment !== undefined && segment.sequence < this.#held[0]!.sequence;
     };
-    const isHurried = () => this.#closing !== undefined;
+    const skipsPauses = () => this.#closing !== undefined;
     const files = { fs, directory, suffix: ".wal", keep: maxWals };
     try {
-      return await purgeOldest({ ...files, isFree, clock, isHurried, isBehind });
+      return await purgeOldest({ ...files, isFree, clock, skipsPauses, isBehind });
     } catch (cause) {
       throw fromSystemError(cause, "purge segments in", directory);
     }
