@@ -33,6 +33,7 @@ export { WireWriter } from "./codec/wire-writer.js";
 export { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./codec/writes.js";
 export { ApiError, type ApiErrorName, apiError, apiErrorName, apiErrorText } from "./errors.js";
 export * as authpb from "./gen/auth.js";
+export * as kvorumpb from "./gen/diagnostics.js";
 export * as healthpb from "./gen/health.js";
 export * as mvccpb from "./gen/kv.js";
 export * as leasepb from "./gen/lease.js";
