@@ -19,10 +19,11 @@ const ARROWS: Record<string, readonly string[]> = {
   mvcc: ["base", "api", "backends"],
   grpc: ["base"],
   ui: ["base"],
+  backup: ["base"],
   // `client` for its page's host alone, which asks other members.
-  server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui"],
+  server: ["base", "api", "raft", "backends", "mvcc", "grpc", "client", "ui", "backup"],
   client: ["base", "api"],
-  ctl: ["base", "api", "backends", "client", "server"],
+  ctl: ["base", "api", "backends", "backup", "client", "server"],
   bench: ["base", "api", "backends", "mvcc", "raft", "grpc", "server"],
 };
 

@@ -1,0 +1,1 @@
+export type { ListedObject, ListOptions, S3Options, Target } from "./target/target.js";

@@ -1,0 +1,44 @@
+/**
+ * Where an archive is kept: a flat set of immutable objects. Names are relative to the backup URL,
+ * with "/" between segments. An object is small enough to be held in memory.
+ *
+ * Every method rejects if the target fails, with a message that holds no credential.
+ */
+export interface Target {
+  /** The backup URL, for messages. */
+  readonly url: string;
+  /**
+   * Stores an object atomically and durably, unless the name exists. After a retry, the existing
+   * object may be the caller's own. Some S3 servers ignore the condition and overwrite.
+   */
+  create(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<"created" | "exists">;
+  /** @returns undefined if there is no such object */
+  read(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
+  /** The objects whose names begin with the prefix, ordered by name. */
+  list(options: ListOptions): AsyncIterable<ListedObject>;
+  /** Succeeds if there is no such object, too. */
+  remove(name: string, signal?: AbortSignal): Promise<void>;
+  close(): void;
+}
+
+export interface ListOptions {
+  readonly prefix: string;
+  /** Only names that sort after this one. */
+  readonly after?: string;
+  readonly signal?: AbortSignal;
+}
+
+export interface ListedObject {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+/** For S3-compatible servers. Credentials come from AWS's usual variables, files and roles. */
+export interface S3Options {
+  readonly endpoint?: string | undefined;
+  readonly region?: string | undefined;
+  /** Puts the bucket in the path, not in the host name. */
+  readonly usesPathStyle?: boolean | undefined;
+  /** A PEM file of the CAs that may sign the endpoint's certificate. */
+  readonly caFile?: string | undefined;
+}
