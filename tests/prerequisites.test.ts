@@ -6,6 +6,7 @@ import { whyNoCertificates } from "./support/cluster-certificates.js";
 import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
 import { powerFileSystems } from "./support/power-disk.js";
 import { findEtcd, findOnPath } from "./support/processes.js";
+import { whyNoS3 } from "./support/s3-server.js";
 import { noBrowser } from "./ui/support.js";
 
 /**
@@ -26,6 +27,7 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "openssl on PATH": () => whyNoCertificates() === undefined,
   "busybox on PATH": () => findOnPath("busybox") !== undefined,
   "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
+  "SeaweedFS, as an S3 server": () => whyNoS3() === undefined,
   "mkfs.xfs and mkfs.btrfs on PATH": () => ["mkfs.xfs", "mkfs.btrfs"].every(findOnPath),
   // No installation gives a sandbox loop devices. Without them these tests skip, and say so.
   "a file system to cut the power of, if it has loop devices": () =>

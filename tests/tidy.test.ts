@@ -54,6 +54,7 @@ const MAY_TOUCH_THE_WORLD = [
   /^packages\/base\/src\/node\//,
   /^packages\/base\/src\/node\.ts$/,
   /^packages\/(backends|rocksdb)\/src\//,
+  /^packages\/backup\/src\/target\//,
   /^packages\/grpc\/src\//,
   /^packages\/client\/src\//,
   /^packages\/ctl\/src\//,

@@ -134,6 +134,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/power-loss.test.ts": 30,
   "tests/e2e/process.test.ts": 12,
   "tests/e2e/removed-directory.test.ts": 10,
+  "tests/e2e/s3-target.test.ts": 20,
   "tests/e2e/scripts.test.ts": 8,
   "tests/e2e/signals.test.ts": 19,
   "tests/e2e/silent-host.test.ts": 2,

@@ -1,0 +1,73 @@
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { MemoryTarget } from "./memory-target.js";
+import { openTarget } from "./open-target.js";
+import { namesIn, testTarget } from "./test-contract.js";
+
+const BYTES = Buffer.from("bytes");
+
+async function opened() {
+  const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-target-"));
+  onTestFinished(() => fs.rmSync(parent, { recursive: true }));
+  const root = join(parent, "backup");
+  return { root, target: await openTarget(`file://${root}`) };
+}
+
+describe("in memory", () => testTarget(async () => new MemoryTarget()));
+describe("on files", () => testTarget(async () => (await opened()).target));
+
+test("reading creates nothing, and what is written is private", async () => {
+  const { root, target } = await opened();
+  expect(await namesIn(target, { prefix: "" })).toEqual([]);
+  expect(fs.existsSync(root)).toBe(false);
+  await target.create("a/b", BYTES);
+  const modes = ["", "a", "a/b"].map((name) => fs.statSync(join(root, name)).mode & 0o777);
+  expect(modes).toEqual([0o700, 0o700, 0o600]);
+});
+
+test("a directory that disappears is a failure, not an empty archive", async () => {
+  const { root, target } = await opened();
+  await target.create("a/1", BYTES);
+  fs.renameSync(root, `${root}.away`);
+  await expect(target.create("a/2", BYTES)).rejects.toThrow("the directory is gone");
+  await expect(target.read("a/1")).rejects.toThrow("the directory is gone");
+  await expect(namesIn(target, { prefix: "a/" })).rejects.toThrow("the directory is gone");
+  fs.renameSync(`${root}.away`, root);
+  expect(await target.create("a/2", BYTES)).toBe("created");
+});
+
+test("removing objects removes empty folders, and nobody else's files", async () => {
+  const { root, target } = await opened();
+  await target.create("a/b/1", BYTES);
+  fs.writeFileSync(join(root, "a", "notes.txt"), "mine");
+  await target.remove("a/b/1");
+  expect(fs.readdirSync(join(root, "a"))).toEqual(["notes.txt"]);
+});
+
+test("partial files of a crash go after a day", async () => {
+  const { root, target } = await opened();
+  const partial = join(root, ".partial");
+  const [old, recent] = ["0", "1"].map((digit) => digit.repeat(36));
+  fs.mkdirSync(partial, { recursive: true });
+  for (const name of [old!, recent!, "other"]) fs.writeFileSync(join(partial, name), BYTES);
+  for (const name of [old!, "other"]) fs.utimesSync(join(partial, name), 0, 0);
+  await target.create("a", BYTES);
+  expect(fs.readdirSync(partial).sort()).toEqual([recent, "other"]);
+  expect(await namesIn(target, { prefix: "" })).toEqual(["a"]);
+});
+
+test("calls that hang can be given up, and leave threads for the WAL", async () => {
+  const { root, target } = await opened();
+  await target.create("a", BYTES);
+  // Opening a pipe blocks like a mount whose server is gone.
+  const pipe = join(root, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  for (let calls = 0; calls < 8; calls++) {
+    await expect(target.read("pipe", AbortSignal.timeout(20))).rejects.toThrow("timeout");
+  }
+  await fs.promises.writeFile(pipe, "");
+  expect(await target.read("a")).toEqual(BYTES);
+});

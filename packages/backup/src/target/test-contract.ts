@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import type { ListOptions, Target } from "./target.js";
+
+export async function namesIn(target: Target, options: ListOptions): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { name } of target.list(options)) names.push(name);
+  return names;
+}
+
+/** What the archive expects of every target. @param open gives an empty one */
+export function testTarget(open: () => Promise<Target>): void {
+  test("an object is created once, read, and removed", async () => {
+    const target = await open();
+    expect(await target.read("a/b")).toBeUndefined();
+    expect(await target.create("a/b", Buffer.from("first"))).toBe("created");
+    expect(await target.create("a/b", Buffer.from("second"))).toBe("exists");
+    expect(Buffer.from((await target.read("a/b"))!).toString()).toBe("first");
+    for await (const listed of target.list({ prefix: "" })) {
+      expect(listed).toEqual({ name: "a/b", sizeBytes: 5 });
+    }
+    await target.remove("a/b");
+    await target.remove("a/b");
+    expect(await namesIn(target, { prefix: "" })).toEqual([]);
+    expect(await target.create("a/b", Buffer.from("third"))).toBe("created");
+  });
+
+  test("objects are listed in order, by prefix and after a name", async () => {
+    const target = await open();
+    const names = ["a/1/x", "a/1/y", "a/2/x", "a/2/y", "a/3/x", "ab/x", "b"];
+    for (const name of names.toReversed()) await target.create(name, Buffer.from(name));
+    const list = (prefix: string, after?: string) =>
+      namesIn(target, { prefix, ...(after && { after }) });
+    expect(await list("")).toEqual(names);
+    expect(await list("a")).toEqual(names.slice(0, 6));
+    expect(await list("a/")).toEqual(names.slice(0, 5));
+    expect(await list("a/2/x")).toEqual(["a/2/x"]);
+    expect(await list("c/")).toEqual([]);
+    expect(await list("a/", "a/1/y")).toEqual(names.slice(2, 5));
+    expect(await list("a/", "a/2/x")).toEqual(names.slice(3, 5));
+    expect(await list("a/2/", "a/2/w")).toEqual(names.slice(2, 4));
+  });
+}
