@@ -126,6 +126,7 @@ function storeParts(values: FlagValues, { engineSource }: Settled) {
       isEngineGiven: values.isGiven("backend"),
       engineSource,
       previousEngine: values.text("previous-backend") || undefined,
+      adoptEtcdData: adoptionOf(values),
       commitIntervalMs: batchMs || configLimits.batchIntervalMsDefault,
       commitDelayMsMax: batchMs || configLimits.batchDelayMsDefault,
       commitOpsMax: values.number("backend-batch-limit") || configLimits.batchOpsDefault,
@@ -151,6 +152,10 @@ function storeParts(values: FlagValues, { engineSource }: Settled) {
         configLimits.warningUnaryRequestMsDefault,
     },
   };
+}
+
+function adoptionOf(values: FlagValues): Config["backend"]["adoptEtcdData"] {
+  return values.bool("adopt-etcd-data") ? "any" : "never";
 }
 
 function serviceParts(values: FlagValues) {

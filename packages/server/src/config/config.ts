@@ -128,6 +128,8 @@ export interface BackendConfig {
   readonly engineSource: SettingSource;
   /** --previous-backend */
   readonly previousEngine: string | undefined;
+  /** Which data directories of etcd a start takes over. "reversible": 3.6 and 3.7, but not 3.5. */
+  readonly adoptEtcdData: "never" | "reversible" | "any";
   readonly commitIntervalMs: number;
   readonly commitDelayMsMax: number;
   readonly commitOpsMax: number;

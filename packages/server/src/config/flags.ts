@@ -129,6 +129,7 @@ const inPeerTls = (key: string): FlagOptions => ({ yaml: `peer-transport-securit
 const table = [
   k("backend", "string", "lmdb", "Storage engine: lmdb, leveldb, sqlite, memory, rocksdb, or a module name or path. Settings may follow: lmdb?values=zstd compresses values.\n    A store of another engine is converted at the start. Without this flag a data directory keeps its engine and settings."),
   k("previous-backend", "string", "", "The module that wrote the data directory, for converting away from an engine that is not built in."),
+  k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. It has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Memory for records that were written or read lately; 0 means a tenth of what the process may have, at most 88 MiB."),
   k("enable-v2", "bool", "false", "Serve etcd's v2 API, too, under /v2/, from the same store.", { isLenient: true }),
   k("enable-ui", "bool", "true", "Serve the page to look into the cluster, under /ui/; it needs --enable-grpc-gateway.", { isLenient: true }),
