@@ -14,20 +14,44 @@ export class KeySet {
 
   add(key: Uint8Array): void {
     const text = textOf(key);
-    this.#part(text).add(text);
+    this.#parts[partOf(text)]!.add(text);
   }
 
   delete(key: Uint8Array): void {
     const text = textOf(key);
-    this.#part(text).delete(text);
+    this.#parts[partOf(text)]!.delete(text);
+  }
+}
+
+/** The same with a number for each key. */
+export class KeyMap {
+  readonly #parts = Array.from({ length: 64 }, () => new Map<string, number>());
+
+  get size(): number {
+    return this.#parts.reduce((sum, part) => sum + part.size, 0);
   }
 
-  #part(text: string): Set<string> {
-    // All characters count: the keys of a store may all end alike.
-    let sum = 0;
-    for (let i = 0; i < text.length; i++) sum = (Math.imul(sum, 31) + text.charCodeAt(i)) | 0;
-    return this.#parts[sum & 63]!;
+  get(key: Uint8Array): number | undefined {
+    const text = textOf(key);
+    return this.#parts[partOf(text)]!.get(text);
   }
+
+  set(key: Uint8Array, value: number): void {
+    const text = textOf(key);
+    this.#parts[partOf(text)]!.set(text, value);
+  }
+
+  delete(key: Uint8Array): void {
+    const text = textOf(key);
+    this.#parts[partOf(text)]!.delete(text);
+  }
+}
+
+function partOf(text: string): number {
+  // All characters count: the keys of a store may all end alike.
+  let sum = 0;
+  for (let i = 0; i < text.length; i++) sum = (Math.imul(sum, 31) + text.charCodeAt(i)) | 0;
+  return sum & 63;
 }
 
 function textOf(key: Uint8Array): string {

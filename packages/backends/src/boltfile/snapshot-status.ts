@@ -62,6 +62,17 @@ export async function snapshotStatus(file: File): Promise<SnapshotStatus> {
 }
 
 function countKey(path: string, live: KeySet, revision: Uint8Array, record: Uint8Array): void {
+  const { key, isTombstone } = parseRecord(path, revision, record);
+  if (isTombstone) live.delete(key);
+  else live.add(key);
+}
+
+/** A record of bucket "key". @throws BackendError "FORMAT" */
+export function parseRecord(
+  path: string,
+  revision: Uint8Array,
+  record: Uint8Array,
+): { readonly key: Uint8Array; readonly isTombstone: boolean } {
   const isTombstone =
     revision.length === TOMBSTONE_REVISION_BYTES && revision[REVISION_BYTES] === TOMBSTONE_MARK;
   if (revision.length !== REVISION_BYTES && !isTombstone) {
@@ -73,11 +84,10 @@ function countKey(path: string, live: KeySet, revision: Uint8Array, record: Uint
     const hex = Buffer.from(revision).toString("hex");
     throw formatError(path, `cannot unmarshal value, key: (hex)${hex}`);
   }
-  if (isTombstone) live.delete(key);
-  else live.add(key);
+  return { key, isTombstone };
 }
 
-function mainRevision(revision: Uint8Array): number {
+export function mainRevision(revision: Uint8Array): number {
   const view = new DataView(revision.buffer, revision.byteOffset, revision.length);
   return Number(view.getBigInt64(0));
 }
@@ -95,7 +105,7 @@ async function storageVersion(bolt: BoltFile): Promise<string> {
  * CRC-32C over many small slices. Contiguous slices, such as the keys and values of a leaf page,
  * are hashed as one run, because a call into the library costs as much as hashing 4 KiB.
  */
-class RunCrc {
+export class RunCrc {
   #crc = 0;
   #memory: ArrayBufferLike | undefined;
   #start = 0;

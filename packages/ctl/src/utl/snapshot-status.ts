@@ -1,5 +1,5 @@
 import { snapshotStatus as readStatus, type SnapshotStatus } from "@kvorum/backends/boltfile";
-import { humanBytes } from "@kvorum/base";
+import { type File, humanBytes } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { refuseAsSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
@@ -22,18 +22,22 @@ The items in the lists are hash, revision, total keys, total size.`,
       throw badArguments("snapshot status requires exactly one argument");
     }
     const format = formatOf(context, FORMATS);
-    const status = await statusOf(path);
+    const status = await readSnapshot(path, readStatus);
     context.io.stdout.write(`${format(status)}\n`);
   },
 });
 
-async function statusOf(path: string): Promise<SnapshotStatus> {
+/** Opens a snapshot or a db file for `read`. @throws CtlError */
+export async function readSnapshot<Result>(
+  path: string,
+  read: (file: File) => Promise<Result>,
+): Promise<Result> {
   const file = await nodeFileSystem.open(path, "read").catch((cause: unknown) => {
     throw new CtlError("error", `stat ${path}: ${systemText(cause)}`, { cause });
   });
   try {
     await refuseAsSnapshot(nodeFileSystem, path);
-    return await readStatus(file);
+    return await read(file);
   } catch (cause) {
     throw failure("error", cause);
   } finally {
