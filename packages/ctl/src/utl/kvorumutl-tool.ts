@@ -4,6 +4,7 @@ import type { Tool } from "../cli/program.js";
 import { globals, type UtlContext } from "./context.js";
 import { convert } from "./convert.js";
 import { defrag } from "./defrag.js";
+import { hashKv } from "./hashkv.js";
 import { snapshotRestore } from "./snapshot-restore.js";
 import { snapshotSave } from "./snapshot-save.js";
 import { snapshotStatus } from "./snapshot-status.js";
@@ -18,6 +19,7 @@ export const kvorumutl: Tool<UtlContext> = {
   entries: [
     convert,
     defrag,
+    hashKv,
     {
       name: "snapshot",
       summary: "Manages etcd node snapshots",
