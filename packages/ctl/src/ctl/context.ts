@@ -6,6 +6,7 @@ import type { GlobalValues } from "../cli/program.js";
 import { type Verb, type VerbSpec, verb } from "../cli/verb.js";
 import { warn } from "../cli/warn.js";
 import { Display } from "../output/display.js";
+import { discoverEndpoints } from "./discover-endpoints.js";
 import type { globals } from "./globals.js";
 import { readAuth, readTls } from "./security.js";
 
@@ -13,6 +14,17 @@ export type CtlVerb = Verb<CtlContext>;
 
 /** Makes a verb of kvorumctl. */
 export function ctlVerb<F extends Flags>(spec: VerbSpec<CtlContext, F>): CtlVerb {
+  return verb<CtlContext, F>({
+    ...spec,
+    async run(context, invocation) {
+      await context.discover();
+      await spec.run(context, invocation);
+    },
+  });
+}
+
+/** Makes a verb that contacts no cluster, and so looks none up. */
+export function offlineVerb<F extends Flags>(spec: VerbSpec<CtlContext, F>): CtlVerb {
   return verb(spec);
 }
 
@@ -30,6 +42,7 @@ export class CtlContext {
   readonly flags: FlagValues<typeof globals>;
   readonly #globals: GlobalValues;
   readonly #clients: Client[] = [];
+  #discovered: readonly string[] | undefined;
   #display: Display | undefined;
   #shared: Promise<ClientOptions> | undefined;
 
@@ -51,12 +64,16 @@ export class CtlContext {
     return this.#display;
   }
 
-  /** @throws CtlError "badArguments" */
+  /** Looks up the endpoints if --discovery-srv asks for that. @throws CtlError */
+  async discover(): Promise<void> {
+    if (this.flags["discovery-srv"] === "") return;
+    // etcdctl prefers the records, but released versions of this tool use --endpoints.
+    if (this.isSet("endpoints")) warn(this.io, "--discovery-srv is ignored: --endpoints is set");
+    else this.#discovered = await discoverEndpoints(this.io, this.flags);
+  }
+
   get endpoints(): readonly string[] {
-    if (this.flags["discovery-srv"] !== "" && !this.isSet("endpoints")) {
-      throw badArguments("--discovery-srv is not supported: name the members with --endpoints");
-    }
-    return this.flags.endpoints.map((endpoint) => endpoint.trim());
+    return this.#discovered ?? this.flags.endpoints.map((endpoint) => endpoint.trim());
   }
 
   get timeoutMs(): number {
@@ -126,21 +143,24 @@ export class CtlContext {
     return { tls: await this.#tls(), auth: await this.#auth() };
   }
 
-  #tls(): Promise<TlsOptions | undefined> {
+  async #tls(): Promise<TlsOptions | undefined> {
     const { flags } = this;
     for (const name of ["cert", "key", "cacert"] as const) {
       if (flags[name] === "" && this.isSet(name)) {
         throw badArguments(`empty string is passed to --${name} option`);
       }
     }
-    return readTls({
+    const tls = await readTls({
       cert: flags.cert,
       key: flags.key,
       cacert: flags.cacert,
       insecureTransport: flags["insecure-transport"],
       insecureSkipVerify: flags["insecure-skip-tls-verify"],
-      isPlain: flags.endpoints.every((endpoint) => endpoint.trim().startsWith("http://")),
+      isPlain: this.endpoints.every((endpoint) => endpoint.startsWith("http://")),
     });
+    if (this.#discovered === undefined || flags["insecure-discovery"]) return tls;
+    // A forged record could name any host, so the certificate must be for the domain itself.
+    return { ...tls, serverName: flags["discovery-srv"] };
   }
 
   async #auth(): Promise<AuthOptions | undefined> {

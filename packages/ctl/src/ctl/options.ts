@@ -1,8 +1,8 @@
 import { flagLines } from "../cli/help.js";
-import { ctlVerb } from "./context.js";
+import { offlineVerb } from "./context.js";
 import { globals } from "./globals.js";
 
-export const options = ctlVerb({
+export const options = offlineVerb({
   name: "options",
   usage: "options",
   summary: "Prints the flags that every command takes",

@@ -96,11 +96,6 @@ test.each([
   expect(err).toContain(message);
 });
 
-test("--discovery-srv alone is refused, and no default endpoint is asked in its place", async () => {
-  const { code, err } = await run(kvorumctl, ["-d", "cluster.example", "get", "k"]);
-  expect([code, err]).toEqual([128, expect.stringContaining("--discovery-srv is not supported")]);
-});
-
 test("txn takes any quotation marks between plain ones", async () => {
   const stdin = `\nput txn/q "“b c”"\nput txn/r 'don’t'\nput txn/s don’t\n\n\n`;
   expect((await ctl(["txn"], { stdin })).out).toBe("SUCCESS\n\nOK\n\nOK\n\nOK\n");

@@ -1,7 +1,7 @@
 import { versionText } from "../cli/version.js";
-import { ctlVerb } from "./context.js";
+import { offlineVerb } from "./context.js";
 
-export const version = ctlVerb({
+export const version = offlineVerb({
   name: "version",
   usage: "version",
   summary: "Prints the version of kvorumctl",
