@@ -57,7 +57,6 @@ test("a mistyped command is answered with those that may be meant", () => {
     'unknown command "gte" for "kvorumctl"\n\nDid you mean this?\n\tget\n',
   );
   expect(() => scan("lease grnat 5")).toThrow("Did you mean this?\n\tgrant\n");
-  expect(() => scan("snapshot restore f")).toThrow("this?\n\tkvorumutl snapshot restore\n");
   expect(() => scan("nonsense")).toThrow(/^unknown command "nonsense" for "kvorumctl"$/);
 });
 

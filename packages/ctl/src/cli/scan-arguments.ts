@@ -3,7 +3,7 @@ import { CtlError } from "./ctl-error.js";
 import type { Flag, Flags, FlagValue } from "./flags.js";
 import { readable } from "./input-line.js";
 import { suggestions } from "./suggestions.js";
-import { type Entry, type Group, isGroup, type Verb } from "./verb.js";
+import { type Entry, isGroup, type Verb } from "./verb.js";
 
 /** A parsed command line. */
 export interface Scanned<Context> {
@@ -43,7 +43,6 @@ export function scanArguments<Context>(
   const args: string[] = [];
   const warnings: string[] = [];
   let entries: readonly Entry<Context>[] | undefined = tool.entries;
-  let elsewhere: Elsewhere;
   let verb: Verb<Context> | undefined;
   let separator: number | undefined;
   for (let i = 0; i < words.length; i++) {
@@ -66,11 +65,10 @@ export function scanArguments<Context>(
     } else if (entries !== undefined && separator === undefined && word === "help") {
       flags.push("--help=true");
     } else if (entries !== undefined && separator === undefined) {
-      const entry: Entry<Context> = findEntry(entries, word, { path, elsewhere });
+      const entry: Entry<Context> = findEntry(entries, word, path);
       path.push(entry.name);
       entries = isGroup(entry) ? entry.verbs : undefined;
-      if (isGroup(entry)) elsewhere = entry.elsewhere;
-      else verb = entry;
+      if (!isGroup(entry)) verb = entry;
     } else {
       args.push(word);
     }
@@ -120,7 +118,7 @@ function pastedFlag(known: Flags, word: string): PastedFlag | undefined {
 function findEntry<Context>(
   entries: readonly Entry<Context>[],
   word: string,
-  { path, elsewhere }: { readonly path: readonly string[]; readonly elsewhere: Elsewhere },
+  path: readonly string[],
 ): Entry<Context> {
   const names = (entry: Entry<Context>) => [
     entry.name,
@@ -132,14 +130,11 @@ function findEntry<Context>(
   if (begun.length === 1) return begun[0]!;
   const where = path.join(" ");
   const help = `Run '${where} --help' for usage.\n`;
-  const moved = elsewhere?.get(word);
   const known = entries.map(({ name }) => name);
-  const meant = moved === undefined ? suggestions(word, known) : [moved];
+  const meant = suggestions(word, known);
   const question = meant.length === 0 ? "" : `\n\nDid you mean this?\n\t${meant.join("\n\t")}\n`;
   throw new CtlError("error", `unknown command "${word}" for "${where}"${question}`, { help });
 }
-
-type Elsewhere = Group<never>["elsewhere"];
 
 interface Taken {
   readonly flags: readonly string[];

@@ -31,8 +31,6 @@ export interface Group<Context> {
   readonly name: string;
   readonly summary: string;
   readonly verbs: readonly Verb<Context>[];
-  /** Verbs that people look for here, with the command that has them. */
-  readonly elsewhere?: ReadonlyMap<string, string>;
 }
 
 export type Entry<Context> = Verb<Context> | Group<Context>;

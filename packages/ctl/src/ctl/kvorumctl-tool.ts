@@ -20,6 +20,7 @@ import { txn } from "./kv/txn.js";
 import { lease } from "./lease.js";
 import { alarm } from "./maintenance/alarm.js";
 import { defrag } from "./maintenance/defrag.js";
+import { snapshotRestore, snapshotStatus } from "./maintenance/snapshot-offline.js";
 import { snapshotSave } from "./maintenance/snapshot-save.js";
 import { makeMirror } from "./mirror/make-mirror.js";
 import { options } from "./options.js";
@@ -61,8 +62,7 @@ export const kvorumctl: Tool<CtlContext> = {
     {
       name: "snapshot",
       summary: "Manages etcd node snapshots",
-      verbs: [snapshotSave],
-      elsewhere: new Map(["status", "restore"].map((verb) => [verb, `kvorumutl snapshot ${verb}`])),
+      verbs: [snapshotSave, snapshotRestore, snapshotStatus],
     },
   ],
   createContext: (io, given) => new CtlContext(io, given),
