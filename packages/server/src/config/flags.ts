@@ -231,7 +231,7 @@ const table = [
   p("listen-metrics-urls", "urls", "", "Further URLs that serve only /metrics, /health, /livez and /readyz."),
 
   l("logger", "string", "zap", "Only 'zap', the name of etcd's JSON line format."),
-  l("log-outputs", "set", "default", "Where the log goes: stderr (default), stdout, or file paths."),
+  l("log-outputs", "set", "default", "Where the log goes: stderr (default), stdout, file paths, or systemd/journal alone."),
   l("log-level", "string", "info", "Lowest level to log: debug, info, warn, error, panic or fatal."),
   l("log-format", "string", "json", "'json' or 'console'."),
   l("enable-log-rotation", "bool", "false", "Rotate the one log file."),

@@ -16,6 +16,8 @@ export const defaultLogging: LoggingConfig = {
   rotation: undefined,
 };
 
+export const JOURNAL_OUTPUT = "systemd/journal";
+
 const LEVELS = new Set<string>(["debug", "info", "warn", "error", "panic", "fatal"]);
 /** Other names that zap takes. */
 const LEVEL_OF_NAME = new Map([
@@ -38,8 +40,8 @@ export function readLogConfig(values: FlagValues): LogConfigResult {
   if (outputs.length > 1 && outputs.includes("default")) {
     return fail('multi logoutput for "default" is not supported yet');
   }
-  if (outputs.includes("systemd/journal")) {
-    return fail("--log-outputs=systemd/journal is not supported by this version of Kvorum");
+  if (outputs.length > 1 && outputs.includes(JOURNAL_OUTPUT)) {
+    return fail(`--log-outputs=${JOURNAL_OUTPUT} can't be combined with other outputs`);
   }
   let rotation: LogRotation | undefined;
   if (values.bool("enable-log-rotation")) {

@@ -1,7 +1,9 @@
 import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import type { Clock } from "@kvorum/base";
 import type { LoggingConfig } from "../config/config.js";
+import { JOURNAL_OUTPUT } from "../config/log-config.js";
 import { formatConsole } from "./console-format.js";
+import { JOURNAL_SOCKET, Journal, journalEntry } from "./journal.js";
 import { observeLimits } from "./limits.js";
 import type { LogSink } from "./log-sink.js";
 import { RotatingFile } from "./rotating-file.js";
@@ -18,6 +20,9 @@ type TryWrite = (bytes: Buffer) => number;
 
 /** The sinks that the configuration asks for. @throws when a file can't be opened */
 export function openSinks(config: LoggingConfig, clock: Clock): readonly LogSink[] {
+  if (config.outputs.includes(JOURNAL_OUTPUT)) {
+    return [journalSink(new Journal(JOURNAL_SOCKET), config.format, streamSink(process.stderr))];
+  }
   // As in zap: /dev/null silences all other outputs.
   const outputs = config.outputs.includes("/dev/null") ? [] : [...new Set(config.outputs)];
   const sinks = outputs.map((output) => openSink(output, config, clock));
@@ -35,6 +40,23 @@ function openSink(output: string, config: LoggingConfig, clock: Clock): LogSink 
   }
   const descriptor = openNonBlocking(path);
   return { write: descriptorSink(descriptor).write, close: () => closeSync(descriptor) };
+}
+
+/** Waits for a slow journald as `lineSink` does. As in etcd, a refused line goes to `fallback`. */
+export function journalSink(
+  journal: Journal,
+  format: LoggingConfig["format"],
+  fallback: LogSink,
+): LogSink {
+  let isStalled = false;
+  const write = (json: string): void => {
+    const message = format === "console" ? formatConsole(json) : json;
+    const waitMsMax = isStalled ? 0 : observeLimits.stalledReaderWaitMsMax;
+    const entry = journalEntry({ json, message });
+    isStalled = writeAll((bytes) => journal.send(bytes), entry, waitMsMax) === 0;
+    if (isStalled) fallback.write(message);
+  };
+  return { write, close: () => journal.close() };
 }
 
 /** O_NONBLOCK changes nothing for a regular file. */
