@@ -9,6 +9,7 @@ import { defaultLogging } from "./config/log-config.js";
 import type { Notice } from "./config/notice.js";
 import { type ParseResult, parseConfig } from "./config/parse-config.js";
 import { createLogger, type NodeLogger } from "./observe/logger.js";
+import { programName } from "./observe/program-name.js";
 import { boundGarbage, collectSmallHeap } from "./process/bound-garbage.js";
 import { conversionDisplay } from "./process/conversion-display.js";
 import { leaveRemovedDirectory } from "./process/leave-removed-directory.js";
@@ -16,6 +17,7 @@ import { OperatorConsole } from "./process/operator-console.js";
 import { prepareExit } from "./process/prepare-exit.js";
 import { releaseWhenIdle } from "./process/release-when-idle.js";
 import { openServiceManager } from "./process/service-manager.js";
+import { showAsEtcd } from "./process/show-as-etcd.js";
 import {
   explainFailedStart,
   explainFault,
@@ -42,6 +44,8 @@ async function main(): Promise<void> {
     readFile: (path) => readFileSync(path),
     replacedText: replacedText(),
     defaultHost: detectDefaultHost(),
+    isCalledEtcd: programName() === "etcd",
+    findLogProblem,
     runtime: {
       nodeVersion: process.version,
       platform: process.platform,
@@ -88,6 +92,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   const exit = prepareExit();
   const logger = openLog(config.logging);
   const operator = new OperatorConsole(process.env);
+  if (programName() === "etcd") showAsEtcd(hideSecrets(process.argv.slice(2)), logger);
   writeNotices(logger, notices);
   // What nobody may catch: the state can't be trusted, so the process ends with what is durable.
   const end = (error: unknown) => {
@@ -193,6 +198,15 @@ function openLog(config: LoggingConfig): NodeLogger {
     logger.fatal("failed to open the log", { error: reason });
     new OperatorConsole(process.env).say(explainUnopenedLog(reason));
     process.exit(1);
+  }
+}
+
+function findLogProblem(config: LoggingConfig): string | undefined {
+  try {
+    createLogger({ config, clock: nodeClock }).close();
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
   }
 }
 

@@ -15,6 +15,7 @@ export interface Settled {
   readonly advertiseClientUrls: readonly ListenUrl[];
   readonly logging: LoggingConfig;
   readonly engineSource: SettingSource;
+  readonly isCalledEtcd: boolean;
 }
 
 export type BuildResult = { readonly kind: "ok"; readonly config: Config } | ConfigProblem;
@@ -116,7 +117,7 @@ function discoveryPart(values: FlagValues): DiscoveryConfig {
   };
 }
 
-function storeParts(values: FlagValues, { engineSource }: Settled) {
+function storeParts(values: FlagValues, settled: Settled) {
   const quotaBytes = values.number("quota-backend-bytes") || configLimits.quotaBytesDefault;
   const progressMs = values.durationMs("watch-progress-notify-interval");
   const batchMs = values.durationMs("backend-batch-interval");
@@ -124,9 +125,9 @@ function storeParts(values: FlagValues, { engineSource }: Settled) {
     backend: {
       engine: values.text("backend"),
       isEngineGiven: values.isGiven("backend"),
-      engineSource,
+      engineSource: settled.engineSource,
       previousEngine: values.text("previous-backend") || undefined,
-      adoptEtcdData: adoptionOf(values),
+      adoptEtcdData: adoptionOf(values, settled),
       commitIntervalMs: batchMs || configLimits.batchIntervalMsDefault,
       commitDelayMsMax: batchMs || configLimits.batchDelayMsDefault,
       commitOpsMax: values.number("backend-batch-limit") || configLimits.batchOpsDefault,
@@ -154,7 +155,8 @@ function storeParts(values: FlagValues, { engineSource }: Settled) {
   };
 }
 
-function adoptionOf(values: FlagValues): Config["backend"]["adoptEtcdData"] {
+function adoptionOf(values: FlagValues, settled: Settled): Config["backend"]["adoptEtcdData"] {
+  if (settled.isCalledEtcd && !values.isGiven("adopt-etcd-data")) return "reversible";
   return values.bool("adopt-etcd-data") ? "any" : "never";
 }
 

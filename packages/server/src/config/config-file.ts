@@ -9,11 +9,13 @@ import {
   quotesProblem,
 } from "./flag-value.js";
 import { type Flag, type FlagName, flags } from "./flags.js";
+import { type LegacySetting, translatedFlags } from "./legacy/legacy-flags.js";
 
 export type ConfigFileResult =
   | {
       readonly kind: "values";
       readonly values: FlagValues;
+      readonly legacy: readonly LegacySetting[];
       /** Dotted paths of what stands in the file and means nothing. */
       readonly unknownKeys: readonly string[];
       /** Keys that stand twice in one mapping; as in etcd, the last one counts. */
@@ -57,7 +59,9 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
     const repeatedKeys: string[] = [];
     const document = toDocument(text, repeatedKeys);
     const values = readValues(document);
-    return { kind: "values", values, unknownKeys: unknownKeys(document.typed), repeatedKeys };
+    const legacy = readLegacy(document);
+    const unknown = unknownKeys(document.typed);
+    return { kind: "values", values, legacy, unknownKeys: unknown, repeatedKeys };
   } catch (error) {
     if (!(error instanceof FileProblem)) throw error;
     return { kind: "error", message: error.message, plain: error.plain };
@@ -147,6 +151,23 @@ function readValues({ typed, written }: Document): FlagValues {
   return values;
 }
 
+/** A wrong value is returned, not thrown: an old key never fails a start. */
+function readLegacy({ typed, written }: Document): LegacySetting[] {
+  return translatedFlags.flatMap((flag): LegacySetting[] => {
+    const path = [flag.yaml!];
+    const found = find(typed, path);
+    if (found === undefined || found === null) return [];
+    const setting = { flag, written: flag.yaml!, source: "file" } as const;
+    try {
+      const value = toValue(flag, { found, written: find(written, path) });
+      return [{ ...setting, parsed: { kind: "ok", value } }];
+    } catch (error) {
+      if (!(error instanceof FileProblem)) throw error;
+      return [{ ...setting, parsed: { kind: "error", message: error.message } }];
+    }
+  });
+}
+
 const GROUPS: ReadonlySet<string> = new Set(
   flags.flatMap(({ yaml }) => {
     const parts = yaml?.split(".") ?? [];
@@ -154,7 +175,7 @@ const GROUPS: ReadonlySet<string> = new Set(
   }),
 );
 const KEYS: ReadonlyMap<string, Flag> = new Map(
-  flags.flatMap((flag) => (flag.yaml === null ? [] : [[flag.yaml, flag]])),
+  [...flags, ...translatedFlags].flatMap((flag) => (flag.yaml === null ? [] : [[flag.yaml, flag]])),
 );
 
 /** A wrong value that is reported as an unknown key, not as an error; see `isLenient`. */
@@ -194,7 +215,7 @@ interface Given {
   readonly written: unknown;
 }
 
-function toValue(flag: Flag<FlagName>, given: Given): FlagValue {
+function toValue(flag: Flag, given: Given): FlagValue {
   const { found, written } = given;
   if (flag.type === "bool") {
     return typeof found === "boolean" ? found : asOnCommandLine(flag, given, "bool");
@@ -219,7 +240,7 @@ function asOnCommandLine(flag: Flag, { found, written }: Given, typeName: string
   throw new FileProblem(`${problem.message} (${goQuote(written)}: ${remedy})`);
 }
 
-function fromText(flag: Flag<FlagName>, found: string): FlagValue {
+function fromText(flag: Flag, found: string): FlagValue {
   const key = flag.yaml!;
   // The allowed values of an enum are checked later, with another message than a flag's.
   if (flag.type === "enum" || flag.type === "enums" || flag.type === "string") return found;
@@ -232,7 +253,7 @@ function fromText(flag: Flag<FlagName>, found: string): FlagValue {
   throw new FileProblem(`invalid value ${goQuote(found)} for ${key}: ${parsed.message}`);
 }
 
-function toInteger(flag: Flag<FlagName>, given: Given): FlagValue {
+function toInteger(flag: Flag, given: Given): FlagValue {
   const { found } = given;
   const typeName = flag.type === "duration" ? "time.Duration" : flag.type;
   if (typeof found !== "number") return asOnCommandLine(flag, given, typeName);
@@ -248,7 +269,7 @@ function isYamlList(flag: Flag): boolean {
   return flag.type === "list" || (flag.type === "set" && flag.name !== "host-whitelist");
 }
 
-function toList(flag: Flag<FlagName>, given: Given): FlagValue {
+function toList(flag: Flag, given: Given): FlagValue {
   const { written } = given;
   if (!Array.isArray(written)) return asOnCommandLine(flag, given, "[]string");
   for (const item of written) {

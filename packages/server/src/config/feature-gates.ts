@@ -27,7 +27,8 @@ export type GateName = keyof typeof gates;
 export type FeatureGates = Readonly<Record<GateName, boolean>>;
 
 export type GatesResult =
-  | { readonly kind: "ok"; readonly value: FeatureGates }
+  /** `given` has only the gates that the text sets, by name or by stage. */
+  | { readonly kind: "ok"; readonly value: FeatureGates; readonly given: Partial<FeatureGates> }
   | { readonly kind: "error"; readonly message: string };
 
 /** Names that stand for all gates of a stage. */
@@ -58,16 +59,23 @@ export function parseFeatureGates(text: string): GatesResult {
       return { kind: "error", message: `unrecognized feature gate: ${name}` };
     }
   }
-  return { kind: "ok", value: resolve(given) };
+  const set = expandStages(given);
+  return { kind: "ok", value: withDefaultGates(set), given: set };
 }
 
-function resolve(given: ReadonlyMap<string, boolean>): FeatureGates {
+function expandStages(given: ReadonlyMap<string, boolean>): Partial<FeatureGates> {
   const result: Record<string, boolean> = {};
   for (const [name, gate] of Object.entries<Gate>(gates)) {
     const group = gate.stage === "ALPHA" ? "AllAlpha" : "AllBeta";
-    result[name] = given.get(name) ?? given.get(group) ?? gate.default;
+    const value = given.get(name) ?? given.get(group);
+    if (value !== undefined) result[name] = value;
   }
-  return result as FeatureGates;
+  return result;
+}
+
+export function withDefaultGates(given: Partial<FeatureGates>): FeatureGates {
+  const defaults = Object.entries<Gate>(gates).map(([name, gate]) => [name, gate.default]);
+  return { ...Object.fromEntries(defaults), ...given };
 }
 
 /** The gates that differ from their default, in the table's order. */

@@ -7,7 +7,7 @@ import {
   parseGoInteger,
   unreachable,
 } from "@kvorum/base";
-import { type FeatureGates, parseFeatureGates } from "./feature-gates.js";
+import { type FeatureGates, parseFeatureGates, withDefaultGates } from "./feature-gates.js";
 import { type Flag, type FlagName, type FlagType, flagNamed, flags } from "./flags.js";
 import { type ListenUrl, parseListenUrls } from "./listen-url.js";
 
@@ -18,7 +18,7 @@ export type FlagValue =
   | number
   | readonly string[]
   | readonly ListenUrl[]
-  | FeatureGates;
+  | Partial<FeatureGates>;
 
 export type FlagValueResult =
   | { readonly kind: "ok"; readonly value: FlagValue }
@@ -84,8 +84,10 @@ function parseByType(flag: Flag, text: string): FlagValueResult {
       const bad = text === "" ? undefined : text.split(",").find((v) => !flag.choices.includes(v));
       return bad === undefined ? ok(text) : fail(`invalid value ${goQuote(bad)}`);
     }
-    case "gates":
-      return parseFeatureGates(text);
+    case "gates": {
+      const parsed = parseFeatureGates(text);
+      return parsed.kind === "ok" ? ok(parsed.given) : parsed;
+    }
     default:
       return unreachable(flag.type);
   }
@@ -142,6 +144,14 @@ export class FlagValues {
     this.#given.set(name, value);
   }
 
+  /** A copy in which `name` is set. */
+  with(name: FlagName, value: FlagValue): FlagValues {
+    const copy = new FlagValues();
+    for (const entry of this.#given) copy.set(...entry);
+    copy.set(name, value);
+    return copy;
+  }
+
   isGiven(name: FlagName): boolean {
     return this.#given.has(name);
   }
@@ -193,7 +203,11 @@ export class FlagValues {
   }
 
   gates(): FeatureGates {
-    return this.value("feature-gates") as FeatureGates;
+    return withDefaultGates(this.givenGates());
+  }
+
+  givenGates(): Partial<FeatureGates> {
+    return this.value("feature-gates") as Partial<FeatureGates>;
   }
 
   /** Names of the flags that were given, in the table's order. */

@@ -35,9 +35,13 @@ export const usageText = `Usage:
     Print all flags.
 `;
 
+const LEGACY_TEXT = `Flags, variables and keys of etcd 3.4 to 3.6, such as --experimental-initial-corrupt-check, are
+translated to their successors, with a warning.
+`;
+
 /** The list of all flags that `--help` writes to stdout. */
 export function helpText(): string {
-  return SECTIONS.map(sectionText).join("\n");
+  return [...SECTIONS.map(sectionText), LEGACY_TEXT].join("\n");
 }
 
 function sectionText(section: Section): string {

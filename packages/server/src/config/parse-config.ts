@@ -6,6 +6,8 @@ import type { FlagValues } from "./flag-value.js";
 import { helpText, usageText } from "./help.js";
 import { hideSecrets } from "./hide-secrets.js";
 import { ignoredInput, tinyDurations } from "./ignored-input.js";
+import type { LegacySetting } from "./legacy/legacy-flags.js";
+import { takeLegacyVariables, translateLegacy } from "./legacy/translate.js";
 import { configLimits } from "./limits.js";
 import { defaultLogging } from "./log-config.js";
 import type { Notice } from "./notice.js";
@@ -27,6 +29,10 @@ export interface ParseInput {
   readonly runtime?: Runtime;
   /** From `detectDefaultHost`: replaces the default advertise URLs of a 0.0.0.0 listener. */
   readonly defaultHost?: string | undefined;
+  /** Called `etcd`, the server adopts a data directory that it can give back. */
+  readonly isCalledEtcd?: boolean;
+  /** Why this log can't be opened. Asked only for the legacy variable or key `log-output`. */
+  readonly findLogProblem?: (logging: LoggingConfig) => string | undefined;
 }
 
 /**
@@ -48,6 +54,8 @@ export type ParseResult =
     };
 
 const UNKNOWN_RUNTIME: Runtime = { nodeVersion: "", platform: "", architecture: "" };
+/** The `etcd` executable's other commands. */
+const PROXIES = ["gateway", "grpc-proxy"];
 const FILE_LOADED =
   "loaded server configuration, other configuration command line flags and environment variables " +
   "will be ignored if provided";
@@ -68,10 +76,14 @@ export function parseConfig(input: ParseInput): ParseResult {
       logging: defaultLogging,
     };
   }
-  const { values, rest } = scanned;
+  const { values, legacy, rest } = scanned;
   const notices: Notice[] = [];
   if (rest.length > 0) {
     const [word = ""] = rest;
+    if (PROXIES.includes(word)) {
+      const remedy = `etcd's own "etcd ${word} start" works in front of Kvorum`;
+      return failed(input, notices, `Kvorum has no ${word}: ${remedy}`);
+    }
     return failed(input, notices, `${goQuote(word)} is not a valid flag${meantFlag(word)}`);
   }
   if (values.bool("version")) {
@@ -81,12 +93,17 @@ export function parseConfig(input: ParseInput): ParseResult {
     return failed(input, notices, `${input.replacedText} is not UTF-8: write it in UTF-8`);
   }
   const path = values.text("config-file") || input.env.ETCD_CONFIG_FILE || "";
-  return path === "" ? fromCommandLine(input, values, notices) : fromFile(input, path, notices);
+  if (path !== "") return fromFile(input, path, notices);
+  return fromCommandLine(input, { values, legacy, notices });
 }
 
-function fromCommandLine(input: ParseInput, values: FlagValues, notices: Notice[]): ParseResult {
+function fromCommandLine(
+  input: ParseInput,
+  { values, legacy, notices }: Pick<Found, "values" | "legacy" | "notices">,
+): ParseResult {
   const engineSource = engineSourceOf(values, input.env);
-  const found = applyEnvironment(values, input.env);
+  const variables = takeLegacyVariables(input.env);
+  const found = applyEnvironment(values, variables.rest);
   notices.push(...found.notices);
   if (found.error?.kind === "shadowed") {
     return { kind: "error", exitCode: 1, lines: [], notices, logging: defaultLogging };
@@ -102,7 +119,14 @@ function fromCommandLine(input: ParseInput, values: FlagValues, notices: Notice[
   }
   const advertiseMissing =
     values.isGiven("listen-client-urls") && !values.isGiven("advertise-client-urls");
-  return finish(input, { values, notices, advertiseMissing, engineSource, source: [] });
+  return finish(input, {
+    values,
+    legacy: [...legacy, ...variables.settings],
+    notices,
+    advertiseMissing,
+    engineSource,
+    source: [],
+  });
 }
 
 /** @param values those of the command line alone */
@@ -126,7 +150,7 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
       : failed(input, notices, parsed.message);
   }
   const loaded: Notice = { level: "info", message: FILE_LOADED, fields: { path } };
-  const { values, unknownKeys, repeatedKeys } = parsed;
+  const { values, legacy, unknownKeys, repeatedKeys } = parsed;
   for (const key of unknownKeys) {
     const message = "unrecognized key in the configuration file has no effect";
     notices.push(ignoredInput(message, { path, key }));
@@ -135,10 +159,10 @@ function fromFile(input: ParseInput, path: string, notices: Notice[]): ParseResu
     const message = "repeated key in the configuration file: only its last value is used";
     notices.push(ignoredInput(message, { path, key }));
   }
-  notices.push(...tinyDurations(values));
   const engineSource = { kind: "file", path } as const;
   return finish(input, {
     values,
+    legacy,
     notices,
     advertiseMissing: false,
     engineSource,
@@ -158,6 +182,7 @@ function openMessage(path: string, error: NodeJS.ErrnoException): string {
 
 interface Found {
   readonly values: FlagValues;
+  readonly legacy: readonly LegacySetting[];
   readonly notices: Notice[];
   /** --listen-client-urls was given on the command line without --advertise-client-urls. */
   readonly advertiseMissing: boolean;
@@ -167,10 +192,20 @@ interface Found {
 }
 
 function finish(input: ParseInput, { notices, source, ...found }: Found): ParseResult {
-  const { defaultHost } = input;
-  const { values, advertiseMissing, engineSource } = found;
-  const origin = { advertiseMissing, engineSource, defaultHost, source, running: running(input) };
-  const settled = settleConfig(values, origin, notices);
+  const { defaultHost, isCalledEtcd = false } = input;
+  const { advertiseMissing, engineSource } = found;
+  const origin = { advertiseMissing, engineSource, defaultHost, isCalledEtcd, source };
+  const translation = translateLegacy(found.values, found.legacy, (values) => {
+    const trial = settleConfig(values, origin, []);
+    if (trial.kind !== "ok") return trial.message;
+    const isLogTranslated = values.isGiven("log-outputs") && !found.values.isGiven("log-outputs");
+    return isLogTranslated ? input.findLogProblem?.(trial.config.logging) : undefined;
+  });
+  if (translation.kind === "error") return failed(input, notices, translation.message);
+  const { values } = translation;
+  notices.push(...translation.notices);
+  if (engineSource.kind === "file") notices.push(...tinyDurations(values));
+  const settled = settleConfig(values, { ...origin, running: running(input) }, notices);
   switch (settled.kind) {
     case "ok":
       return { kind: "run", config: settled.config, notices };

@@ -1,11 +1,13 @@
 import { goQuote, withPlainDashes } from "@kvorum/base";
 import { FlagValues, parseFlagValue } from "./flag-value.js";
-import { type Flag, type FlagName, findFlag } from "./flags.js";
+import { type Flag, findFlag } from "./flags.js";
+import { findLegacyFlag, type LegacySetting } from "./legacy/legacy-flags.js";
 
 export type ScanResult =
   | {
       readonly kind: "values";
       readonly values: FlagValues;
+      readonly legacy: readonly LegacySetting[];
       /** Arguments after the last flag. */
       readonly rest: readonly string[];
     }
@@ -23,6 +25,7 @@ export function scanArguments(argv: readonly string[]): ScanResult {
   const values = new FlagValues();
   /** Of several --feature-gates all count, unlike other flags. */
   const gates: string[] = [];
+  const legacy = new Map<string, LegacySetting>();
   let at = 0;
   while (at < argv.length) {
     const argument = argv[at]!;
@@ -35,7 +38,7 @@ export function scanArguments(argv: readonly string[]): ScanResult {
     }
     const equals = body.indexOf("=");
     const name = equals < 0 ? body : body.slice(0, equals);
-    const flag = findFlag(name);
+    const flag = findFlag(name) ?? findLegacyFlag(name);
     if (!flag) {
       if (name === "help" || name === "h") return { kind: "help" };
       return usageError(`flag provided but not defined: -${name}${meantFlag(argument)}`);
@@ -44,11 +47,17 @@ export function scanArguments(argv: readonly string[]): ScanResult {
     if (text === undefined && flag.type === "bool") text = "true";
     text ??= argv[at++];
     if (text === undefined) return usageError(`flag needs an argument: -${name}`);
-    if (flag.type === "gates") gates.push(text);
-    const problem = setFromArgument(values, flag, flag.type === "gates" ? gates.join(",") : text);
-    if (problem !== undefined) return usageError(problem);
+    if (flag.type === "gates") {
+      gates.push(text);
+      text = gates.join(",");
+    }
+    const parsed = parseFlagValue(flag, text);
+    if (parsed.kind === "error") return usageError(invalidValue(flag, text, parsed.message));
+    if ("successor" in flag)
+      legacy.set(name, { flag, written: `--${name}`, source: "flag", parsed });
+    else values.set(flag.name, parsed.value);
   }
-  return { kind: "values", values, rest: argv.slice(at) };
+  return { kind: "values", values, legacy: [...legacy.values()], rest: argv.slice(at) };
 }
 
 /**
@@ -65,18 +74,9 @@ export function meantFlag(word: string): string {
   return `; write --${flag.name}${why}`;
 }
 
-function setFromArgument(
-  values: FlagValues,
-  flag: Flag<FlagName>,
-  text: string,
-): string | undefined {
-  const parsed = parseFlagValue(flag, text);
-  if (parsed.kind === "ok") {
-    values.set(flag.name, parsed.value);
-    return undefined;
-  }
+function invalidValue(flag: Flag, text: string, cause: string): string {
   const shown = flag.secret ? "(hidden)" : goQuote(text);
   return flag.type === "bool"
-    ? `invalid boolean value ${shown} for -${flag.name}: ${parsed.message}`
-    : `invalid value ${shown} for flag -${flag.name}: ${parsed.message}`;
+    ? `invalid boolean value ${shown} for -${flag.name}: ${cause}`
+    : `invalid value ${shown} for flag -${flag.name}: ${cause}`;
 }

@@ -20,6 +20,7 @@ export interface ValuesOrigin {
   readonly advertiseMissing?: boolean;
   /** Replaces the default advertise URLs of a 0.0.0.0 listener. */
   readonly defaultHost?: string | undefined;
+  readonly isCalledEtcd?: boolean;
   /** Notices about the origin, due once the values are known to be right. */
   readonly source?: readonly Notice[];
   /** Says how the node was called. */
@@ -80,6 +81,7 @@ export function settleConfig(
     dataDir,
     logging,
     engineSource: origin.engineSource,
+    isCalledEtcd: origin.isCalledEtcd ?? false,
   });
   if (built.kind === "error") return { kind: "not-started", message: built.message, logging };
   warnAboutSizes(built.config, notices);

@@ -60,6 +60,8 @@ function remedyForSetting(reason: string): string | undefined {
   if (reason.startsWith("--advertise-client-urls is required")) {
     return "Add --advertise-client-urls with the URL that clients use; on one machine, the same URL.";
   }
+  if (reason.startsWith("Kvorum has no "))
+    return "Give it the members' client URLs as --endpoints.";
   if (reason.startsWith("expected IP in URL for binding")) {
     return "Listen on an IP address, such as 127.0.0.1 or 0.0.0.0. Host names belong in advertised URLs.";
   }
