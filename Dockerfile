@@ -1,18 +1,29 @@
-# An image of the archive that `npm run release` writes here:
+# Images of the archive that `npm run release` writes here:
 #   npm run release && docker build -t kvorum .
 #   docker run -p 2379:2379 -v kvorum:/var/lib/kvorum kvorum
+# The target `etcd` replaces etcd's own image:
+#   docker build --target etcd -t etcd:3.7.1-kvorum.1 .
 
 # The binaries need glibc 2.34 or later and libstdc++, which this has.
-FROM debian:bookworm-slim
+FROM debian:bookworm-slim AS commands
 
 # Unpacked by ADD.
 ADD kvorum-*-linux-*.tar.gz /opt/
-COPY packaging/container-start packaging/container-health /usr/local/bin/
-RUN cd /usr/local/bin \
-  && set -- /opt/kvorum-* \
+RUN set -- /opt/kvorum-* \
   && { [ $# = 1 ] || { echo "keep one archive beside the Dockerfile, not those of $*"; false; }; } \
-  && for command in kvorum kvorumctl kvorumutl; do ln -s "$1/$command" $command; done \
-  && groupadd --gid 2379 kvorum \
+  && ln -s "$1/kvorum" "$1/kvorumctl" "$1/kvorumutl" "$1"/etcd-bin/* /usr/local/bin/
+
+# As etcd's Dockerfile: root, no entry point, no volume, no health check.
+FROM commands AS etcd
+WORKDIR /var/etcd/
+WORKDIR /var/lib/etcd/
+EXPOSE 2379 2380
+CMD ["/usr/local/bin/etcd"]
+
+# The last stage is the default target.
+FROM commands AS kvorum
+COPY packaging/container-start packaging/container-health /usr/local/bin/
+RUN groupadd --gid 2379 kvorum \
   && useradd --uid 2379 --gid 2379 --home-dir /var/lib/kvorum --no-create-home kvorum \
   && install --directory --owner kvorum --group kvorum --mode 700 /var/lib/kvorum
 

@@ -11,6 +11,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -103,9 +104,10 @@ case "$here" in *:*)
 esac
 for part in lib/node lib/node_modules/kvorum/${target}; do
   [ -x "$here/$part" ] && continue
-  echo "$here/$part is missing: unpack the archive again" >&2
+  echo "$here/$part is missing: unpack the archive again; link its commands, don't copy them" >&2
   exit 1
 done
+case "$0" in etcd | */etcd) export KVORUM_CALLED_AS=etcd ;; esac
 PATH="$here/lib:$PATH" exec "$here/lib/node_modules/kvorum/${target}" "$@"
 `;
 
@@ -116,6 +118,11 @@ function writeCommands() {
   rmSync(join(modules, ".bin"), { recursive: true });
   for (const [command, target] of Object.entries(bin)) {
     writeFileSync(join(place, command), launcher(target), { mode: 0o755 });
+  }
+  // In a folder of their own, so that putting the archive on the PATH hides no real etcd.
+  mkdirSync(join(place, "etcd-bin"));
+  for (const suffix of ["", "ctl", "utl"]) {
+    symlinkSync(`../kvorum${suffix}`, join(place, "etcd-bin", `etcd${suffix}`));
   }
 }
 

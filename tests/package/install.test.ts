@@ -90,6 +90,8 @@ async function expectCommandsAndModules(folder: string): Promise<void> {
     const asked = command === "kvorum" ? ["--version"] : args;
     expect(await run(folder, join("node_modules", ".bin", command), asked)).toMatch(/\w/);
   }
+  // It would hide a real etcd.
+  expect(readdirSync(join(folder, "node_modules", ".bin")).join()).not.toContain("etcd");
   writeFileSync(join(folder, "program.js"), PROGRAM);
   expect((await run(folder, process.execPath, ["program.js"])).split("\n")).toEqual([
     ...["lmdb", "leveldb", "lmdb?values=zstd", "memory"].flatMap((name) => [

@@ -61,8 +61,8 @@ describe.skipIf(!isForHere)("the archive", () => {
       `--listen-peer-urls=http://${peer}`,
       `--initial-advertise-peer-urls=http://${peer}`,
     ];
-    const link = join(folder, "..", "linked");
-    symlinkSync(join(folder, "kvorum"), link);
+    const link = join(folder, "..", "etcd");
+    symlinkSync(join(folder, "etcd-bin", "etcd"), link);
     const data = [`--data-dir=${join(folder, "data")}`, `--initial-cluster=default=http://${peer}`];
     // The runtime has the library of SQLite that needs no compiler.
     const args = [...data, ...urls, ...peers, "--backend=sqlite?values=zstd", "--log-level=error"];
@@ -75,6 +75,7 @@ describe.skipIf(!isForHere)("the archive", () => {
           stdout: "OK\n",
         });
       expect((await ask("get", "key")).stdout).toBe("key\nvalue\n");
+      expect(readFileSync(`/proc/${server.pid}/comm`, "utf8")).toBe("etcd\n");
       const tool = [join(folder, "kvorumctl")];
       const served = await startServedPage(
         tool,
@@ -88,6 +89,13 @@ describe.skipIf(!isForHere)("the archive", () => {
     } finally {
       server.kill();
       await once(server, "exit");
+    }
+  });
+
+  test("has etcd's names only in a folder of their own", async () => {
+    expect(readdirSync(folder).filter((name) => name.startsWith("etcd"))).toEqual(["etcd-bin"]);
+    for (const tool of ["etcdctl", "etcdutl"]) {
+      expect((await command(`etcd-bin/${tool}`, "version")).stdout).toContain(`${tool} version: 3`);
     }
   });
 
@@ -133,7 +141,7 @@ describe.skipIf(!isForHere)("the archive", () => {
     );
     rmSync(join(folder, "lib", "node"));
     await expect(command("kvorumctl", "version")).rejects.toMatchObject({
-      stderr: expect.stringMatching(/^\S+lib\/node is missing: unpack the archive again\n$/),
+      stderr: expect.stringMatching(/^\S+lib\/node is missing: unpack the archive again; .*\n$/),
     });
   });
 });

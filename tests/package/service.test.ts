@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
+import { parse, parseAllDocuments } from "yaml";
 import { parseConfig } from "../../packages/server/src/config/parse-config.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -102,6 +103,56 @@ test("an empty variable makes way for the container's flag", () => {
 test("the image's user is a number, which Kubernetes can tell from root", () => {
   expect(read("Dockerfile")).toMatch(/^USER [1-9]\d*:\d+$/m);
 });
+
+test.each(["etcd", "/usr/local/bin/etcd"])("the command %s is the server, called etcd", (name) => {
+  const given = argumentsOf([name, "--name=a"], {}, 'printf "%s\\n" "$KVORUM_CALLED_AS" "$@"');
+  expect(given).toEqual(["etcd", ...argumentsOf(["--name=a"])]);
+});
+
+test("the image that replaces etcd's has no user, entry point or volume, and is not the default", () => {
+  const [, commands, etcd, last] = read("Dockerfile").split(/^FROM /m);
+  expect(etcd).toMatch(/^commands AS etcd\n.*^CMD \["\/usr\/local\/bin\/etcd"\]$/ms);
+  expect(`${commands}${etcd}`).not.toMatch(/^(USER|ENTRYPOINT|VOLUME|HEALTHCHECK)/m);
+  expect(last).toMatch(/^ENTRYPOINT/m);
+});
+
+test("the compose file's members form one cluster", () => {
+  const { services } = parse(read("packaging", "compose.yaml"), { merge: true });
+  const members = Object.values<{ environment: Record<string, string> }>(services);
+  expectOneCluster(members.map(({ environment }) => environment));
+});
+
+test("the StatefulSet's members form one cluster, with mutual TLS", () => {
+  const { spec } = parseAllDocuments(read("packaging", "statefulset.yaml")).at(-1)!.toJS();
+  const environments = Array.from({ length: spec.replicas }, (_, i) => {
+    const fields: Record<string, string> = {
+      "metadata.name": `kvorum-${i}`,
+      "metadata.namespace": "n",
+    };
+    const env: Record<string, string> = {};
+    for (const { name, value, valueFrom } of spec.template.spec.containers[0].env) {
+      const text: string = value ?? fields[valueFrom.fieldRef.fieldPath];
+      env[name] = text.replace(/\$\((\w+)\)/g, (_, earlier) => env[earlier]!);
+    }
+    return env;
+  });
+  for (const { listen, clientTls, peerTls } of expectOneCluster(environments)) {
+    const schemes = [...listen.clientUrls, ...listen.peerUrls].map(({ scheme }) => scheme);
+    expect(schemes).toEqual(["https", "https"]);
+    expect([clientTls.clientCertAuth, peerTls.clientCertAuth]).toEqual([true, true]);
+  }
+});
+
+function expectOneCluster(environments: readonly Record<string, string>[]) {
+  const configs = environments.map((env) => configOf(argumentsOf([], env), env));
+  const members = configs.map(
+    ({ member, clustering }) => `${member.name}=${clustering.advertisePeerUrls[0]?.href}`,
+  );
+  expect(configs.map(({ clustering }) => clustering.initialCluster)).toEqual(
+    Array(3).fill(members.join()),
+  );
+  return configs;
+}
 
 /** What `kvorum` is given in a container that is run with `args`. */
 function argumentsOf(
