@@ -138,6 +138,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "tests/e2e/scripts.test.ts": 8,
   "tests/e2e/signals.test.ts": 19,
   "tests/e2e/silent-host.test.ts": 2,
+  "tests/e2e/stand-in.test.ts": 11,
   "tests/e2e/stopped-snapshot.test.ts": 17,
   "tests/e2e/tiny-chunks.test.ts": 13,
   "tests/e2e/ui-user.test.ts": 4,
