@@ -1,5 +1,17 @@
+export { Archive, type ArchiveOptions } from "./archive.js";
+export { BackupError, type BackupErrorCode } from "./backup-error.js";
+export type { AppliedState, ApplyRules, Manifest } from "./format/headers.js";
+export { type BackupKey, readKeyFile } from "./format/key.js";
+export { readCatalog, summarize, type WindowSummary } from "./read/catalog.js";
+export type { Progress } from "./read/replay.js";
+export type { OpenReplica, Replica } from "./read/replica.js";
+export { timeText } from "./read/resolve-time.js";
+export { type Restored, type RestorePoint, restore } from "./read/restore.js";
+export { type VerifyReport, verifyArchive } from "./read/verify.js";
 export { type BackupUrl, parseBackupUrl } from "./target/backup-url.js";
 export { MemoryTarget } from "./target/memory-target.js";
 export { openTarget } from "./target/open-target.js";
 export type { ListedObject, ListOptions, S3Options, Target } from "./target/target.js";
 export { TargetError } from "./target/target-error.js";
+export { Archiver } from "./write/archiver.js";
+export type { BackupSource, BaseStream } from "./write/source.js";

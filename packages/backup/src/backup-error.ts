@@ -1,0 +1,44 @@
+export type BackupErrorCode =
+  | "MISSING" // an object that the archive needs is not there
+  | "ALTERED" // an object fails its checksum, or can't be parsed
+  | "FOREIGN" // an object belongs to another name or another history
+  | "KEY" // the key is absent, unreadable or wrong
+  | "VERSION" // an object has a newer format
+  | "DIVERGED" // replay gives another state than the cluster had
+  | "UNRESTORABLE"; // the archive doesn't hold what was asked for
+
+/** The archive, not its target, is at fault: a retry gives the same result. */
+export class BackupError extends Error {
+  override readonly name = "BackupError";
+  readonly code: BackupErrorCode;
+  /** The object concerned, if there is one. */
+  readonly object: string | undefined;
+  /** Of a failed restore: the last revision before the problem that can be restored. */
+  readonly restorableRevision: number | undefined;
+
+  constructor(
+    code: BackupErrorCode,
+    message: string,
+    options: {
+      readonly object?: string | undefined;
+      readonly restorableRevision?: number | undefined;
+      readonly cause?: unknown;
+    } = {},
+  ) {
+    super(message, { cause: options.cause });
+    this.code = code;
+    this.object = options.object;
+    this.restorableRevision = options.restorableRevision;
+  }
+}
+
+/** @param problem follows the object's name: "is missing" */
+export function objectError(code: BackupErrorCode, object: string, problem: string): BackupError {
+  return new BackupError(code, `object ${object} ${problem}`, { object });
+}
+
+/** Returns a BackupError as a value. Any other error is thrown again. */
+export function asBackupError(error: unknown): BackupError {
+  if (error instanceof BackupError) return error;
+  throw error;
+}

@@ -1,0 +1,76 @@
+/**
+ * A segment's body: each entry's length as a varint and its data, all compressed with Brotli.
+ * Entries that don't change the store (a leader's first, membership changes) are empty.
+ */
+import { createHash } from "node:crypto";
+import { promisify } from "node:util";
+import { brotliCompress, brotliDecompress, constants } from "node:zlib";
+import { type LogIndex, varintEnd, varintSize, varintValue, writeVarint } from "@kvorum/base";
+import { objectError } from "../backup-error.js";
+import type { SegmentHeader } from "./headers.js";
+
+export interface Segment {
+  readonly name: string;
+  readonly first: LogIndex;
+  readonly header: SegmentHeader;
+  readonly body: Buffer;
+}
+
+/** Fewer trips to the thread pool than zlib's 16 KiB; each waits for a turn of the event loop. */
+const CHUNK_BYTES_MAX = 1024 * 1024;
+
+/**
+ * Identifies a history. A proposal holds an id made of its member, that member's start time and a
+ * counter. So two logs with the same proposal at the same index are equal up to there.
+ */
+export function fingerprintOf(entry: Uint8Array): string {
+  return createHash("sha256").update(entry).digest("hex").slice(0, 32);
+}
+
+/** Uncompressed. The result is a copy, so the entries' memory can be freed. */
+export function packEntries(entries: readonly Uint8Array[]): Buffer {
+  const packed = Buffer.allocUnsafe(
+    entries.reduce((sum, { length }) => sum + varintSize(length) + length, 0),
+  );
+  let at = 0;
+  for (const entry of entries) {
+    at = writeVarint(packed, at, entry.length);
+    packed.set(entry, at);
+    at += entry.length;
+  }
+  return packed;
+}
+
+/** Runs in Node's thread pool. */
+export function compressEntries(packed: Buffer): Promise<Buffer> {
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 1, [constants.BROTLI_PARAM_LGWIN]: 20 };
+  return promisify(brotliCompress)(packed, { params, chunkSize: chunkSizeFor(packed.length) });
+}
+
+/** @returns views of one buffer. @throws BackupError "ALTERED" */
+export async function entriesOf({ name, first, header, body }: Segment): Promise<Buffer[]> {
+  const invalid = () => objectError("ALTERED", name, "does not hold the entries that it declares");
+  const { entriesBytes } = header;
+  let packed: Buffer;
+  try {
+    const options = { maxOutputLength: entriesBytes, chunkSize: chunkSizeFor(entriesBytes) };
+    packed = await promisify(brotliDecompress)(body, options);
+  } catch {
+    throw invalid();
+  }
+  const entries: Buffer[] = [];
+  for (let at = 0; at < packed.length; ) {
+    const start = varintEnd(packed, at, packed.length);
+    at = start < 0 ? Number.POSITIVE_INFINITY : start + varintValue(packed, at, start);
+    if (at > packed.length) throw invalid();
+    entries.push(packed.subarray(start, at));
+  }
+  const last = entries.at(-1);
+  if (last === undefined || first + entries.length - 1 !== header.last) throw invalid();
+  if (fingerprintOf(last) !== header.fingerprint) throw invalid();
+  return entries;
+}
+
+function chunkSizeFor(bytes: number): number {
+  return Math.min(CHUNK_BYTES_MAX, bytes + constants.Z_MIN_CHUNK);
+}

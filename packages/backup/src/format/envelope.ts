@@ -1,0 +1,123 @@
+/**
+ * The envelope around every object. Numbers are big-endian.
+ *
+ *     "KVBK" | format (1) | encrypted (1) | name's length (2) | name | salt (32, if encrypted)
+ *     payload, or its AES-256-GCM ciphertext and tag
+ *     SHA-256 of all before (32)
+ *
+ *     payload = header's length (4) | header in JSON | body
+ *
+ * The first line is authenticated too, so an object is valid only under its own name. Each object
+ * has its own key, derived from the salt by HKDF, so the nonce can be constant. The checksum tells
+ * corruption from a wrong key. Web Crypto is used because it runs in Node's thread pool.
+ */
+import { randomBytes, webcrypto } from "node:crypto";
+import { asBuffer, utf8 } from "@kvorum/base";
+import { objectError } from "../backup-error.js";
+import type { BackupKey } from "./key.js";
+
+const { subtle } = webcrypto;
+
+const MAGIC = "KVBK";
+const FORMAT = 1;
+const FIXED_BYTES = 8;
+const SALT_BYTES = 32;
+const CHECKSUM_BYTES = 32;
+const LENGTH_BYTES = 4;
+const NONCE = new Uint8Array(12);
+
+export interface Content<Header> {
+  readonly header: Header;
+  readonly body: Buffer;
+}
+
+/** @param body its pieces are borrowed until the promise settles */
+export async function seal(
+  name: string,
+  { header, body }: { readonly header: object; readonly body: readonly Uint8Array[] },
+  key: BackupKey | undefined,
+): Promise<Buffer> {
+  const fixed = Buffer.from(`${MAGIC}\0\0\0\0`);
+  fixed[4] = FORMAT;
+  fixed[5] = key === undefined ? 0 : 1;
+  fixed.writeUInt16BE(Buffer.byteLength(name), 6);
+  const head = Buffer.concat([fixed, utf8(name), randomBytes(key === undefined ? 0 : SALT_BYTES)]);
+  const json = utf8(JSON.stringify(header));
+  const length = Buffer.alloc(LENGTH_BYTES);
+  length.writeUInt32BE(json.length);
+  let payload = [length, json, ...body];
+  if (key !== undefined) payload = [await crypt("encrypt", key, head, Buffer.concat(payload))];
+  const bytes = Buffer.concat([head, ...payload, Buffer.alloc(CHECKSUM_BYTES)]);
+  bytes.set(await checksumOf(bytes), bytes.length - CHECKSUM_BYTES);
+  return bytes;
+}
+
+/** @throws BackupError "ALTERED" | "FOREIGN" | "KEY" | "VERSION" */
+export async function unseal(
+  name: string,
+  stored: Uint8Array,
+  key: BackupKey | undefined,
+): Promise<Content<unknown>> {
+  const bytes = asBuffer(stored);
+  const { headBytes, isEncrypted } = await checkEnvelope(name, bytes);
+  let payload = bytes.subarray(headBytes, -CHECKSUM_BYTES);
+  if (key === undefined) {
+    if (isEncrypted) throw objectError("KEY", name, "is encrypted: give --backup-key-file");
+  } else {
+    // Otherwise anybody who can write to the target could substitute an object.
+    if (!isEncrypted) throw objectError("KEY", name, "is not encrypted, but a key was given");
+    payload = await crypt("decrypt", key, bytes.subarray(0, headBytes), payload).catch(() => {
+      throw objectError("KEY", name, "was encrypted with another key, or is forged");
+    });
+  }
+  try {
+    const end = LENGTH_BYTES + payload.readUInt32BE(0);
+    if (end > payload.length) throw new RangeError("the header is longer than the object");
+    const header: unknown = JSON.parse(payload.toString("utf8", LENGTH_BYTES, end));
+    return { header, body: payload.subarray(end) };
+  } catch {
+    throw objectError("ALTERED", name, "has an invalid header");
+  }
+}
+
+async function checkEnvelope(
+  name: string,
+  bytes: Buffer,
+): Promise<{ readonly headBytes: number; readonly isEncrypted: boolean }> {
+  if (bytes.length < FIXED_BYTES + CHECKSUM_BYTES) throw objectError("ALTERED", name, "is cut off");
+  if (bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) {
+    throw objectError("FOREIGN", name, "was not written by a Kvorum backup");
+  }
+  if (!(await checksumOf(bytes)).equals(bytes.subarray(-CHECKSUM_BYTES))) {
+    throw objectError("ALTERED", name, "was altered: its checksum is wrong");
+  }
+  if (bytes[4] !== FORMAT || bytes[5]! > 1) {
+    throw objectError("VERSION", name, `has format ${bytes[4]}.${bytes[5]}: use a newer Kvorum`);
+  }
+  const nameEnd = FIXED_BYTES + bytes.readUInt16BE(6);
+  const written = bytes.toString("utf8", FIXED_BYTES, nameEnd);
+  if (written !== name) {
+    const shown = written.slice(0, 200).replaceAll(/[^ -~]/g, "?");
+    throw objectError("FOREIGN", name, `is foreign: it was written as ${shown}`);
+  }
+  const isEncrypted = bytes[5] === 1;
+  return { headBytes: nameEnd + (isEncrypted ? SALT_BYTES : 0), isEncrypted };
+}
+
+async function checksumOf(object: Buffer): Promise<Buffer> {
+  return Buffer.from(await subtle.digest("SHA-256", object.subarray(0, -CHECKSUM_BYTES)));
+}
+
+async function crypt(
+  direction: "encrypt" | "decrypt",
+  secret: BackupKey,
+  head: Buffer,
+  input: Buffer,
+): Promise<Buffer> {
+  const salt = head.subarray(-SALT_BYTES);
+  const hkdf = { name: "HKDF", hash: "SHA-256", salt, info: utf8("kvorum backup 1") };
+  const aes = { name: "AES-GCM", length: 256 };
+  const key = await subtle.deriveKey(hkdf, secret, aes, false, [direction]);
+  const gcm = { name: "AES-GCM", iv: NONCE, additionalData: head };
+  return Buffer.from(await subtle[direction](gcm, key, input));
+}

@@ -1,0 +1,97 @@
+/** The JSON headers of manifests and segments. Markers and parts have an empty one. */
+import type { LogIndex, MainRevision } from "@kvorum/base";
+
+/** The state right after the entry at `index`. */
+export interface AppliedState {
+  readonly index: LogIndex;
+  readonly revision: MainRevision;
+  readonly authRevision: number;
+}
+
+/** The writer had reached this state by `timeMs`. Replay must reach the same. */
+export interface Mark extends AppliedState {
+  readonly timeMs: number;
+}
+
+/** The time of the revisions after the previous run's, up to this one; null if it is unknown. */
+export type TimeRun = readonly [lastRevision: MainRevision, timeMs: number | null];
+
+/** What decides an entry's effect, beside the entry and the state. */
+export interface ApplyRules {
+  /** Kvorum's version. */
+  readonly release: string;
+  readonly minLeaseTtlSeconds: number;
+  readonly persistsLeaseCheckpoints: boolean;
+}
+
+export interface Manifest {
+  readonly mark: Mark;
+  /** The `fingerprintOf` the entry at `mark.index`. */
+  readonly fingerprint: string;
+  readonly rules: ApplyRules;
+  readonly parts: number;
+  /** The sum of the parts' bodies. */
+  readonly sizeBytes: number;
+}
+
+export interface SegmentHeader {
+  /** The fingerprint of the entry before the first, which chains the segments. */
+  readonly previous: string;
+  readonly last: LogIndex;
+  /** The fingerprint of the entry at `last`. */
+  readonly fingerprint: string;
+  /** The size of the body after decompression. */
+  readonly entriesBytes: number;
+  /** Ascending, and never empty: a segment without a mark of its own repeats the previous one. */
+  readonly marks: readonly Mark[];
+  /** The revisions after the previous segment's last mark, at least up to this segment's last. */
+  readonly times: readonly TimeRun[];
+  /** The index of the newest complete base, and the cost of replay from there to `last`. */
+  readonly base: LogIndex;
+  readonly replayBytes: number;
+}
+
+type Check = (value: unknown) => boolean;
+
+const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+/** The bound is that of `Date`. */
+const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
+const isText: Check = (value) => typeof value === "string";
+const isRun: Check = (run) =>
+  Array.isArray(run) && isCount(run[0]) && (run[1] === null || isTime(run[1]));
+const isMark: Check = (value) =>
+  has<Mark>(value, { index: isCount, revision: isCount, authRevision: isCount, timeMs: isTime });
+
+export function isManifest(value: unknown): value is Manifest {
+  return has<Manifest>(value, {
+    mark: isMark,
+    fingerprint: isText,
+    rules: (rules) =>
+      has<ApplyRules>(rules, {
+        release: isText,
+        minLeaseTtlSeconds: isCount,
+        persistsLeaseCheckpoints: (flag) => typeof flag === "boolean",
+      }),
+    parts: isCount,
+    sizeBytes: isCount,
+  });
+}
+
+export function isSegmentHeader(value: unknown): value is SegmentHeader {
+  return has<SegmentHeader>(value, {
+    previous: isText,
+    last: isCount,
+    fingerprint: isText,
+    entriesBytes: isCount,
+    marks: (marks) => Array.isArray(marks) && marks.length > 0 && marks.every(isMark),
+    times: (times) => Array.isArray(times) && times.every(isRun),
+    base: isCount,
+    replayBytes: isCount,
+  });
+}
+
+/** Other fields are ignored, so that a later release can add some. */
+function has<Shape>(value: unknown, checks: Record<keyof Shape, Check>): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return Object.entries<Check>(checks).every(([name, check]) => check(Reflect.get(value, name)));
+}

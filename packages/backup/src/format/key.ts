@@ -1,0 +1,34 @@
+import { webcrypto } from "node:crypto";
+import { decodeText, type FileSystem, messageOf } from "@kvorum/base";
+import { BackupError } from "../backup-error.js";
+
+/** The secret from which each object's key is derived. It can't be exported or printed. */
+export type BackupKey = webcrypto.CryptoKey;
+
+const HEX = /^[0-9a-f]{64}$/i;
+const BASE64 = /^[\w+/-]{43}=?$/;
+const REMEDY = "make one with: openssl rand -hex 32";
+
+/**
+ * Reads 32 bytes written as hex or base64. Passphrases are refused: nothing slows down guessing.
+ * @throws BackupError "KEY", which never quotes the file's content
+ */
+export async function readKeyFile(fs: FileSystem, path: string): Promise<BackupKey> {
+  const refuse = (problem: string, cause?: unknown) =>
+    new BackupError("KEY", `--backup-key-file ${problem}`, { cause });
+  const bytes = await fs.readFile(path).catch((cause: unknown) => {
+    const isKey = HEX.test(path) || (BASE64.test(path) && path.endsWith("="));
+    if (isKey) throw refuse("seems to be the key itself: give the path of a file that holds it");
+    throw refuse(`${path} can't be read: ${messageOf(cause)}`, cause);
+  });
+  const decoded = decodeText(bytes);
+  const text = decoded.kind === "text" ? decoded.text.trim() : "";
+  if (!HEX.test(text) && !BASE64.test(text)) {
+    throw refuse(`${path} must hold 32 random bytes as hex or base64; ${REMEDY}`);
+  }
+  return importKey(Buffer.from(text, HEX.test(text) ? "hex" : "base64"));
+}
+
+export function importKey(secret: Uint8Array): Promise<BackupKey> {
+  return webcrypto.subtle.importKey("raw", secret, "HKDF", false, ["deriveKey"]);
+}

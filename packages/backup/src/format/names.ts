@@ -1,0 +1,100 @@
+/**
+ * The names of an archive's objects. Numbers have 16 digits, so that names sort by them.
+ *
+ *     windows/WINDOW-INDEX                   marker: the window is restorable from the base at INDEX
+ *     WINDOW/bases/INDEX-REVISION-TIME       manifest of a base
+ *     WINDOW/parts/INDEX-REVISION-TIME/N     its content
+ *     WINDOW/log/00000000/0012/3456          segment, by its first index; folders stay small
+ *
+ *     WINDOW = TIMELINE-INDEX                the index of its first base
+ *     TIMELINE = 20270103T131206Z-9f3c01ab   when it began, and 32 random bits
+ */
+import { randomBytes } from "node:crypto";
+import type { LogIndex, MainRevision } from "@kvorum/base";
+
+/** What a base's name says. */
+export interface BaseId {
+  readonly index: LogIndex;
+  readonly revision: MainRevision;
+  readonly timeMs: number;
+}
+
+export type ObjectName =
+  | { readonly kind: "marker"; readonly window: string; readonly from: LogIndex }
+  | { readonly kind: "manifest" | "part"; readonly window: string; readonly base: BaseId }
+  | { readonly kind: "segment"; readonly window: string; readonly first: LogIndex };
+
+export const MARKERS = "windows/";
+/** A marker with this index says that retention is removing the whole window. */
+export const RETIRED: LogIndex = Number.MAX_SAFE_INTEGER;
+
+const WINDOW = String.raw`(\d{8}T\d{6}Z-[0-9a-f]{8}-\d{16})`;
+const BASE = String.raw`(\d{16})-(\d{16})-(\d{16})`;
+const MARKER_NAME = new RegExp(String.raw`^${MARKERS}${WINDOW}-(\d{16})$`);
+const BASE_NAME = new RegExp(String.raw`^${WINDOW}/(?:bases/${BASE}|parts/${BASE}/\d{16})$`);
+const SEGMENT_NAME = new RegExp(String.raw`^${WINDOW}/log/(\d{8}/\d{4}/\d{4})$`);
+const WINDOW_NAME = new RegExp(`^${WINDOW}$`);
+
+/** Undefined for a name that no archiver writes. */
+export function parseName(name: string): ObjectName | undefined {
+  const segment = SEGMENT_NAME.exec(name);
+  if (segment !== null) {
+    return { kind: "segment", window: segment[1]!, first: Number(segment[2]!.replaceAll("/", "")) };
+  }
+  const marker = MARKER_NAME.exec(name);
+  if (marker !== null) return { kind: "marker", window: marker[1]!, from: Number(marker[2]) };
+  const base = BASE_NAME.exec(name);
+  if (base === null) return undefined;
+  const isManifest = base[2] !== undefined;
+  const [index = 0, revision = 0, timeMs = 0] = base.slice(isManifest ? 2 : 5).map(Number);
+  const kind = isManifest ? "manifest" : "part";
+  return { kind, window: base[1]!, base: { index, revision, timeMs } };
+}
+
+export function newTimeline(wallMs: number): string {
+  const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  return `${time}-${randomBytes(4).toString("hex")}`;
+}
+
+export function windowName(timeline: string, index: LogIndex): string {
+  return `${timeline}-${digits(index)}`;
+}
+
+export function isWindowName(name: string): boolean {
+  return WINDOW_NAME.test(name);
+}
+
+export function timelineOf(window: string): string {
+  return window.slice(0, window.lastIndexOf("-"));
+}
+
+export function markerName(window: string, from: LogIndex): string {
+  return `${MARKERS}${window}-${digits(from)}`;
+}
+
+export function manifestName(window: string, base: BaseId): string {
+  return `${window}/bases/${baseText(base)}`;
+}
+
+/** The start of the manifest's name, for a base of which only the index is known. */
+export function manifestPrefix(window: string, index: LogIndex): string {
+  return `${window}/bases/${digits(index)}-`;
+}
+
+/** @param part counts from 0 */
+export function partName(window: string, base: BaseId, part: number): string {
+  return `${window}/parts/${baseText(base)}/${digits(part)}`;
+}
+
+export function segmentName(window: string, first: LogIndex): string {
+  const text = digits(first);
+  return `${window}/log/${text.slice(0, 8)}/${text.slice(8, 12)}/${text.slice(12)}`;
+}
+
+function baseText({ index, revision, timeMs }: BaseId): string {
+  return [index, revision, timeMs].map(digits).join("-");
+}
+
+function digits(value: number): string {
+  return String(value).padStart(16, "0");
+}

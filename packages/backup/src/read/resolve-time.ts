@@ -1,0 +1,72 @@
+import type { Archive } from "../archive.js";
+import { asBackupError, BackupError } from "../backup-error.js";
+import type { BaseId } from "../format/names.js";
+import type { Window } from "./catalog.js";
+import { readLog } from "./read-objects.js";
+import type { Goal } from "./replay.js";
+
+/**
+ * The last state that the cluster had at `timeMs`. Reads the segments from `base` on, up to the
+ * first revision that is later. A clock may have stepped back, so there is no bisection.
+ * @throws BackupError if the archive ends before that time, or can't tell which state it was
+ */
+export async function resolveTime(
+  archive: Archive,
+  { window, base }: { readonly window: Window; readonly base: BaseId },
+  timeMs: number,
+): Promise<Goal> {
+  let { revision, index, timeMs: knownMs } = base;
+  let undatedTo = 0;
+  let isCovered = window.bases.some((other) => other.timeMs >= timeMs);
+  try {
+    for await (const { header } of readLog(archive, window.name, base.index)) {
+      let laterFrom = Number.POSITIVE_INFINITY;
+      for (const [last, runMs] of header.times) {
+        if (last <= revision) continue;
+        if (runMs !== null && runMs > timeMs) {
+          laterFrom = Math.max(revision, undatedTo) + 1;
+          break;
+        }
+        if (runMs === null) undatedTo = last;
+        else [revision, knownMs] = [last, runMs];
+      }
+      for (const mark of header.marks) {
+        isCovered ||= mark.timeMs >= timeMs;
+        if (mark.timeMs > timeMs || mark.revision >= laterFrom || mark.index <= index) continue;
+        [revision, index, knownMs] = [Math.max(revision, mark.revision), mark.index, mark.timeMs];
+      }
+      if (laterFrom === Number.POSITIVE_INFINITY) continue;
+      isCovered = true;
+      break;
+    }
+  } catch (error) {
+    throw withRestorable(asBackupError(error), revision);
+  }
+  if (undatedTo > revision) {
+    const message =
+      `revisions ${revision + 1} to ${undatedTo} have no known time, so any of ${revision} to ` +
+      `${undatedTo} may have been current at ${timeText(timeMs)}; choose one with --to-revision`;
+    throw new BackupError("UNRESTORABLE", message);
+  }
+  if (isCovered) return { revision, index };
+  const message =
+    `the backup has nothing between ${timeText(knownMs)} and ${timeText(timeMs)}: the cluster was ` +
+    "idle then, or its writes were not archived";
+  throw withRestorable(new BackupError("UNRESTORABLE", message), revision);
+}
+
+/** @param revision the last one before the problem that can be restored */
+export function withRestorable(error: BackupError, revision: number | undefined): BackupError {
+  const { code, message, object } = error;
+  const rest =
+    revision === undefined
+      ? "nothing before it can be restored"
+      : `the last restorable revision before that is ${revision} (--to-revision ${revision})`;
+  const options = { object, restorableRevision: revision, cause: error };
+  return new BackupError(code, `${message}; ${rest}`, options);
+}
+
+/** RFC 3339 in UTC, with milliseconds, so that it can be given to --to-time as it is. */
+export function timeText(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}

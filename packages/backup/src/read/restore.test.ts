@@ -1,0 +1,191 @@
+import { describe, expect, test, vi } from "vitest";
+import { importKey } from "../format/key.js";
+import { parseName } from "../format/names.js";
+import { startedSite, TestSite, ToyStore } from "../test-cluster.js";
+import { readCatalog, summarize } from "./catalog.js";
+
+/** Three bases, with puts and users between them. */
+async function filledSite(site = new TestSite()) {
+  const { cluster, leader } = await startedSite(site);
+  for (const release of ["2", "3", "3"]) {
+    await cluster.load(3);
+    cluster.propose("user");
+    await site.run(1);
+    leader.rules.release = release;
+    await site.run(1);
+  }
+  await leader.archiver.stop();
+  return { site, cluster };
+}
+
+describe("a restore", () => {
+  test("to each revision gives the moment at which it was written", async () => {
+    const { site, cluster } = await filledSite();
+    for (let revision = 2; revision <= cluster.revision; revision++) {
+      const { replica, timeMs } = await site.restore({ kind: "revision", revision });
+      expect([replica.entries, timeMs]).toEqual([cluster.logAt(revision), cluster.times[revision]]);
+    }
+    const beyond = site.restore({ kind: "revision", revision: 29 });
+    await expect(beyond).rejects.toThrow(/29 is beyond the backup.*--to-revision 28/);
+  });
+
+  test("to a time has what was there by then, including users", async () => {
+    const { site, cluster } = await startedSite();
+    const states = [];
+    for (const kind of ["put", "user", "user", "put", "put", "user", "put"]) {
+      cluster.propose(kind);
+      await site.run(1);
+      states.push({ timeMs: site.clock.wallMs() + 500, entries: [...cluster.log] });
+      await site.run(1);
+    }
+    const last = states.pop()!;
+    for (const { timeMs, entries } of states) {
+      expect((await site.restore({ kind: "time", timeMs })).replica.entries).toEqual(entries);
+    }
+    const after = site.restore({ kind: "time", timeMs: last.timeMs });
+    await expect(after).rejects.toThrow(/has nothing between .*--to-revision 5/);
+    await expect(site.restore({ kind: "time", timeMs: 0 })).rejects.toThrow("is before the backup");
+  });
+
+  test("to a time refuses to guess among revisions without a time", async () => {
+    const { site, cluster } = await startedSite();
+    await cluster.load(2);
+    const timeMs = site.clock.wallMs() + 1_500;
+    cluster.elect(undefined);
+    await cluster.load(3);
+    cluster.times.fill(undefined, 8);
+    cluster.elect(cluster.start());
+    await cluster.load(2);
+    await expect(site.restore({ kind: "time", timeMs })).rejects.toThrow(
+      "revisions 8 to 16 have no known time",
+    );
+    expect((await site.restore({ kind: "revision", revision: 9 })).timeMs).toBeUndefined();
+  });
+
+  test("fails if replay gives another revision than the cluster had", async () => {
+    const { site } = await filledSite();
+    const apply = vi.spyOn(ToyStore.prototype, "apply").mockImplementationOnce(function (
+      this: ToyStore,
+    ) {
+      this.entries.push("refused");
+      return undefined;
+    });
+    const failure = await site.restore().catch((error) => error);
+    apply.mockRestore();
+    expect(failure).toMatchObject({ code: "DIVERGED", restorableRevision: 19 });
+  });
+
+  test("and a take-over read few objects of a long log", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(150);
+    leader.rules.release = "2";
+    await cluster.load(5);
+    const list = site.target.list.bind(site.target);
+    let listed = 0;
+    vi.spyOn(site.target, "list").mockImplementation(async function* (options) {
+      for await (const object of list(options)) {
+        listed++;
+        yield object;
+      }
+    });
+    const read = vi.spyOn(site.target, "read");
+    await site.restore({ kind: "revision", revision: cluster.revision - 1 });
+    await summarize(site.archive, (await readCatalog(site.archive)).windows[0]!);
+    const next = cluster.elect(cluster.start());
+    next.rules.release = "2";
+    await site.run(1);
+    expect(listed).toBeLessThan(100);
+    expect(read.mock.calls.length).toBeLessThan(20);
+  });
+});
+
+describe.each(["plain", "encrypted"])("each object of a %s archive", (kind) => {
+  const damages: Record<string, (objects: Map<string, Uint8Array>, name: string) => void> = {
+    missing: (objects, name) => objects.delete(name),
+    altered: (objects, name) => objects.set(name, Buffer.from(objects.get(name)!).fill(7, 90, 92)),
+    replaced: (objects, name) => objects.set(name, [...objects].find(([n]) => n !== name)![1]),
+  };
+
+  test.each(Object.keys(damages))("is named when %s, and no restore is wrong", async (how) => {
+    const key = kind === "plain" ? undefined : await importKey(Buffer.alloc(32, 9));
+    const { site, cluster } = await filledSite(new TestSite(undefined, key));
+    const { objects } = site.target;
+    // Nothing can tell that the very end is missing.
+    const names = site.names(/./).filter((name) => name !== site.names(/log/).at(-1));
+    for (const name of how === "missing" ? names : site.names(/./)) {
+      const intact = objects.get(name)!;
+      damages[how]!(objects, name);
+      const { problems } = await site.verify();
+      expect(problems.map(({ object }) => name.startsWith(object!.replace("*", "")))).toEqual([
+        true,
+      ]);
+      const restored = await site.restore().catch((error) => error);
+      if (restored instanceof Error) {
+        const { object, restorableRevision: revision } = restored as Error & Record<string, never>;
+        expect(object).toBe(name);
+        const { replica } = await site.restore({ kind: "revision", revision: revision! });
+        expect(replica.revision).toBe(revision);
+      } else expect(restored.replica.entries).toEqual(cluster.log);
+      objects.set(name, intact);
+    }
+  });
+});
+
+test("a corrupt base is replaced by the one before, with a warning", async () => {
+  const { site, cluster } = await filledSite();
+  const part = site.names(/parts/).at(-1)!;
+  site.target.objects.delete(part);
+  expect((await site.restore()).replica.entries).toEqual(cluster.log);
+  expect(site.warnings).toEqual([`object ${part} is missing; using another base`]);
+});
+
+test("a well-formed segment of another history is refused", async () => {
+  const [{ site }, other] = [await filledSite(), await filledSite()];
+  const name = site.names(/log/).at(-2)!;
+  const { header, body } = await other.site.archive.read(other.site.names(/log/).at(-2)!);
+  site.target.objects.set(name, await site.archive.seal(name, header as object, [body]));
+  await expect(site.restore()).rejects.toMatchObject({ code: "FOREIGN", object: name });
+});
+
+test("verify compares each base with the replay, and reports what is restorable", async () => {
+  const { site } = await filledSite();
+  const whole = await site.verify();
+  expect(whole).toMatchObject({
+    comparedBases: 2,
+    ranges: [{ firstRevision: 1, lastRevision: 28 }],
+  });
+  const part = site.names(/parts/)[2]!;
+  const { body } = await site.archive.read(part);
+  const changed = Buffer.from(body.toString().replace("put ", "put?"));
+  site.target.objects.set(part, await site.archive.seal(part, {}, [changed]));
+  const lost = [site.names(/log/)[1]!, site.names(/log/)[3]!];
+  for (const name of lost) site.target.objects.delete(name);
+  const { problems, ranges } = await site.verify();
+  expect(problems.map(({ code, object }) => [code, parseName(object!)?.kind])).toEqual([
+    ["MISSING", "segment"],
+    ["MISSING", "segment"],
+    ["DIVERGED", "manifest"],
+  ]);
+  const bounds = ranges.map(({ firstRevision, lastRevision }) => [firstRevision, lastRevision]);
+  expect(bounds).toEqual([
+    [1, 2],
+    [10, 10],
+    [19, 28],
+  ]);
+});
+
+test("an encrypted archive shows no entry, and needs its key", async () => {
+  const { site } = await filledSite(new TestSite(undefined, await importKey(Buffer.alloc(32, 1))));
+  expect(Buffer.concat([...site.target.objects.values()]).includes("publish")).toBe(false);
+  site.key = undefined;
+  await expect(site.restore()).rejects.toThrow(/is encrypted: give --backup-key-file$/);
+  site.key = await importKey(Buffer.alloc(32, 2));
+  await expect(site.restore()).rejects.toThrow("was encrypted with another key");
+  expect((await site.verify()).problems).toHaveLength(2);
+});
+
+test("an empty target, and an unknown timeline, are errors", async () => {
+  await expect(new TestSite().restore()).rejects.toThrow("memory: holds no backup");
+  const { site } = await startedSite();
+  await expect(site.restore({ kind: "newest" }, "x")).rejects.toThrow('has no timeline "x"');
+});

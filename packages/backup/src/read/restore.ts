@@ -1,0 +1,162 @@
+import type { MainRevision } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { asBackupError, BackupError } from "../backup-error.js";
+import type { BaseId } from "../format/names.js";
+import { lostFirstBase, readCatalog, readEnd, type Window } from "./catalog.js";
+import { type Goal, Replay, type ReplayOptions } from "./replay.js";
+import type { Replica } from "./replica.js";
+import { resolveTime, timeText, withRestorable } from "./resolve-time.js";
+
+/** A revision means the moment at which it was written, before later changes of leases and users. */
+export type RestorePoint =
+  | { readonly kind: "newest" }
+  | { readonly kind: "revision"; readonly revision: MainRevision }
+  | { readonly kind: "time"; readonly timeMs: number };
+
+export interface RestoreOptions<Opened extends Replica> extends ReplayOptions<Opened> {
+  readonly point: RestorePoint;
+  /** Required if the archive has several. */
+  readonly timeline?: string | undefined;
+  readonly onWarning: (message: string) => void;
+}
+
+export interface Restored<Opened extends Replica> {
+  /** The caller closes it. */
+  readonly replica: Opened;
+  readonly timeline: string;
+  /** When the cluster had this state; undefined if the archive doesn't know. */
+  readonly timeMs: number | undefined;
+  readonly replayedEntries: number;
+}
+
+interface Plan {
+  readonly window: Window;
+  /** Each leads to the goal. The best comes first, and the others stand in if it is corrupt. */
+  readonly bases: readonly BaseId[];
+  readonly goal: Goal;
+  readonly lastRevision: MainRevision;
+}
+
+/**
+ * Rebuilds the state at exactly the requested point, or fails.
+ * @throws BackupError that names the object at fault and the last restorable revision
+ */
+export async function restore<Opened extends Replica>(
+  options: RestoreOptions<Opened>,
+): Promise<Restored<Opened>> {
+  const { archive, point, onWarning } = options;
+  const { windows, unfinished } = await readCatalog(archive, options.timeline);
+  const timelines = [...new Set(windows.map(({ timeline }) => timeline))];
+  // The newest may be another cluster's, or that of a member that restarted without its data.
+  if (timelines.length > 1) {
+    const message =
+      `${archive.url} holds ${timelines.length} timelines: ${timelines.join(", ")}. ` +
+      'Choose one with --timeline; "backup list" shows their revisions and times';
+    throw new BackupError("UNRESTORABLE", message);
+  }
+  for (const name of unfinished.filter((other) => other > windows.at(-1)!.name)) {
+    onWarning(`the cluster may have gone on after this backup: ${name} has no complete base`);
+  }
+  if (point.kind === "time") return follow(options, await planTime(archive, windows, point.timeMs));
+  const revision = point.kind === "revision" ? point.revision : undefined;
+  return follow(options, await planRevision(archive, windows, revision));
+}
+
+/** @param revision undefined for the newest */
+async function planRevision(
+  archive: Archive,
+  windows: readonly Window[],
+  revision: MainRevision | undefined,
+): Promise<Plan> {
+  const limit = revision ?? Number.POSITIVE_INFINITY;
+  const isEarlyEnough = (base: BaseId) => base.revision <= limit;
+  const window = revision === undefined ? windows.at(-1)! : windowWith(windows, isEarlyEnough);
+  if (window === undefined) throw tooEarly(windows, `revision ${revision}`);
+  const usable = window.bases.filter(isEarlyEnough).reverse();
+  if (usable.length === 0) throw withRestorable(lostFirstBase(window)!, await endBefore(window));
+  // If the end can't be read, replay finds out how far the log is intact.
+  const end = await readEnd(archive, window).catch((error) => void asBackupError(error));
+  if (revision === undefined) {
+    const goal = { revision: 0, index: end?.index ?? Number.POSITIVE_INFINITY };
+    return { window, bases: usable, goal, lastRevision: end?.mark.revision ?? 0 };
+  }
+  if (end !== undefined && end.mark.index === end.index && end.mark.revision < revision) {
+    const next = windows[windows.indexOf(window) + 1];
+    const resumes = next?.bases[0]?.revision;
+    const where = next ? `in a gap that ends at revision ${resumes}` : "beyond the backup";
+    const error = new BackupError("UNRESTORABLE", `revision ${revision} is ${where}`);
+    throw withRestorable((next && lostFirstBase(next)) ?? error, end.mark.revision);
+  }
+  // A base at this very revision may hold later changes of leases and users.
+  const [best, ...older] = usable.filter((base) => base.revision < revision);
+  const equal = usable.filter((base) => base.revision === revision).reverse();
+  const bases = best === undefined ? equal : [best, ...older, ...equal];
+  return { window, bases, goal: { revision, index: 0 }, lastRevision: revision };
+
+  async function endBefore(lost: Window): Promise<MainRevision | undefined> {
+    const previous = windows[windows.indexOf(lost) - 1];
+    return previous && (await readEnd(archive, previous)).mark.revision;
+  }
+}
+
+async function planTime(
+  archive: Archive,
+  windows: readonly Window[],
+  timeMs: number,
+): Promise<Plan> {
+  const isEarlyEnough = (base: BaseId) => base.timeMs <= timeMs;
+  const window = windowWith(windows, isEarlyEnough);
+  if (window === undefined) throw tooEarly(windows, timeText(timeMs));
+  const bases = window.bases.slice(0, window.bases.findLastIndex(isEarlyEnough) + 1).reverse();
+  const goal = await resolveTime(archive, { window, base: bases[0]! }, timeMs);
+  return { window, bases, goal, lastRevision: goal.revision };
+}
+
+function windowWith(
+  windows: readonly Window[],
+  isEarlyEnough: (base: BaseId) => boolean,
+): Window | undefined {
+  return windows.findLast(({ bases }) => bases.some(isEarlyEnough));
+}
+
+function tooEarly(windows: readonly Window[], point: string): BackupError {
+  const lost = lostFirstBase(windows[0]!);
+  const [first] = windows.flatMap(({ bases }) => bases);
+  if (first === undefined) return lost!;
+  const start = `revision ${first.revision}, ${timeText(first.timeMs)}`;
+  const message = `${point} is before the backup, which begins at ${start}`;
+  if (lost === undefined) return new BackupError("UNRESTORABLE", message);
+  return new BackupError("MISSING", `${message}: ${lost.message}`, { object: lost.object });
+}
+
+async function follow<Opened extends Replica>(
+  options: RestoreOptions<Opened>,
+  { window, bases, goal, lastRevision }: Plan,
+): Promise<Restored<Opened>> {
+  const problems: BackupError[] = [];
+  let failure: BackupError | undefined;
+  let brokenAt = 0;
+  for (const base of bases) {
+    if (base.index < brokenAt) continue;
+    const replay = await Replay.open(options, window.name, base).catch(asBackupError);
+    if (replay instanceof BackupError) {
+      problems.push(replay);
+      continue;
+    }
+    for (const { message } of problems.splice(0))
+      options.onWarning(`${message}; using another base`);
+    try {
+      await replay.run(goal, lastRevision);
+      const { replica, timeMs, index } = replay;
+      return { replica, timeline: window.timeline, timeMs, replayedEntries: index - base.index };
+    } catch (error) {
+      await replay.replica.close();
+      const problem = asBackupError(error);
+      problems.push(problem);
+      failure = withRestorable(problem, replay.restorableBefore(problem));
+      brokenAt = replay.index + 1;
+    }
+  }
+  const first = problems[0]!;
+  throw failure ?? (first.code === "KEY" ? first : withRestorable(first, undefined));
+}

@@ -1,0 +1,162 @@
+import type { LogIndex, MainRevision } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { asBackupError, type BackupError, objectError } from "../backup-error.js";
+import { MARKERS, manifestName, markerName, parseName, segmentName } from "../format/names.js";
+import { missingBase, readCatalog, readEnd, type Window } from "./catalog.js";
+import { Replay, type ReplayOptions } from "./replay.js";
+import type { Replica } from "./replica.js";
+
+export interface VerifyOptions extends ReplayOptions<Replica> {
+  /** Only this one. */
+  readonly timeline?: string | undefined;
+}
+
+/** Revisions that replay has reached, both inclusive. */
+export interface VerifiedRange {
+  readonly timeline: string;
+  readonly firstRevision: MainRevision;
+  lastRevision: MainRevision;
+}
+
+export interface VerifyReport {
+  readonly ranges: VerifiedRange[];
+  /** Empty if the archive is intact. One for each object at fault. */
+  readonly problems: BackupError[];
+  /** How many bases were compared with the replay from the base before. */
+  comparedBases: number;
+  readonly unfinished: readonly string[];
+}
+
+/**
+ * Replays every window from its first base to its end, and compares the state with each later base.
+ * After a problem it goes on from the next base.
+ */
+export async function verifyArchive(options: VerifyOptions): Promise<VerifyReport> {
+  const { windows, unfinished } = await readCatalog(options.archive, options.timeline);
+  const report: VerifyReport = { ranges: [], problems: [], comparedBases: 0, unfinished };
+  for (const window of windows) await new WindowCheck(options, window, report).run();
+  return report;
+}
+
+class WindowCheck {
+  readonly #options: VerifyOptions;
+  readonly #archive: Archive;
+  readonly #window: Window;
+  readonly #report: VerifyReport;
+  readonly #namedBases = new Set<LogIndex>();
+  /** Undefined before the first base, and after a problem in the log. */
+  #replay: Replay | undefined;
+
+  constructor(options: VerifyOptions, window: Window, report: VerifyReport) {
+    this.#options = options;
+    this.#archive = options.archive;
+    this.#window = window;
+    this.#report = report;
+  }
+
+  async run(): Promise<void> {
+    const { name, from, bases } = this.#window;
+    if (from === undefined) this.#note(objectError("MISSING", `${MARKERS}${name}-*`, "is missing"));
+    else await this.#archive.read(markerName(name, from)).catch(this.#note);
+    const end = await readEnd(this.#archive, this.#window).catch(this.#note);
+    // With the wrong key every object would be named.
+    if (this.#report.problems.filter((one) => this.#isKeyProblem(one)).length === 2) return;
+    try {
+      for (const [i, base] of bases.entries()) {
+        const loaded = await Replay.open(this.#options, name, base).catch(this.#note);
+        if (loaded !== undefined) await this.#continueFrom(loaded);
+        const next = bases[i + 1];
+        const index = next?.index ?? end?.index ?? Number.POSITIVE_INFINITY;
+        await this.#replayTo(index, next?.revision ?? end?.mark.revision ?? 0);
+        if (this.#replay === undefined) await this.#checkSegments(base.index, index);
+      }
+    } finally {
+      await this.#replay?.replica.close();
+    }
+    await this.#checkNames();
+  }
+
+  async #continueFrom(loaded: Replay): Promise<void> {
+    const replayed = this.#replay;
+    this.#replay = loaded;
+    const { mark } = loaded.base;
+    if (replayed !== undefined) {
+      const differing = await differencesOf(replayed, loaded).finally(() =>
+        replayed.replica.close(),
+      );
+      this.#report.comparedBases++;
+      if (differing.length === 0) return;
+      const problem = `differs from the replay of the base before it, in: ${differing.join(", ")}`;
+      this.#note(objectError("DIVERGED", manifestName(this.#window.name, mark), problem));
+      // Nothing says where in between the replay went wrong.
+      this.#report.ranges.at(-1)!.lastRevision = replayed.base.mark.revision;
+    }
+    const { timeline } = this.#window;
+    this.#report.ranges.push({
+      timeline,
+      firstRevision: mark.revision,
+      lastRevision: mark.revision,
+    });
+  }
+
+  async #replayTo(index: LogIndex, lastRevision: MainRevision): Promise<void> {
+    const replay = this.#replay;
+    if (replay === undefined) return;
+    const problem = await replay.run({ revision: 0, index }, lastRevision).catch(asBackupError);
+    for (const base of replay.namedBases) this.#namedBases.add(base);
+    const range = this.#report.ranges.at(-1)!;
+    range.lastRevision = problem ? replay.restorableBefore(problem) : replay.replica.revision;
+    if (!problem) return;
+    this.#note(problem);
+    this.#replay = undefined;
+    await replay.replica.close();
+  }
+
+  /** Names the further problems in a stretch that can't be replayed. */
+  async #checkSegments(after: LogIndex, upTo: LogIndex): Promise<void> {
+    const { name } = this.#window;
+    let end: LogIndex | undefined;
+    for await (const listed of this.#archive.segments(name, after)) {
+      if (listed.first > upTo) return;
+      if (end !== undefined && listed.first > end + 1) {
+        this.#note(objectError("MISSING", segmentName(name, end + 1), "is missing"));
+      }
+      const segment = await this.#archive.readSegment(listed).catch(this.#note);
+      end = segment && Math.max(end ?? 0, segment.header.last);
+    }
+  }
+
+  /** Lists the bases again, since a running cluster may have added one that a segment names. */
+  async #checkNames(): Promise<void> {
+    const { name: window, from = 0 } = this.#window;
+    const present = new Set<LogIndex>();
+    for await (const { name } of this.#archive.list(`${window}/`)) {
+      const parsed = parseName(name);
+      if (parsed?.kind === "manifest") present.add(parsed.base.index);
+      if (parsed !== undefined) continue;
+      const shown = JSON.stringify(name).slice(1, -1);
+      this.#note(objectError("FOREIGN", shown, "is foreign: no backup writes such a name"));
+    }
+    for (const index of [from, ...this.#namedBases]) {
+      if (index > 0 && index >= from && !present.has(index)) {
+        this.#note(missingBase(this.#window, index));
+      }
+    }
+  }
+
+  #isKeyProblem({ code, object = "" }: BackupError): boolean {
+    return code === "KEY" && object.includes(this.#window.name);
+  }
+
+  readonly #note = (error: unknown): undefined => {
+    const problem = asBackupError(error);
+    const { problems } = this.#report;
+    if (!problems.some(({ object }) => object === problem.object)) problems.push(problem);
+  };
+}
+
+async function differencesOf(replayed: Replay, loaded: Replay): Promise<string[]> {
+  const [left, right] = [await replayed.replica.digest(), await loaded.replica.digest()];
+  const differing = Object.keys(right).filter((part) => left[part] !== right[part]);
+  return replayed.fingerprint === loaded.fingerprint ? differing : ["history", ...differing];
+}

@@ -1,0 +1,188 @@
+import { randomUUID } from "node:crypto";
+import { SimulatedClock } from "@kvorum/base";
+import { Archive } from "./archive.js";
+import type { BackupKey } from "./format/key.js";
+import type { Replica } from "./read/replica.js";
+import { type RestorePoint, restore } from "./read/restore.js";
+import { verifyArchive } from "./read/verify.js";
+import { MemoryTarget } from "./target/memory-target.js";
+import { Archiver } from "./write/archiver.js";
+import type { BackupSource } from "./write/source.js";
+
+/** A state machine for tests: "put" makes a revision, "user" an auth revision. */
+export class ToyStore implements Replica {
+  constructor(readonly entries: string[] = []) {}
+
+  get revision() {
+    return 1 + this.entries.filter((entry) => entry.startsWith("put")).length;
+  }
+
+  get authRevision() {
+    return this.entries.filter((entry) => entry.startsWith("user")).length;
+  }
+
+  apply(entry: Uint8Array) {
+    this.entries.push(Buffer.from(entry).toString());
+    return undefined;
+  }
+
+  async digest() {
+    return { keys: this.entries.join() };
+  }
+
+  async close() {}
+}
+
+/** One target and one clock, for any number of clusters. */
+export class TestSite {
+  readonly clock = new SimulatedClock();
+  readonly members = new Set<TestMember>();
+  readonly warnings: string[] = [];
+  retentionMs = 7 * 86_400_000;
+
+  constructor(
+    readonly target = new MemoryTarget(),
+    public key: BackupKey | undefined = undefined,
+  ) {}
+
+  get archive() {
+    return new Archive(this);
+  }
+
+  names(pattern: RegExp) {
+    return [...this.target.objects.keys()].filter((name) => pattern.test(name)).sort();
+  }
+
+  async run(seconds: number) {
+    for (let i = 0; i < seconds; i++) {
+      this.clock.advance(1000);
+      await Promise.all([...this.members].map(({ archiver }) => archiver.settled()));
+    }
+  }
+
+  async restore(point: RestorePoint = { kind: "newest" }, timeline?: string) {
+    const onWarning = (message: string) => this.warnings.push(message);
+    return restore({ archive: this.archive, openReplica, point, timeline, onWarning });
+  }
+
+  verify() {
+    return verifyArchive({ archive: this.archive, openReplica });
+  }
+}
+
+async function openReplica(_: unknown, content: AsyncIterable<Buffer>) {
+  const parts: Buffer[] = [];
+  for await (const part of content) parts.push(part);
+  return new ToyStore(JSON.parse(Buffer.concat(parts).toString()));
+}
+
+/** A committed log that all members have applied. */
+export class TestCluster {
+  /** By revision; a hole is an unknown time. */
+  readonly times: (number | undefined)[] = [];
+  leader: TestMember | undefined;
+  term = 0;
+
+  constructor(
+    readonly site: TestSite,
+    readonly log: string[] = [],
+  ) {
+    this.propose("publish");
+  }
+
+  get revision() {
+    return new ToyStore(this.log).revision;
+  }
+
+  propose(kind: string, count = 1) {
+    for (let i = 0; i < count; i++) {
+      this.log.push(`${kind} ${randomUUID()}`);
+      if (kind === "put") this.times[this.revision] = this.site.clock.wallMs();
+    }
+  }
+
+  /** Three puts a second. */
+  async load(seconds: number) {
+    for (let i = 0; i < seconds; i++) {
+      this.propose("put", 3);
+      await this.site.run(1);
+    }
+  }
+
+  elect(member: TestMember | undefined) {
+    this.leader = member;
+    this.term++;
+    this.log.push("");
+    return member!;
+  }
+
+  start() {
+    return new TestMember(this);
+  }
+
+  /** The log up to the entry that made this revision. */
+  logAt(revision: number) {
+    const ends = this.log.flatMap((entry, i) => (entry.startsWith("put") ? [i + 1] : []));
+    return this.log.slice(0, ends[revision - 2]);
+  }
+}
+
+export class TestMember {
+  readonly archiver: Archiver;
+  readonly logged: string[] = [];
+  readonly rules = { release: "1", minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false };
+  /** The first entry that the member still has, and the first that the archiver wants. */
+  floor = 1;
+  retained = 0;
+
+  constructor(readonly cluster: TestCluster) {
+    const { site } = cluster;
+    const log = (message: string) => this.logged.push(message);
+    const { archive, clock, retentionMs } = site;
+    const logger = { info: log, warn: log };
+    this.archiver = new Archiver({ archive, clock, retentionMs, logger, source: this.#source() });
+    site.members.add(this);
+  }
+
+  #source(): BackupSource {
+    const { cluster } = this;
+    const applied = () => {
+      const { revision, authRevision } = new ToyStore(cluster.log);
+      return { index: cluster.log.findLastIndex(Boolean) + 1, revision, authRevision };
+    };
+    const rules = () => ({ ...this.rules });
+    return {
+      get rules() {
+        return rules();
+      },
+      applied,
+      leaderTerm: () => (cluster.leader === this ? cluster.term : undefined),
+      catchUp: async () => {},
+      read: async (first, last) =>
+        first < this.floor
+          ? undefined
+          : cluster.log.slice(first - 1, Math.min(last, first + 4)).map((one) => Buffer.from(one)),
+      retain: async (index) => {
+        this.retained = index;
+      },
+      timeOf: (revision) => cluster.times[revision],
+      storeBytes: () => 0,
+      async openBase() {
+        const state = applied();
+        const content = Buffer.from(JSON.stringify(cluster.log.slice(0, state.index)));
+        async function* chunks() {
+          yield content;
+        }
+        return { state, chunks: chunks(), recycle() {}, async close() {} };
+      },
+    };
+  }
+}
+
+/** A new site with a cluster of one leader, whose first base is written. */
+export async function startedSite(site = new TestSite()) {
+  const cluster = new TestCluster(site);
+  const leader = cluster.elect(cluster.start());
+  await site.run(1);
+  return { site, cluster, leader };
+}

@@ -1,0 +1,340 @@
+import { describe, expect, test, vi } from "vitest";
+import { importKey } from "../format/key.js";
+import { readCatalog } from "../read/catalog.js";
+import { MemoryTarget } from "../target/memory-target.js";
+import { startedSite, TestCluster, TestSite } from "../test-cluster.js";
+import { timeRuns } from "./marks.js";
+
+const GAP = expect.stringContaining("has a gap");
+
+async function expectWhole(site: TestSite, cluster: TestCluster, timeline?: string) {
+  const { replica } = await site.restore({ kind: "newest" }, timeline);
+  expect(replica.entries).toEqual(cluster.log.slice(0, cluster.log.findLastIndex(Boolean) + 1));
+  expect((await site.verify()).problems).toEqual([]);
+}
+
+async function timelinesOf(site: TestSite) {
+  return (await readCatalog(site.archive)).windows.map(({ timeline }) => timeline);
+}
+
+describe("the leader", () => {
+  test("uploads a segment a second, and nothing while idle, even across elections", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(5);
+    const names = site.names(/./);
+    expect(site.names(/log/)).toHaveLength(6);
+    cluster.elect(cluster.start());
+    await site.run(30);
+    expect(site.names(/./)).toEqual(names);
+    expect([leader.archiver.lagMs, leader.archiver.status.revision]).toEqual([0, 16]);
+    await expectWhole(site, cluster);
+  });
+
+  test("that is new continues the timeline, also with entries from before its start", async () => {
+    const { site, cluster } = await startedSite();
+    for (let i = 0; i < 4; i++) {
+      await cluster.load(2);
+      cluster.propose("put", 20);
+      cluster.elect(cluster.start());
+    }
+    await site.run(1);
+    expect(await timelinesOf(site)).toHaveLength(1);
+    await expectWhole(site, cluster);
+  });
+
+  test("reports an outage, keeps its entries, and catches up", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(2);
+    const shipped = cluster.log.length;
+    site.target.isDown = true;
+    await cluster.load(61);
+    const { archiver } = leader;
+    expect([archiver.lagMs, archiver.status.lastError]).toEqual([60_000, "memory: is down"]);
+    expect(leader.retained).toBe(shipped);
+    expect(leader.logged.filter((line) => line.includes("failed")).length).toBeLessThan(5);
+    site.target.isDown = false;
+    await site.run(11);
+    expect([archiver.lagMs, archiver.status.lastError]).toEqual([0, undefined]);
+    await expectWhole(site, cluster);
+  });
+
+  test("uploads its last entries when it stops", async () => {
+    const { site, cluster, leader } = await startedSite();
+    cluster.propose("put", 7);
+    await leader.archiver.stop();
+    await expectWhole(site, cluster);
+  });
+
+  test("gives up a call that hangs, and stops without the target", async () => {
+    const { site, cluster, leader } = await startedSite();
+    const create = vi.spyOn(site.target, "create").mockImplementation((...call: unknown[]) => {
+      const signal = call[2] as AbortSignal;
+      return new Promise((_, reject) =>
+        signal.addEventListener("abort", () => reject(signal.reason)),
+      );
+    });
+    cluster.propose("put");
+    site.clock.advance(1000);
+    await vi.waitFor(() => expect(create).toHaveBeenCalled());
+    site.clock.advance(90_000);
+    await leader.archiver.settled();
+    expect(leader.archiver.status.lastError).toBe("memory: has not answered for 1m30s");
+    const stopped = leader.archiver.stop();
+    site.clock.advance(2000);
+    await stopped;
+  });
+
+  test("accepts its own segment after the response was lost", async () => {
+    const { site, cluster } = await startedSite();
+    await cluster.load(1);
+    const create = site.target.create.bind(site.target);
+    vi.spyOn(site.target, "create").mockImplementationOnce(async (name, bytes) => {
+      await create(name, bytes);
+      throw new Error("connection reset");
+    });
+    await cluster.load(3);
+    await expectWhole(site, cluster);
+  });
+
+  test("takes a base when the apply rules differ from the last base's", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(3);
+    leader.rules.release = "2";
+    await cluster.load(5);
+    expect(site.names(/bases/)).toHaveLength(2);
+    expect((await site.verify()).comparedBases).toBe(1);
+  });
+
+  test("takes a base when replay has become long, counted across leaders", async () => {
+    const { site, cluster } = await startedSite();
+    for (let i = 0; i < 3; i++) {
+      expect(site.names(/bases/)).toHaveLength(1);
+      cluster.elect(cluster.start());
+      await site.run(1);
+      const [name] = site.names(/log/).slice(-1);
+      cluster.propose("put");
+      await site.run(1);
+      // Stands in for 100 MiB of entries.
+      const last = site.names(/log/).at(-1)!;
+      expect(last).not.toBe(name);
+      const { header, body } = await site.archive.read(last);
+      const replayBytes = (header as { replayBytes: number }).replayBytes + 100 * 2 ** 20;
+      const grown = { ...(header as object), replayBytes };
+      site.target.objects.set(last, await site.archive.seal(last, grown, [body]));
+    }
+    cluster.elect(cluster.start());
+    await cluster.load(5);
+    expect(site.names(/bases/)).toHaveLength(2);
+  });
+});
+
+describe("a follower", () => {
+  test("keeps entries until it sees them archived, and asks nothing while idle", async () => {
+    const { site, cluster } = await startedSite();
+    const follower = cluster.start();
+    await cluster.load(15);
+    await site.run(12);
+    expect([follower.retained, follower.archiver.lagMs]).toEqual([cluster.log.length, 0]);
+    const list = vi.spyOn(site.target, "list");
+    await site.run(30);
+    expect(list).not.toHaveBeenCalled();
+  });
+
+  test("shows the lag while no archiver leads, and ships the backlog when it does", async () => {
+    const { site, cluster, leader } = await startedSite();
+    cluster.elect(undefined);
+    await cluster.load(31);
+    expect([leader.archiver.isActive, leader.archiver.lagMs]).toEqual([false, 30_000]);
+    cluster.elect(leader);
+    await site.run(1);
+    await expectWhole(site, cluster);
+  });
+});
+
+describe("a gap", () => {
+  test.each(["the same", "a new"])("is reported by %s leader, and a base follows", async (who) => {
+    const { site, cluster, leader } = await startedSite();
+    const follower = cluster.start();
+    await cluster.load(12);
+    const before = cluster.revision;
+    site.target.isDown = true;
+    await cluster.load(5);
+    const next = who === "the same" ? leader : cluster.elect(follower);
+    next.floor = cluster.log.length - 2;
+    site.target.isDown = false;
+    await cluster.load(4);
+    expect([next.archiver.status.gaps, next.logged]).toEqual([1, expect.arrayContaining([GAP])]);
+    expect(new Set(await timelinesOf(site)).size).toBe(1);
+    await expectWhole(site, cluster);
+    const inGap = site.restore({ kind: "revision", revision: before + 8 });
+    await expect(inGap).rejects.toThrow(
+      /is in a gap that ends at revision \d+; the last restorable/,
+    );
+    const { replica } = await site.restore({ kind: "revision", revision: before });
+    expect(replica.entries).toEqual(cluster.logAt(before));
+  });
+
+  test("begins a new timeline if the member can't tell whether the old one is its own", async () => {
+    const { site, cluster } = await startedSite();
+    await cluster.load(2);
+    cluster.propose("put", 9);
+    const restarted = cluster.elect(cluster.start());
+    restarted.floor = cluster.log.length - 2;
+    await site.run(1);
+    expect(restarted.logged).toContainEqual(GAP);
+    expect(new Set(await timelinesOf(site)).size).toBe(2);
+  });
+
+  test("is noticed when the target is emptied", async () => {
+    const site = new TestSite();
+    site.retentionMs = 200_000;
+    const { cluster, leader } = await startedSite(site);
+    await cluster.load(2);
+    site.target.objects.clear();
+    await site.run(55);
+    await cluster.load(2);
+    expect(leader.logged).toContainEqual(GAP);
+    await expectWhole(site, cluster);
+  });
+});
+
+describe("another history on the same URL", () => {
+  test.each([
+    ["a second cluster that is behind", 0, 0],
+    ["a second cluster that is ahead", 0, 50],
+    ["a rolled-back directory", 5, 0],
+    ["a rolled-back directory that has written more", 5, 50],
+    ["a copy of the directory", 1000, 0],
+  ])("gets its own timeline: %s", async (_, shared, ahead) => {
+    const { site, cluster } = await startedSite();
+    await cluster.load(5);
+    const other = new TestCluster(site, cluster.log.slice(0, shared));
+    other.propose("put", ahead);
+    other.elect(other.start());
+    for (let i = 0; i < 4; i++) {
+      other.propose("put", 2);
+      await cluster.load(1);
+    }
+    for (const each of [cluster, other]) each.elect(each.start());
+    other.propose("put");
+    await cluster.load(2);
+    const timelines = await timelinesOf(site);
+    expect(timelines).toHaveLength(2);
+    await expect(site.restore()).rejects.toThrow("Choose one with --timeline");
+    const restored = await Promise.all(timelines.map((id) => site.restore({ kind: "newest" }, id)));
+    const logs = restored.map(({ replica }) => replica.entries);
+    expect(logs).toEqual(expect.arrayContaining([cluster.log, other.log]));
+    expect((await site.verify()).problems).toEqual([]);
+  });
+
+  test("may have another key", async () => {
+    const { site, cluster } = await startedSite();
+    await cluster.load(2);
+    const [plain] = await timelinesOf(site);
+    site.key = await importKey(Buffer.alloc(32, 1));
+    const second = await startedSite(site);
+    expect(second.leader.archiver.status.gaps).toBe(0);
+    site.key = undefined;
+    expect((await site.restore({ kind: "newest" }, plain)).replica.entries).toEqual(cluster.log);
+  });
+});
+
+describe("a deposed leader's late upload", () => {
+  class Overwriting extends MemoryTarget {
+    override create(name: string, bytes: Uint8Array) {
+      this.objects.delete(name);
+      return super.create(name, bytes);
+    }
+  }
+
+  test.each([
+    ["refuses it", MemoryTarget],
+    ["overwrites", Overwriting],
+  ])("leaves the log whole on a target that %s", async (_, Target) => {
+    const { site, cluster } = await startedSite(new TestSite(new Target()));
+    await cluster.load(2);
+    const create = vi.spyOn(site.target, "create").mockRejectedValueOnce(new Error("timeout"));
+    await cluster.load(1);
+    const [name, bytes] = create.mock.calls[0]!;
+    cluster.elect(cluster.start());
+    cluster.propose("put", 10);
+    await cluster.load(2);
+    await site.target.create(name, bytes);
+    await cluster.load(1);
+    await expectWhole(site, cluster);
+  });
+});
+
+describe("retention", () => {
+  test("keeps the whole window, removes the rest, and nothing of others", async () => {
+    const site = new TestSite();
+    site.retentionMs = 20_000;
+    const other = await startedSite(site);
+    await other.cluster.load(2);
+    await other.leader.archiver.stop();
+    const others = site.names(/./);
+    const { cluster } = await startedSite(site);
+    const [own] = (await readCatalog(site.archive)).windows.slice(-1);
+    const strays = ["notes.txt", `${own!.name}/log/00000000/0000/0001.bak`, `${own!.name}/parts/x`];
+    for (const name of strays) site.target.objects.set(name, Buffer.from("mine"));
+    for (let i = 0; i < 9; i++) {
+      await cluster.load(9);
+      const timeMs = site.clock.wallMs() - Math.min(site.retentionMs, 9_000 * i + 5_000);
+      const { replica } = await site.restore({ kind: "time", timeMs }, own!.timeline);
+      expect(replica.revision).toBe(cluster.times.findLastIndex((time) => time! <= timeMs));
+    }
+    expect(site.names(/./)).toEqual(expect.arrayContaining([...others, ...strays]));
+    expect(site.names(new RegExp(own!.name)).length).toBeLessThan(55);
+    const early = site.restore({ kind: "revision", revision: 5 }, own!.timeline);
+    await expect(early).rejects.toThrow("revision 5 is before the backup, which begins at");
+    const { problems } = await site.verify();
+    expect(problems.map(({ object }) => object)).toEqual(strays.slice(1));
+  });
+
+  test("removes a window before a gap, and leaves a valid archive when interrupted", async () => {
+    const site = new TestSite();
+    site.retentionMs = 20_000;
+    const { cluster, leader } = await startedSite(site);
+    await cluster.load(25);
+    const [old] = (await readCatalog(site.archive)).windows;
+    cluster.propose("put", 5);
+    leader.floor = cluster.log.length;
+    const remove = site.target.remove.bind(site.target);
+    let calls = 0;
+    const failing = vi.spyOn(site.target, "remove");
+    failing.mockImplementation((name) => (++calls % 3 ? remove(name) : Promise.reject("refused")));
+    for (let i = 0; i < 8; i++) {
+      await cluster.load(5);
+      expect((await site.verify()).problems).toEqual([]);
+    }
+    failing.mockRestore();
+    await cluster.load(12);
+    expect(site.names(new RegExp(old!.name))).toEqual([]);
+    await expectWhole(site, cluster);
+  });
+
+  test("keeps the last base of an idle cluster", async () => {
+    const site = new TestSite();
+    site.retentionMs = 4_000;
+    const { cluster } = await startedSite(site);
+    await cluster.load(5);
+    await site.run(20);
+    expect(site.names(/bases/)).toHaveLength(1);
+    await expectWhole(site, cluster);
+  });
+});
+
+test("runs of times cover each revision with few look-ups", () => {
+  const timeOf = vi.fn((revision: number) =>
+    revision >= 5_000 && revision < 7_001 ? undefined : Math.floor(revision / 3_000),
+  );
+  const runs = [
+    [2_999, 0],
+    [4_999, 1],
+    [7_000, null],
+    [8_999, 2],
+    [9_000, 3],
+  ];
+  expect(timeRuns({ first: 10, last: 9_000 }, timeOf)).toEqual(runs);
+  expect(timeOf.mock.calls.length).toBeLessThan(150);
+});

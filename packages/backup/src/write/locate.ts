@@ -1,0 +1,116 @@
+import type { LogIndex } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { BackupError } from "../backup-error.js";
+import { fingerprintOf } from "../format/entries.js";
+import type { Manifest, Mark } from "../format/headers.js";
+import { timelineOf } from "../format/names.js";
+import type { BackupSource } from "./source.js";
+
+/** The end of a window, with all that a writer needs to continue it. */
+export interface Head {
+  readonly window: string;
+  readonly index: LogIndex;
+  readonly fingerprint: string;
+  /** The last mark up to `index`. */
+  readonly mark: Mark;
+  /** The newest base, and the cost of replay from there. */
+  readonly base: Manifest;
+  readonly replayBytes: number;
+}
+
+export type Located =
+  | { readonly kind: "found"; readonly head: Head }
+  /** The timeline is or may be this cluster's, but can't be continued. */
+  | { readonly kind: "gap"; readonly timeline: string; readonly reason: string }
+  | { readonly kind: "none" };
+
+export interface LocateOptions {
+  readonly archive: Archive;
+  readonly source: BackupSource;
+  /** The timeline that was this cluster's when the member last looked. */
+  readonly known: string | undefined;
+  /** Accepts the known timeline without reading the member's log. Not for a writer. */
+  readonly trustsKnown: boolean;
+  /** Timelines of other histories. This call skips them, and adds those that it finds. */
+  readonly foreign: Set<string>;
+}
+
+/**
+ * Finds this cluster's timeline: the one whose last entry is in the member's own log. Members need
+ * no agreement on an id, and neither equal cluster ids nor a rolled-back directory can mislead them.
+ */
+export async function locate(options: LocateOptions): Promise<Located> {
+  const { archive, known, foreign } = options;
+  const seen = new Set<string>();
+  let gap: Located | undefined;
+  const windows = [...(await archive.markers())].reverse();
+  for (const [window, from] of windows) {
+    const timeline = timelineOf(window);
+    if (seen.has(timeline) || foreign.has(timeline)) continue;
+    const verdict = await examine(options, window, from);
+    if (verdict === undefined) continue;
+    seen.add(timeline);
+    if (verdict.kind === "found") return verdict;
+    if (verdict.kind === "gap" && (gap === undefined || timeline === known)) gap = verdict;
+  }
+  if (known !== undefined && !seen.has(known) && !foreign.has(known)) {
+    return { kind: "gap", timeline: known, reason: "the target has lost this timeline's objects" };
+  }
+  return gap ?? { kind: "none" };
+}
+
+/** @returns undefined for a window whose first base was never completed */
+async function examine(
+  { archive, source, known, trustsKnown, foreign }: LocateOptions,
+  window: string,
+  from: LogIndex,
+): Promise<Located | undefined> {
+  const timeline = timelineOf(window);
+  const applied = source.applied()?.index ?? 0;
+  let head: Head | undefined;
+  try {
+    head = await readHead(archive, window, { from, applied });
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    // Another cluster on this URL may well have another key.
+    if (timeline !== known && error.code === "KEY") return { kind: "none" };
+    return { kind: "gap", timeline, reason: error.message };
+  }
+  if (head === undefined) return undefined;
+  if (trustsKnown && timeline === known) return { kind: "found", head };
+  if (Math.max(head.index, head.base.mark.index) > applied) return { kind: "none" };
+  const [entry] = (await source.read(head.index, head.index)) ?? [];
+  if (entry === undefined) {
+    return { kind: "gap", timeline, reason: `entry ${head.index} is no longer in the WAL` };
+  }
+  if (fingerprintOf(entry) !== head.fingerprint) {
+    foreign.add(timeline);
+    return { kind: "none" };
+  }
+  if (head.index >= head.base.mark.index) return { kind: "found", head };
+  return { kind: "gap", timeline, reason: `the segments after entry ${head.index} are missing` };
+}
+
+/** Ignores segments that begin after `applied`, so another cluster's long log isn't listed. */
+async function readHead(
+  archive: Archive,
+  window: string,
+  { from, applied }: { readonly from: LogIndex; readonly applied: LogIndex },
+): Promise<Head | undefined> {
+  const newest = (await archive.bases(window, from)).at(-1);
+  if (newest === undefined) return undefined;
+  const base = await archive.readManifest(window, newest);
+  const listed = await archive.segmentAt(window, applied);
+  if (listed === undefined) return headOfBase(window, base);
+  const { header } = await archive.readSegment(listed);
+  // The segment may predate the newest base, or name one that was lost and must be replaced.
+  let replayBytes = header.base === newest.index ? header.replayBytes : 0;
+  if (header.base > newest.index) replayBytes = 2 ** 50;
+  const { last: index, fingerprint } = header;
+  return { window, index, fingerprint, mark: header.marks.at(-1)!, base, replayBytes };
+}
+
+export function headOfBase(window: string, base: Manifest): Head {
+  const { mark, fingerprint } = base;
+  return { window, index: mark.index, fingerprint, mark, base, replayBytes: 0 };
+}

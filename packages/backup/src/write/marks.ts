@@ -1,0 +1,60 @@
+import type { LogIndex, MainRevision } from "@kvorum/base";
+import type { Mark, TimeRun } from "../format/headers.js";
+import { backupLimits } from "../limits.js";
+
+/** The states that a member has passed, about one a second, and that aren't archived yet. */
+export class Marks {
+  #marks: Mark[] = [];
+
+  get oldest(): Mark | undefined {
+    return this.#marks[0];
+  }
+
+  get newest(): Mark | undefined {
+    return this.#marks.at(-1);
+  }
+
+  /** Ignored unless the index has moved. */
+  add(mark: Mark): void {
+    if (mark.index <= (this.newest?.index ?? 0)) return;
+    if (this.#marks.length >= backupLimits.marksMax) {
+      this.#marks = this.#marks.filter((_, i) => i % 2 === 0);
+    }
+    this.#marks.push(mark);
+  }
+
+  upTo(index: LogIndex): Mark[] {
+    return this.#marks.filter((mark) => mark.index <= index);
+  }
+
+  /** The first mark at or after `index`. */
+  covering(index: LogIndex): Mark | undefined {
+    return this.#marks.find((mark) => mark.index >= index);
+  }
+
+  dropUpTo(index: LogIndex): void {
+    this.#marks = this.#marks.filter((mark) => mark.index > index);
+  }
+}
+
+/**
+ * The times of the revisions `first` to `last`. A run is found by bisection, since thousands of
+ * revisions may share a time.
+ */
+export function timeRuns(
+  { first, last }: { readonly first: MainRevision; readonly last: MainRevision },
+  timeOf: (revision: MainRevision) => number | undefined,
+): TimeRun[] {
+  const runs: TimeRun[] = [];
+  for (let start = first; start <= last; ) {
+    const timeMs = timeOf(start);
+    let end = start;
+    let step = 1;
+    for (; end + step <= last && timeOf(end + step) === timeMs; step *= 2) end += step;
+    for (; step >= 1; step /= 2)
+      if (end + step <= last && timeOf(end + step) === timeMs) end += step;
+    runs.push([end, timeMs === undefined ? null : Math.round(timeMs)]);
+    start = end + 1;
+  }
+  return runs;
+}

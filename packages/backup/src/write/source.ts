@@ -1,0 +1,41 @@
+import type { LogIndex, MainRevision, Term } from "@kvorum/base";
+import type { AppliedState, ApplyRules } from "../format/headers.js";
+
+/**
+ * The port to a member. Its states are those right after a proposal: the empty entries behind the
+ * last one don't count, since they neither change the store nor identify a history.
+ */
+export interface BackupSource {
+  readonly rules: ApplyRules;
+  /** Undefined until the member has applied a proposal since it started or installed a snapshot. */
+  applied(): AppliedState | undefined;
+  /** Undefined unless this member leads. */
+  leaderTerm(): Term | undefined;
+  /** Resolves when this member has applied all that the cluster had committed at the call. */
+  catchUp(signal: AbortSignal): Promise<void>;
+  /**
+   * The data of one or more applied entries from `first` on, without secrets.
+   * @returns undefined if the member doesn't have entry `first` any more
+   */
+  read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;
+  /** Asks the member to keep its entries from `index` on, as far as its bound allows. */
+  retain(index: LogIndex): Promise<void>;
+  timeOf(revision: MainRevision): number | undefined;
+  storeBytes(): number;
+  openBase(): Promise<BaseStream>;
+}
+
+/** A consistent copy of the store, already compressed. */
+export interface BaseStream {
+  readonly state: AppliedState;
+  /** The reader owns each chunk, and may return it with `recycle`. */
+  readonly chunks: AsyncIterable<Buffer>;
+  recycle(chunk: Buffer): void;
+  /** Releases the store, whether or not the chunks were read. */
+  close(): Promise<void>;
+}
+
+export interface BackupLogger {
+  info(message: string, fields?: Readonly<Record<string, unknown>>): void;
+  warn(message: string, fields?: Readonly<Record<string, unknown>>): void;
+}

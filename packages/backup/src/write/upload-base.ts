@@ -1,0 +1,87 @@
+import type { Clock, LogIndex } from "@kvorum/base";
+import type { Archive } from "../archive.js";
+import { objectError } from "../backup-error.js";
+import { fingerprintOf } from "../format/entries.js";
+import type { Manifest, Mark } from "../format/headers.js";
+import { manifestName, partName } from "../format/names.js";
+import { backupLimits } from "../limits.js";
+import type { BackupLogger, BackupSource, BaseStream } from "./source.js";
+import type { BackupStatus } from "./status.js";
+
+export interface BaseUpload {
+  readonly archive: Archive;
+  readonly source: BackupSource;
+  readonly clock: Clock;
+  readonly status: BackupStatus;
+  readonly logger: BackupLogger;
+  /** Called once the base's index is known. @returns the window that it goes into */
+  readonly windowFor: (index: LogIndex) => Promise<string>;
+  /** Awaited before the manifest is written. */
+  readonly beforeManifest?: (index: LogIndex) => Promise<void>;
+}
+
+/** Uploads a copy of the store in parts. The manifest comes last, and makes it a base. */
+export async function uploadBase(
+  upload: BaseUpload,
+): Promise<{ readonly window: string; readonly manifest: Manifest }> {
+  const { archive, source, clock, status, logger } = upload;
+  const stream = await source.openBase();
+  const mark: Mark = { ...stream.state, timeMs: Math.round(clock.wallMs()) };
+  const names: string[] = [];
+  const put = async (name: string, header: object, body: readonly Uint8Array[]): Promise<void> => {
+    const sealed = await archive.seal(name, header, body);
+    if (!(await archive.create(name, sealed))) throw objectError("FOREIGN", name, "exists already");
+    status.uploadedBytes += sealed.length;
+  };
+  let window: string;
+  let manifest: Manifest;
+  try {
+    const [entry] = (await source.read(mark.index, mark.index)) ?? [];
+    if (entry === undefined) throw new Error(`entry ${mark.index} of the base is not in the WAL`);
+    window = await upload.windowFor(mark.index);
+    let sizeBytes = 0;
+    for await (const chunks of partsOf(stream)) {
+      const name = partName(window, mark, names.length);
+      await put(name, {}, chunks);
+      names.push(name);
+      for (const { length } of chunks) sizeBytes += length;
+    }
+    const { rules } = source;
+    manifest = { mark, fingerprint: fingerprintOf(entry), rules, parts: names.length, sizeBytes };
+  } catch (error) {
+    await removeParts(archive, names);
+    throw error;
+  } finally {
+    await stream.close();
+  }
+  await upload.beforeManifest?.(mark.index);
+  await put(manifestName(window, mark), manifest, []);
+  status.baseTimeMs = mark.timeMs;
+  const { revision } = mark;
+  logger.info("saved a backup base", { window, revision, "size-bytes": manifest.sizeBytes });
+  return { window, manifest };
+}
+
+async function* partsOf(stream: BaseStream): AsyncGenerator<readonly Buffer[], void> {
+  let chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of stream.chunks) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes < backupLimits.partBytes) continue;
+    yield chunks;
+    for (const sent of chunks) stream.recycle(sent);
+    chunks = [];
+    bytes = 0;
+  }
+  if (chunks.length > 0) yield chunks;
+}
+
+/** Repeated failures, as on a nearly full target, must not pile up parts. */
+async function removeParts(archive: Archive, names: readonly string[]): Promise<void> {
+  try {
+    for (const name of names) await archive.remove(name);
+  } catch {
+    // The caller reports the first error, and retention removes the rest after the next base.
+  }
+}
