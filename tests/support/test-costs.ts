@@ -168,6 +168,7 @@ export const CPU_SECONDS: Readonly<Record<string, number>> = {
   "packages/backends/src/lmdb/by-library.test.ts": 30,
   "packages/backends/src/memory/disk.test.ts": 30,
   "packages/backends/src/sqlite/by-library.test.ts": 30,
+  "packages/backup/src/read/restore.test.ts": 7,
   "packages/rocksdb/src/engine.test.ts": 30,
   "tests/cluster/certificates.test.ts": 70,
   "tests/cluster/initial-check.test.ts": 40,
