@@ -16,7 +16,10 @@ export const protobufFileName = "diagnostics.proto";
 export interface UsageRequest {
   /** Empty: all keys. */
   prefix: Uint8Array;
-  /** Keys are grouped by this many "/"-separated segments after the prefix. 0 means 1. */
+  /**
+   * Keys are grouped by this many "/"-separated segments after the prefix. 0 means 1. If the
+   * prefix doesn't end with "/", a "/" right after it is part of the first segment.
+   */
   depth: number;
   /** The most rows of each list. 0 means the default. */
   limit: number;
@@ -33,6 +36,8 @@ export interface PrefixUsage {
   historyBytes: number;
   /** All stored revisions, tombstones included. */
   revisions: number;
+  /** `prefix` is only the beginning of a very long name. */
+  truncated: boolean;
 }
 
 export interface UsageResponse {
@@ -102,6 +107,8 @@ export interface KeyHistoryRequest {
   /** The most versions. 0 means the default. */
   limit: number;
   withValues: boolean;
+  /** As in a range: needs no quorum, and may be stale. */
+  serializable: boolean;
 }
 
 export interface KeyVersion {
@@ -143,16 +150,25 @@ export interface RevisionTimesResponse {
 export interface RevisionAtRequest {
   /** Since 1970. */
   timeMs: number;
+  /** If set, it replaces time_ms: this long ago, by the member's clock. */
+  agoMs: number;
 }
 
 export interface RevisionAtResponse {
   header:
     | ResponseHeader
     | undefined;
-  /** The newest revision at that time. The call fails with OutOfRange if this member doesn't know. */
+  /**
+   * The newest revision at that time; writes of the second before may be left out, later ones are
+   * never included. The call fails with OutOfRange if this member doesn't know.
+   */
   revision: number;
   /** When that revision was applied. 0: unknown. */
   timeMs: number;
+  /** The member's clock now. */
+  nowMs: number;
+  /** By how much the member's clock has been stepped since that time; negative if back. */
+  clockStepMs: number;
 }
 
 function createBaseUsageRequest(): UsageRequest {
@@ -241,7 +257,7 @@ export const UsageRequest: MessageFns<UsageRequest> = {
 };
 
 function createBasePrefixUsage(): PrefixUsage {
-  return { prefix: new Uint8Array(0), keys: 0, liveBytes: 0, historyBytes: 0, revisions: 0 };
+  return { prefix: new Uint8Array(0), keys: 0, liveBytes: 0, historyBytes: 0, revisions: 0, truncated: false };
 }
 
 export const PrefixUsage: MessageFns<PrefixUsage> = {
@@ -272,6 +288,9 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
         throw new globalThis.Error("value provided for field BigInt(message.revisions) of type int64 too large");
       }
       writer.uint32(40).int64(BigInt(message.revisions));
+    }
+    if (message.truncated !== false) {
+      writer.uint32(48).bool(message.truncated);
     }
     return writer;
   },
@@ -329,6 +348,14 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
             message.revisions = longToNumber(reader.int64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.truncated = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -351,6 +378,7 @@ export const PrefixUsage: MessageFns<PrefixUsage> = {
     message.liveBytes = object.liveBytes ?? 0;
     message.historyBytes = object.historyBytes ?? 0;
     message.revisions = object.revisions ?? 0;
+    message.truncated = object.truncated ?? false;
     return message;
   },
 };
@@ -902,7 +930,7 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
 };
 
 function createBaseKeyHistoryRequest(): KeyHistoryRequest {
-  return { key: new Uint8Array(0), beforeRevision: 0, limit: 0, withValues: false };
+  return { key: new Uint8Array(0), beforeRevision: 0, limit: 0, withValues: false, serializable: false };
 }
 
 export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
@@ -924,6 +952,9 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
     }
     if (message.withValues !== false) {
       writer.uint32(32).bool(message.withValues);
+    }
+    if (message.serializable !== false) {
+      writer.uint32(40).bool(message.serializable);
     }
     return writer;
   },
@@ -973,6 +1004,14 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
             message.withValues = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.serializable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -994,6 +1033,7 @@ export const KeyHistoryRequest: MessageFns<KeyHistoryRequest> = {
     message.beforeRevision = object.beforeRevision ?? 0;
     message.limit = object.limit ?? 0;
     message.withValues = object.withValues ?? false;
+    message.serializable = object.serializable ?? false;
     return message;
   },
 };
@@ -1419,7 +1459,7 @@ export const RevisionTimesResponse: MessageFns<RevisionTimesResponse> = {
 };
 
 function createBaseRevisionAtRequest(): RevisionAtRequest {
-  return { timeMs: 0 };
+  return { timeMs: 0, agoMs: 0 };
 }
 
 export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
@@ -1429,6 +1469,12 @@ export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
         throw new globalThis.Error("value provided for field BigInt(message.timeMs) of type int64 too large");
       }
       writer.uint32(8).int64(BigInt(message.timeMs));
+    }
+    if (message.agoMs !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.agoMs)) !== BigInt(message.agoMs)) {
+        throw new globalThis.Error("value provided for field BigInt(message.agoMs) of type int64 too large");
+      }
+      writer.uint32(16).int64(BigInt(message.agoMs));
     }
     return writer;
   },
@@ -1454,6 +1500,14 @@ export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
             message.timeMs = longToNumber(reader.int64());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.agoMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1472,12 +1526,13 @@ export const RevisionAtRequest: MessageFns<RevisionAtRequest> = {
   fromPartial(object: DeepPartial<RevisionAtRequest>): RevisionAtRequest {
     const message = createBaseRevisionAtRequest();
     message.timeMs = object.timeMs ?? 0;
+    message.agoMs = object.agoMs ?? 0;
     return message;
   },
 };
 
 function createBaseRevisionAtResponse(): RevisionAtResponse {
-  return { header: undefined, revision: 0, timeMs: 0 };
+  return { header: undefined, revision: 0, timeMs: 0, nowMs: 0, clockStepMs: 0 };
 }
 
 export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
@@ -1496,6 +1551,18 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
         throw new globalThis.Error("value provided for field BigInt(message.timeMs) of type int64 too large");
       }
       writer.uint32(24).int64(BigInt(message.timeMs));
+    }
+    if (message.nowMs !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.nowMs)) !== BigInt(message.nowMs)) {
+        throw new globalThis.Error("value provided for field BigInt(message.nowMs) of type int64 too large");
+      }
+      writer.uint32(32).int64(BigInt(message.nowMs));
+    }
+    if (message.clockStepMs !== 0) {
+      if (BigInt.asIntN(64, BigInt(message.clockStepMs)) !== BigInt(message.clockStepMs)) {
+        throw new globalThis.Error("value provided for field BigInt(message.clockStepMs) of type int64 too large");
+      }
+      writer.uint32(40).int64(BigInt(message.clockStepMs));
     }
     return writer;
   },
@@ -1537,6 +1604,22 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
             message.timeMs = longToNumber(reader.int64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.clockStepMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1559,6 +1642,8 @@ export const RevisionAtResponse: MessageFns<RevisionAtResponse> = {
       : undefined;
     message.revision = object.revision ?? 0;
     message.timeMs = object.timeMs ?? 0;
+    message.nowMs = object.nowMs ?? 0;
+    message.clockStepMs = object.clockStepMs ?? 0;
     return message;
   },
 };

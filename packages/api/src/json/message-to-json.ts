@@ -83,13 +83,22 @@ function fieldShapeOf(field: DescField, index: number): FieldShape {
     return { index, key, isList, message, leftOut: undefined, write };
   }
   const writer = field.enum === undefined ? SCALARS[scalar ?? 0] : enumWriter(field.enum);
-  if (writer === undefined || (isList && !writer.isDelimited)) {
+  if (writer === undefined) {
     throw new InvariantError(`the schema's answers have no field such as ${field}`);
   }
-  const isAlwaysWritten = isList || field.oneof !== undefined;
+  const write = isList && !writer.isDelimited ? packed(writer.write) : writer.write;
   return {
-    ...{ index, key, isList, message, write: writer.write },
-    leftOut: isAlwaysWritten ? undefined : writer.default,
+    ...{ index, key, isList, message, write },
+    leftOut: isList ? "" : field.oneof !== undefined ? undefined : writer.default,
+  };
+}
+
+/** A list of numbers, which proto3 encodes as one field. An empty one has the text "". */
+function packed(write: FieldShape["write"]): FieldShape["write"] {
+  return (reader) => {
+    const texts: string[] = [];
+    for (const end = reader.delimited(); reader.position < end; ) texts.push(write(reader));
+    return texts.join(",");
   };
 }
 
