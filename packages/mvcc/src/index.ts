@@ -5,6 +5,8 @@ export type { RecordStore } from "./buffer/record-store.js";
 export type { Compaction } from "./compaction/compactor.js";
 export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
 export { isLoss, MvccError, type MvccErrorCode } from "./error.js";
+export type { KeyVersion } from "./history/key-versions.js";
+export type { KeyRange } from "./key-index/packed/key-tree.js";
 export type { DueCheckpoint } from "./lease/checkpoint-schedule.js";
 export type { LeaseAttachments } from "./lease/lease-attachments.js";
 export { LeaseTime } from "./lease/lease-time.js";

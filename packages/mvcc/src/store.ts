@@ -14,11 +14,17 @@ import { type Compaction, Compactor } from "./compaction/compactor.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.js";
 import { HistoryReader } from "./history/history-reader.js";
 import { readIndexedHistory } from "./history/indexed-history.js";
+import {
+  type KeyVersions,
+  type KeyVersionsQuery,
+  readKeyVersions,
+} from "./history/key-versions.js";
 import { emptyRevision } from "./key-index/found-revision.js";
 import type { KeyRange } from "./key-index/packed/key-tree.js";
 import { limits } from "./limits.js";
 import { Pins } from "./pins.js";
 import { type GatheredRead, GatheredReads, prefetchKeys } from "./read/gathered-reads.js";
+import { type KeySizesVisitor, visitKeySizes } from "./read/key-sizes.js";
 import { LargeReads } from "./read/large-reads.js";
 import { rangeInChunks } from "./read/range.js";
 import { type RangeChunk, rangeChunks } from "./read/range-stream.js";
@@ -310,6 +316,23 @@ export class Store implements WatchSource {
 
   historyOf(range: KeyRange, from: MainRevision): History | undefined {
     return readIndexedHistory(this.#state, range, from);
+  }
+
+  /** One key's versions, deletions included, read in time slices. */
+  keyVersions(query: KeyVersionsQuery, reader: RangeReader): KeyVersions | Promise<KeyVersions> {
+    return readKeyVersions(this.#state, query, reader);
+  }
+
+  /**
+   * Reports what each key of the ranges takes at the current revision, in time slices and without
+   * reading a record. @returns that revision
+   */
+  visitKeySizes(
+    ranges: readonly KeyRange[],
+    visitor: KeySizesVisitor,
+    reader: RangeReader,
+  ): MainRevision | Promise<MainRevision> {
+    return visitKeySizes(this.#state, { ranges, visitor }, reader);
   }
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {

@@ -7,6 +7,7 @@ import type { EntryTable, IndexCompaction } from "./packed/entry-table.js";
 import { IndexFiller, type IndexParts } from "./packed/index-filler.js";
 import type { KeyLeaf } from "./packed/key-leaf.js";
 import type { KeyRange, KeyTree } from "./packed/key-tree.js";
+import type { RevisionCursor } from "./packed/revision-cursor.js";
 import type { ChangeSink } from "./revision-sinks.js";
 
 /** What a put replaced. The object is reused: read it before the next call. */
@@ -172,6 +173,23 @@ export class TreeIndex {
         }
       }
       return !sink.isDone;
+    });
+  }
+
+  /**
+   * Gives `visitor` each key of the range, deleted ones too, until it returns false. The cursor is
+   * valid only during that call, and the index must not be used meanwhile.
+   */
+  visitRevisions(
+    range: KeyRange,
+    visitor: (key: string, revisions: RevisionCursor) => boolean,
+  ): void {
+    const entries = this.#entries;
+    this.#tree.walk(range, (leaf, from, to) => {
+      for (let i = from; i < to; i++) {
+        if (!visitor(leaf.keyAt(i), entries.revisions(leaf.valueAt(i)))) return false;
+      }
+      return true;
     });
   }
 

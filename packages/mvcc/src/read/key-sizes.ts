@@ -1,0 +1,96 @@
+import type { MainRevision } from "@kvorum/base";
+import type { KeyRange } from "../key-index/packed/key-tree.js";
+import type { RevisionCursor } from "../key-index/packed/revision-cursor.js";
+import { limits } from "../limits.js";
+import type { StoreState } from "../store-state.js";
+import { type RangeReader, readInTimeSlices, type SteppedRead } from "./time-slices.js";
+
+/** What one key takes in the engine, before compression. */
+export interface KeySizes {
+  /** Of its newest record; 0 if the key is deleted. */
+  readonly liveBytes: number;
+  /** Of its older records and tombstones. */
+  readonly historyBytes: number;
+  readonly revisions: number;
+}
+
+/** Gets the keys in order, as latin1 strings. `sizes` is reused. */
+export type KeySizesVisitor = (key: string, sizes: KeySizes) => void;
+
+interface KeySizesQuery {
+  /** Ascending and disjoint. */
+  readonly ranges: readonly KeyRange[];
+  readonly visitor: KeySizesVisitor;
+}
+
+/** See `Store.visitKeySizes`. */
+export function visitKeySizes(
+  state: StoreState,
+  query: KeySizesQuery,
+  reader: RangeReader,
+): MainRevision | Promise<MainRevision> {
+  return readInTimeSlices(state, new KeySizesScan(state, query), state.currentRevision, reader);
+}
+
+/** A step may end inside a key, since one key can have millions of revisions. */
+class KeySizesScan implements SteppedRead<MainRevision> {
+  readonly #state: StoreState;
+  readonly #query: KeySizesQuery;
+  readonly #at: MainRevision;
+  readonly #sizes = { liveBytes: 0, historyBytes: 0, revisions: 0 };
+  #rangeIndex = 0;
+  /** The key at which the last step ended. Its revisions up to `main` are in `#sizes`. */
+  #paused: { readonly key: string; readonly main: MainRevision } | undefined;
+  #unitsLeft = 0;
+
+  constructor(state: StoreState, query: KeySizesQuery) {
+    this.#state = state;
+    this.#query = query;
+    this.#at = state.currentRevision;
+  }
+
+  step(units: number): boolean {
+    const { ranges } = this.#query;
+    this.#unitsLeft = units;
+    for (; this.#rangeIndex < ranges.length; this.#rangeIndex++) {
+      const { start, end } = ranges[this.#rangeIndex]!;
+      let resumed = this.#paused;
+      this.#paused = undefined;
+      this.#state.index.visitRevisions({ start: resumed?.key ?? start, end }, (key, cursor) => {
+        // A compaction may have removed the key of the last step.
+        const after = resumed?.key === key ? resumed.main : 0;
+        resumed = undefined;
+        return this.#addKey(key, cursor, after);
+      });
+      if (this.#paused !== undefined) return false;
+    }
+    return true;
+  }
+
+  response(): MainRevision {
+    return this.#at;
+  }
+
+  /** @returns false if the step ends here */
+  #addKey(key: string, cursor: RevisionCursor, after: MainRevision): boolean {
+    const sizes = this.#sizes;
+    if (after > 0) cursor.skipTowards(after);
+    else sizes.liveBytes = sizes.historyBytes = sizes.revisions = 0;
+    for (let main = after; cursor.next(); ) {
+      if (cursor.main <= after) continue;
+      if (this.#unitsLeft <= 0 && cursor.main !== main) {
+        this.#paused = { key, main };
+        return false;
+      }
+      this.#unitsLeft -= limits.rangeFetchUnits + (main === after ? key.length >> 6 : 0);
+      if (cursor.main > this.#at) break;
+      main = cursor.main;
+      const bytes = this.#state.records.sizes.of(main, cursor.sub);
+      sizes.historyBytes += sizes.liveBytes + (cursor.isTombstone ? bytes : 0);
+      sizes.liveBytes = cursor.isTombstone ? 0 : bytes;
+      sizes.revisions++;
+    }
+    if (sizes.revisions > 0) this.#query.visitor(key, sizes);
+    return true;
+  }
+}
