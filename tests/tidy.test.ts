@@ -36,7 +36,8 @@ const SERVER_LAYERS = [
   ...["timing", "config", "observe"],
   ...["tls", "http", "v2", "cluster", "discovery", "storage", "peer", "listen", "auth"],
   ...["member-options", "quota", "state", "apply", "consensus", "lease", "compaction"],
-  ...["corruption", "membership", "boot", "convert", "gateway", "rpc", "member", "ui", "serve"],
+  ...["corruption", "membership", "boot", "convert", "gateway", "rpc", "diagnostics"],
+  ...["member", "ui", "serve"],
   ...["embed", "released-options", "process", "main", "index"],
 ];
 
@@ -256,7 +257,7 @@ describe("the import graph", () => {
 
   test("an index stands only at a package's entry and names what it exports", () => {
     const folders =
-      "checksum|progress|convert|conformance|boltfile|recordstream|filestream|define|storage|relay|ui|http2";
+      "checksum|progress|keyspace|convert|conformance|boltfile|recordstream|filestream|define|storage|relay|ui|http2";
     const entry = new RegExp(`^packages/[a-z]+/src/(index|(${folders})/index)[.]ts$`);
     const indexes = shipped.filter((source) => basename(source.path) === "index.ts");
     expect(indexes.filter((source) => !entry.test(source.path)).map(({ path }) => path)).toEqual(

@@ -11,6 +11,7 @@ import { Cluster } from "./cluster.js";
 import type { Election } from "./concurrency/election.js";
 import type { Lock } from "./concurrency/lock.js";
 import type { SessionOptions } from "./concurrency/session.js";
+import { Diagnostics } from "./diagnostics.js";
 import { ALL_KEYS } from "./kv/key-prefix.js";
 import { Keyspace } from "./kv/keyspace.js";
 import type { Kv } from "./kv/kv.js";
@@ -38,6 +39,7 @@ export class Client {
   readonly cluster: Cluster;
   readonly maintenance: Maintenance;
   readonly auth: Auth;
+  readonly diagnostics: Diagnostics;
   readonly #keys: Keyspace;
   readonly #hub: WatchHubs;
   readonly #transport: Transport;
@@ -58,6 +60,7 @@ export class Client {
     this.cluster = new Cluster(this.#transport);
     this.maintenance = new Maintenance(this.#transport);
     this.auth = new Auth(this.#transport);
+    this.diagnostics = new Diagnostics(this.#transport);
   }
 
   /** Watches a key or a range; see Watcher. */

@@ -18,6 +18,14 @@ export { Cluster } from "./cluster.js";
 export { Election, type Leadership, type Proclamation } from "./concurrency/election.js";
 export type { Lock } from "./concurrency/lock.js";
 export type { SessionOptions } from "./concurrency/session.js";
+export {
+  Diagnostics,
+  type KeyHistoryResponse,
+  type RevisionAtResponse,
+  type RevisionTimesResponse,
+  type TrafficResponse,
+  type UsageResponse,
+} from "./diagnostics.js";
 export { Keyspace } from "./kv/keyspace.js";
 export { Kv, readJson } from "./kv/kv.js";
 export type { Bytes, DeleteOptions, GetOptions, KeyRange, PutOptions } from "./kv/ops.js";

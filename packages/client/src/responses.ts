@@ -10,7 +10,7 @@ export type Received<T> = T extends Uint8Array
       : T;
 
 /** A response: every one carries a header. */
-type Response<T extends { header: unknown }> = Received<Omit<T, "header">> & {
+export type Response<T extends { header: unknown }> = Received<Omit<T, "header">> & {
   readonly header: ResponseHeader;
 };
 

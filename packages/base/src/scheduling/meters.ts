@@ -7,6 +7,7 @@ const QUEUES = [
   ...["connections", "proposals", "reads", "long_replies", "large_reads", "engine_views"],
   ...["json_requests", "json_bodies", "passwords", "permission_checks"],
   ...["lease_lists", "lease_replies", "lease_forwards", "v2_reads", "v2_changes"],
+  "diagnostics",
   "backup_files",
 ] as const;
 

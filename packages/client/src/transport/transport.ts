@@ -421,7 +421,8 @@ async function chooseChannel(
   }
 }
 
-const OF_ONE_MEMBER = /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$/;
+const OF_ONE_MEMBER =
+  /^\/etcdserverpb\.Maintenance\/(Status|Hash|HashKV|Snapshot|Defragment)$|^\/kvorumpb\.Diagnostics\//;
 
 /**
  * Whether a member without a leader should refuse the request at once, so that it fails over. False
@@ -431,6 +432,7 @@ function needsLeader(path: string, request: unknown): boolean {
   switch (path) {
     case "/etcdserverpb.KV/Range":
     case "/etcdserverpb.KV/RangeStream":
+    case "/kvorumpb.Diagnostics/KeyHistory":
       return !(request as etcdserverpb.RangeRequest).serializable;
     case "/etcdserverpb.KV/Txn":
       return !isSerializable(request as etcdserverpb.TxnRequest);

@@ -5,6 +5,7 @@ import type { Logger } from "../observe/logger.js";
 import { type AuthInfo, NOBODY, ROOT } from "./auth-info.js";
 import { AuthRecords } from "./auth-records.js";
 import { PermissionCache } from "./permission-cache.js";
+import type { KeyInterval } from "./permission-tree.js";
 import type { Access } from "./range-permissions.js";
 import type { Tokens, Waiter } from "./tokens/tokens.js";
 
@@ -135,6 +136,12 @@ export class AuthStore {
    */
   grantedEnd({ username }: AuthInfo, access: Access, key: Uint8Array): Uint8Array | undefined {
     return this.#permissions.of(this.#records.user(username)!).endOf(access, key);
+  }
+
+  /** For a user without the root role: all keys that their roles grant, in order. */
+  grantedIntervals({ username }: AuthInfo, access: Access): readonly KeyInterval[] {
+    const user = this.#records.user(username);
+    return user === undefined ? [] : this.#permissions.of(user).intervals(access);
   }
 
   /** Refuses the result of a read for `who` if users or roles changed during the read. */

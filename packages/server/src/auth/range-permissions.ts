@@ -36,6 +36,11 @@ export class RangePermissions {
     return (access === "read" ? this.#read : this.#write).hold(key, rangeEnd);
   }
 
+  /** All that is granted, as sorted intervals that neither overlap nor touch. */
+  intervals(access: Access): readonly KeyInterval[] {
+    return (access === "read" ? this.#read : this.#write).merged;
+  }
+
   /** Where the granted range around an allowed key ends; undefined if it has no end. */
   endOf(access: Access, key: Uint8Array): Uint8Array | undefined {
     return (access === "read" ? this.#read : this.#write).intervalOf(key)!.end;
@@ -51,12 +56,12 @@ export function isValidPermission({ key, rangeEnd }: authpb.Permission): boolean
 /** A union of ranges, as sorted intervals that neither overlap nor touch. */
 class GrantedRanges {
   readonly #given: readonly KeyInterval[];
-  readonly #merged: readonly KeyInterval[];
+  readonly merged: readonly KeyInterval[];
   #tree: PermissionTree | undefined;
 
   constructor(intervals: readonly KeyInterval[]) {
     this.#given = intervals;
-    this.#merged = merge(intervals);
+    this.merged = merge(intervals);
   }
 
   hold(key: Uint8Array, rangeEnd: Uint8Array): boolean {
@@ -73,7 +78,7 @@ class GrantedRanges {
 
   /** The interval that `key` lies in. */
   intervalOf(key: Uint8Array): KeyInterval | undefined {
-    const intervals = this.#merged;
+    const intervals = this.merged;
     let low = 0;
     let high = intervals.length;
     while (low < high) {

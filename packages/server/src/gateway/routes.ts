@@ -72,6 +72,13 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "election/resign": "Resign",
   },
   "v3lockpb.Lock": { "lock/lock": "Lock", "lock/unlock": "Unlock" },
+  "kvorumpb.Diagnostics": {
+    "diagnostics/usage": "Usage",
+    "diagnostics/traffic": "Traffic",
+    "diagnostics/keyhistory": "KeyHistory",
+    "diagnostics/revisiontimes": "RevisionTimes",
+    "diagnostics/revisionat": "RevisionAt",
+  },
 };
 
 /** Path -> route, of the methods that `methods` has. */

@@ -12,6 +12,8 @@ import type { Cluster } from "../cluster/cluster.js";
 import { Consensus } from "../consensus/consensus.js";
 import { LeaderTransfer } from "../consensus/leadership/leader-transfer.js";
 import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
+import { DiagnosticsService } from "../diagnostics/diagnostics-service.js";
+import { RevisionTimes } from "../diagnostics/history/revision-times.js";
 import type { JsonGateway } from "../gateway/json-gateway.js";
 import { LeaseAuthority } from "../lease/lease-authority.js";
 import type { MemberOptions } from "../member-options.js";
@@ -55,6 +57,7 @@ export class Member {
   readonly applyLoop: ApplyLoop;
   readonly quota: Quota;
   readonly maintenance: StoreMaintenance;
+  readonly revisionTimes: RevisionTimes;
   /** Give `grpc` the clients' connections, and `gateway` their HTTP requests under /v3/. */
   readonly grpc: GrpcServer;
   readonly gateway: JsonGateway;
@@ -94,6 +97,7 @@ export class Member {
   ): Promise<Member> {
     const member = new Member(await openMember(options));
     try {
+      await member.revisionTimes.open();
       onOpened(member.#peers.handle, member);
       await member.#begin();
     } catch (error) {
@@ -130,6 +134,7 @@ export class Member {
     });
     this.#raft = wireRaftNode(parts, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
+    this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.#leases = new LeaseAuthority(parts, this.consensus);
     this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, opened.alarms, this.id);
     this.#applyStats = new ApplyMetrics(options, this.#log);
@@ -229,6 +234,7 @@ export class Member {
       clientUrls: options.advertiseClientUrls,
     });
     this.#reminder.clear();
+    this.revisionTimes.start();
     this.#log.published(requestTimeoutMs);
   }
 
@@ -258,6 +264,7 @@ export class Member {
     await this.#transfer.handOver();
     await this.consensus.stop();
     this.applyLoop.stop();
+    await this.revisionTimes.close();
     await this.#raft.backlog.stop();
     await this.#snapshots.compactor.stop();
     await this.#snapshots.taker.stop();
@@ -361,6 +368,7 @@ export class Member {
       },
       ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
       onApplied: (index) => {
+        this.revisionTimes.applied();
         this.consensus.applied(index);
         this.#membership.changes.retry();
         if (this.consensus.node.leader === 0n) this.consensus.campaignIfAlone();
@@ -393,6 +401,12 @@ export class Member {
       onQuotaExceeded: (refuse) => this.#noSpace.raise(refuse),
       openStreams: this.#openStreams,
       passwords: this.#passwords,
+      diagnostics: (parts) =>
+        new DiagnosticsService({
+          ...{ ...parts, opened, clock: options.clock },
+          reads: this.consensus.reads,
+          times: this.revisionTimes,
+        }).methods(),
     });
   }
 }

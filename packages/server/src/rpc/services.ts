@@ -51,6 +51,11 @@ export interface ServicesOptions {
   readonly onQuotaExceeded: (refuse: () => void) => void;
   readonly openStreams: OpenStreams;
   readonly passwords: Passwords;
+  /** The methods of kvorumpb.Diagnostics, which is built on this layer. */
+  readonly diagnostics: (parts: {
+    readonly identities: Identities;
+    readonly replier: Replier;
+  }) => [string, Method][];
 }
 
 export interface WiredServices {
@@ -116,7 +121,9 @@ export function wireServices(options: ServicesOptions): WiredServices {
     }),
   ];
   const methods = applyCallRules(
-    services.flatMap((service) => service.methods()),
+    services
+      .flatMap((service) => service.methods())
+      .concat(options.diagnostics({ identities, replier })),
     { auth, identities },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock });

@@ -1,6 +1,6 @@
 import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
-import { etcdserverpb, healthpb, v3electionpb, v3lockpb } from "@kvorum/api";
+import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvorum/api";
 import { lockDirectory, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
@@ -268,6 +268,7 @@ const SERVICES = [
   v3electionpb.ElectionDefinition,
   v3lockpb.LockDefinition,
   healthpb.HealthDefinition,
+  kvorumpb.DiagnosticsDefinition,
 ];
 
 const SERVING = {

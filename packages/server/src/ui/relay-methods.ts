@@ -1,4 +1,4 @@
-import { etcdserverpb, v3electionpb, v3lockpb } from "@kvorum/api";
+import { etcdserverpb, kvorumpb, v3electionpb, v3lockpb } from "@kvorum/api";
 import type { Relay, RelayedStream } from "@kvorum/client/relay";
 import type {
   Metadata,
@@ -18,11 +18,12 @@ const SERVICES = [
   etcdserverpb.AuthDefinition,
   v3electionpb.ElectionDefinition,
   v3lockpb.LockDefinition,
+  kvorumpb.DiagnosticsDefinition,
 ];
 
 /** Methods that are safe to retry on another endpoint, whatever happened on the first. */
 const READS =
-  /\/(Range|Status|AuthStatus|HashKV|Hash|Leader|\w+(List|Get)|Lease(TimeToLive|Leases))$/;
+  /\/(Range|Status|AuthStatus|HashKV|Hash|Leader|\w+(List|Get)|Lease(TimeToLive|Leases))$|^\/kvorumpb\.Diagnostics\//;
 
 export interface RelayMethodsOptions {
   readonly relay: Relay;

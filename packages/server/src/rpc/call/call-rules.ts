@@ -12,6 +12,7 @@ type Rule = "user" | "admin";
 
 const MAINTENANCE = "/etcdserverpb.Maintenance";
 const CLUSTER = "/etcdserverpb.Cluster";
+const DIAGNOSTICS = "/kvorumpb.Diagnostics";
 
 const RULES: Readonly<Record<string, Rule>> = {
   "/etcdserverpb.KV/Compact": "admin",
@@ -27,6 +28,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   [`${CLUSTER}/MemberPromote`]: "admin",
   [`${CLUSTER}/MemberRemove`]: "admin",
   [`${CLUSTER}/MemberUpdate`]: "admin",
+  [`${DIAGNOSTICS}/RevisionAt`]: "user",
+  [`${DIAGNOSTICS}/RevisionTimes`]: "user",
+  [`${DIAGNOSTICS}/Traffic`]: "admin",
 };
 
 export interface CallRulesOptions {

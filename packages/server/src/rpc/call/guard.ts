@@ -23,6 +23,8 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/Snapshot",
   "/etcdserverpb.Maintenance/Defragment",
+  "/kvorumpb.Diagnostics/Traffic",
+  "/kvorumpb.Diagnostics/Usage",
   RANGE,
 ]);
 

@@ -1,0 +1,81 @@
+import { kvorumpb } from "@kvorum/api";
+import type { EndpointCallOptions } from "./client-options.js";
+import { type Response, received } from "./responses.js";
+import { method } from "./transport/method.js";
+import type { Transport } from "./transport/transport.js";
+
+const { DiagnosticsDefinition } = kvorumpb;
+const { methods } = DiagnosticsDefinition;
+const USAGE = method(DiagnosticsDefinition, methods.usage);
+const TRAFFIC = method(DiagnosticsDefinition, methods.traffic);
+const KEY_HISTORY = method(DiagnosticsDefinition, methods.keyHistory);
+const REVISION_TIMES = method(DiagnosticsDefinition, methods.revisionTimes);
+const REVISION_AT = method(DiagnosticsDefinition, methods.revisionAt);
+
+export type UsageResponse = Response<kvorumpb.UsageResponse>;
+export type TrafficResponse = Response<kvorumpb.TrafficResponse>;
+export type KeyHistoryResponse = Response<kvorumpb.KeyHistoryResponse>;
+export type RevisionTimesResponse = Response<kvorumpb.RevisionTimesResponse>;
+export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
+
+/**
+ * Kvorum's own service; diagnostics.proto describes the fields. Each member answers from its own
+ * state, so pass `endpoint` to choose one. Calls fail with ClientError, "UNIMPLEMENTED" from etcd.
+ */
+export class Diagnostics {
+  readonly #transport: Transport;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** What fills the store, by prefix. */
+  async usage(
+    request: Partial<kvorumpb.UsageRequest> = {},
+    options: EndpointCallOptions = {},
+  ): Promise<UsageResponse> {
+    const { prefix = new Uint8Array(0), depth = 0, limit = 0 } = request;
+    return received(await this.#transport.unary(USAGE, { prefix, depth, limit }, "read", options));
+  }
+
+  /** Who loaded the member in the last minute. */
+  async traffic(
+    { limit = 0 }: Partial<kvorumpb.TrafficRequest> = {},
+    options: EndpointCallOptions = {},
+  ): Promise<TrafficResponse> {
+    return received(await this.#transport.unary(TRAFFIC, { limit }, "read", options));
+  }
+
+  /** One page of a key's versions, newest first. */
+  async keyHistory(
+    request: Partial<kvorumpb.KeyHistoryRequest> & { readonly key: Uint8Array },
+    options: EndpointCallOptions = {},
+  ): Promise<KeyHistoryResponse> {
+    const {
+      key,
+      beforeRevision = 0,
+      limit = 0,
+      withValues = false,
+      serializable = false,
+    } = request;
+    const whole = { key, beforeRevision, limit, withValues, serializable };
+    return received(await this.#transport.unary(KEY_HISTORY, whole, "read", options));
+  }
+
+  /** When these revisions were written. */
+  async revisionTimes(
+    revisions: readonly number[],
+    options: EndpointCallOptions = {},
+  ): Promise<RevisionTimesResponse> {
+    const request = { revisions: revisions.map(BigInt) };
+    return received(await this.#transport.unary(REVISION_TIMES, request, "read", options));
+  }
+
+  /** The revision that was current at a time. Fails with "OUT_OF_RANGE" if that is unknown. */
+  async revisionAt(
+    { timeMs = 0, agoMs = 0 }: Partial<kvorumpb.RevisionAtRequest>,
+    options: EndpointCallOptions = {},
+  ): Promise<RevisionAtResponse> {
+    return received(await this.#transport.unary(REVISION_AT, { timeMs, agoMs }, "read", options));
+  }
+}
