@@ -230,12 +230,17 @@ export type Method =
 
 /** Observes a method's calls, for metrics and logs. One object per method, not per call. */
 export interface CallObserver {
-  /** The status of a call is decided; called once for each call whose handler was called. */
-  ended(call: UnaryCall | StreamCall, code: StatusCode): void;
+  /**
+   * The status of a call is decided; called once for each call whose handler was called.
+   * @param message of the status; empty for OK, and if the client has gone
+   */
+  ended(call: UnaryCall | StreamCall, code: StatusCode, message: string): void;
   /** A stream's handler is given a message of the client. */
-  received(): void;
+  received(call: StreamCall, message: Buffer): void;
   /** A stream's handler sent this many messages. */
   sent(count: number): void;
+  /** A unary or streaming call sent this many bytes of its messages. */
+  sentBytes?(call: UnaryCall | StreamCall, bytes: number): void;
 }
 
 /** Full method path -> method. A path that is absent answers UNIMPLEMENTED. */

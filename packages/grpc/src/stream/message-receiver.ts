@@ -238,7 +238,7 @@ export class MessageReceiver implements MessageSink<Stream> {
 }
 
 function deliver(stream: Stream, message: Buffer): void {
-  stream.head.method?.observer?.received();
+  stream.head.method?.observer?.received(stream, message);
   stream.onMessage?.(message);
 }
 

@@ -19,7 +19,7 @@ import {
   type UnaryCall,
 } from "../types.js";
 import type { DeadlineEntry } from "./deadline-wheel.js";
-import type { MessageReader } from "./message-reader.js";
+import { MESSAGE_PREFIX_BYTES, type MessageReader } from "./message-reader.js";
 
 const OVER_BUDGET_TEXT =
   "too many responses are queued on this connection; any writes were committed. Send fewer requests at once";
@@ -185,24 +185,29 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   respond(message: Uint8Array): void {
     if (this.ended || this.cancelled || this.#failsOverBudget(message.length)) return;
     this.#host.sender.send(this, message);
+    this.#sent(message.length);
     this.#finish();
   }
 
   respondParts(parts: readonly MessagePart[]): void {
-    if (this.ended || this.cancelled || this.#failsOverBudget(lengthOf(parts))) return;
+    const length = lengthOf(parts);
+    if (this.ended || this.cancelled || this.#failsOverBudget(length)) return;
     this.#host.sender.sendParts(this, parts);
+    this.#sent(length);
     this.#finish();
   }
 
   respondCopy(scratch: Uint8Array, length: number): void {
     if (this.ended || this.cancelled) return;
     this.#host.sender.sendCopy(this, scratch, length);
+    this.#sent(length);
     this.#finish();
   }
 
   respondSpliced(message: SplicedMessage): void {
     if (this.ended || this.cancelled) return;
     this.#host.sender.sendSpliced(this, message);
+    this.#sent(message.headBytes + message.bodyEnd - message.bodyStart + message.tail.length);
     this.#finish();
   }
 
@@ -231,6 +236,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.ended || this.cancelled) return false;
     for (const { length } of parts) this.promise(Math.max(0, this.#promisedBytes - length));
     this.#host.sender.sendPieces(this, parts);
+    this.#sent(lengthOf(parts));
     return !this.wantsDrain;
   }
 
@@ -245,6 +251,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.ended || this.cancelled) return false;
     const hadToWait = this.wantsDrain;
     this.#host.sender.send(this, message);
+    this.#sent(message.length);
     this.head.method?.observer?.sent(1);
     return this.#mayGoOn(hadToWait);
   }
@@ -253,6 +260,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.ended || this.cancelled) return false;
     const hadToWait = this.wantsDrain;
     this.#host.sender.sendParts(this, parts);
+    this.#sent(lengthOf(parts));
     this.head.method?.observer?.sent(1);
     return this.#mayGoOn(hadToWait);
   }
@@ -261,6 +269,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
     if (this.ended || this.cancelled) return false;
     const hadToWait = this.wantsDrain;
     this.#host.sender.sendFramed(this, scratch, length);
+    this.#sent(length - messages * MESSAGE_PREFIX_BYTES);
     this.head.method?.observer?.sent(messages);
     return this.#mayGoOn(hadToWait);
   }
@@ -272,6 +281,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
 
   closeFrame(length: number, messages: number): boolean {
     this.#host.sender.closeFrame(this, length);
+    this.#sent(length - messages * MESSAGE_PREFIX_BYTES);
     this.head.method?.observer?.sent(messages);
     return !this.wantsDrain;
   }
@@ -330,7 +340,11 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   cancel(code: StatusCode = Status.CANCELLED): void {
     if (this.ended || this.cancelled) return;
     this.#tellCancelled();
-    if (this.begun) this.head.method?.observer?.ended(this, code);
+    if (this.begun) this.head.method?.observer?.ended(this, code, "");
+  }
+
+  #sent(bytes: number): void {
+    this.head.method?.observer?.sentBytes?.(this, bytes);
   }
 
   #tellCancelled(): void {
@@ -355,7 +369,7 @@ export class Stream implements UnaryCall, StreamCall, ReplyPieces, DeadlineEntry
   #finish(): void {
     this.ended = true;
     this.#host.sender.finish(this);
-    if (this.begun) this.head.method?.observer?.ended(this, this.statusCode);
+    if (this.begun) this.head.method?.observer?.ended(this, this.statusCode, this.statusMessage);
   }
 
   /**

@@ -55,21 +55,21 @@ export class CallEnd {
   }
 
   /** @returns false when the call is over already, and must not be answered */
-  finish(code: StatusCode): boolean {
+  finish(code: StatusCode, message = ""): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;
     this.#timer?.clear();
     const { route, onOver } = this.#context;
-    if (this.#hasBegun) route.method.observer?.ended(this.#options.call, code);
+    if (this.#hasBegun) route.method.observer?.ended(this.#options.call, code, message);
     onOver();
     return true;
   }
 
   /** Like `finish`, but also notifies the handler, which is still running. */
-  cancel(code: StatusCode): boolean {
+  cancel(code: StatusCode, message = ""): boolean {
     if (this.#isOver) return false;
     this.#isCancelled = true;
-    this.finish(code);
+    this.finish(code, message);
     this.#options.call.onCancel?.();
     return true;
   }

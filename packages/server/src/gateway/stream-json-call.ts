@@ -116,6 +116,7 @@ export class StreamJsonCall implements StreamCall {
     }
     const length = lengthOfParts(parts);
     traffic.sentBytes += length;
+    route.method.observer?.sentBytes?.(this, length);
     const { output } = route.json;
     if (length <= limits.jsonPieceBytes && this.#unsentBytes === 0) {
       const json = shortJson(output, bytesOfParts(parts), this);
@@ -139,6 +140,7 @@ export class StreamJsonCall implements StreamCall {
     this.#chunkBytesLeft = length;
     if (length <= this.#context.limits.wholeMessageBytesMax) return;
     this.#unsentBytes += MESSAGE_OVERHEAD_BYTES;
+    this.#context.route.method.observer?.sentBytes?.(this, length);
     this.#streamed = new StreamedJson(this.#context, {
       call: this,
       messageBytes: length,
@@ -186,12 +188,12 @@ export class StreamJsonCall implements StreamCall {
 
   /** Messages not yet converted to JSON are dropped, so the client gets a prefix without gaps. */
   fail(code: StatusCode, message: string): void {
-    if (this.callEnd.finish(code)) this.#endWith({ code, message });
+    if (this.callEnd.finish(code, message)) this.#endWith({ code, message });
   }
 
   /** Like `fail`, but also notifies the handler. */
   abort(refusal: Refusal): void {
-    if (this.callEnd.cancel(refusal.code)) this.#endWith(refusal);
+    if (this.callEnd.cancel(refusal.code, refusal.message)) this.#endWith(refusal);
   }
 
   #sendStreamed(json: Buffer, { isFirst, isLast }: JsonPosition): boolean {
@@ -232,7 +234,7 @@ export class StreamJsonCall implements StreamCall {
       if (message === undefined) break;
       this.#receivedBytes -= message.length + MESSAGE_OVERHEAD_BYTES;
       this.#context.traffic.receivedBytes += message.length;
-      this.#context.route.method.observer?.received();
+      this.#context.route.method.observer?.received(this, message);
       this.onMessage?.(message);
     }
     if (this.#isPaused || this.#received.length > 0 || !this.#isHalfClosed) return;

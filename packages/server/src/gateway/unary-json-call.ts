@@ -80,6 +80,7 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
       return;
     }
     traffic.sentBytes += length;
+    route.method.observer?.sentBytes?.(this, length);
     const onMade = (json: readonly (string | Buffer)[]) => this.#send(json);
     if (length > limits.jsonPieceBytes) {
       // Always a copy, which `respondCopy` relies on.
@@ -102,7 +103,8 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
 
   respondInPieces(length: number): ReplyPieces {
     if (this.callEnd.isOver) return this;
-    const { response, streamedReplies } = this.#context;
+    const { route, response, streamedReplies } = this.#context;
+    route.method.observer?.sentBytes?.(this, length);
     const streamed = new StreamedJson(this.#context, {
       call: this,
       messageBytes: length,
@@ -130,12 +132,12 @@ export class UnaryJsonCall implements UnaryCall, ReplyPieces {
   end(): void {}
 
   fail(code: StatusCode, message: string): void {
-    if (this.callEnd.finish(code)) this.#endWith({ code, message });
+    if (this.callEnd.finish(code, message)) this.#endWith({ code, message });
   }
 
   /** Like `fail`, but also notifies the handler. */
   abort(refusal: Refusal): void {
-    if (this.callEnd.cancel(refusal.code)) this.#endWith(refusal);
+    if (this.callEnd.cancel(refusal.code, refusal.message)) this.#endWith(refusal);
   }
 
   /** Only a range is refused: after a write, status 429 would suggest that nothing was written. */
