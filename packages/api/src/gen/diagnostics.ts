@@ -98,6 +98,8 @@ export interface TrafficResponse {
   prefixes: TrafficRow[];
   /** Some rows are estimates, from a sample or because the tables were full. */
   approximate: boolean;
+  /** Reads with the metadata "kvorum-console: 1", and calls of Traffic. Not part of the other rows. */
+  console: TrafficRow | undefined;
 }
 
 export interface KeyHistoryRequest {
@@ -796,6 +798,7 @@ function createBaseTrafficResponse(): TrafficResponse {
     methods: [],
     prefixes: [],
     approximate: false,
+    console: undefined,
   };
 }
 
@@ -824,6 +827,9 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
     }
     if (message.approximate !== false) {
       writer.uint32(56).bool(message.approximate);
+    }
+    if (message.console !== undefined) {
+      TrafficRow.encode(message.console, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -897,6 +903,14 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
             message.approximate = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.console = TrafficRow.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -925,6 +939,9 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
     message.methods = object.methods?.map((e) => TrafficRow.fromPartial(e)) || [];
     message.prefixes = object.prefixes?.map((e) => TrafficRow.fromPartial(e)) || [];
     message.approximate = object.approximate ?? false;
+    message.console = (object.console !== undefined && object.console !== null)
+      ? TrafficRow.fromPartial(object.console)
+      : undefined;
     return message;
   },
 };
