@@ -1,25 +1,22 @@
 import { isUtf8 } from "node:buffer";
 import { apiError } from "@kvorum/api";
-import type { Clock } from "@kvorum/base";
-import type { CallObserver, Method, StatusCode, StreamCall, UnaryCall } from "@kvorum/grpc";
-import type { Logger } from "../../observe/logger.js";
+import type { Method, StatusCode } from "@kvorum/grpc";
 import type { Metrics } from "../../observe/metrics.js";
 
-/** Counts one method's calls. The guard calls `begun`; the transport calls the other methods. */
-export interface MethodObserver extends CallObserver {
+/** Counts one method's calls. */
+export interface MethodObserver {
   /**
    * @param clientVersion the metadata "client-api-version" @throws ApiError if it is not valid
    * UTF-8
    */
   begun(clientVersion: string | undefined): void;
+  received(): void;
+  sent(count: number): void;
+  ended(code: StatusCode, tookMs: number): void;
 }
 
 export interface CallMetricsOptions {
   readonly metrics: Metrics;
-  readonly logger: Logger;
-  readonly clock: Clock;
-  /** Unary calls that take longer are logged. Source: --warning-unary-request-duration. */
-  readonly slowRequestMs: number;
 }
 
 type Kind = Method["kind"];
@@ -34,7 +31,7 @@ const OTHER_VERSION = "other";
 /** The label for a client that sends no version. */
 const UNKNOWN_VERSION = "unknown";
 
-/** The metrics and the slow-request log of every gRPC method. */
+/** The metrics of every gRPC method. */
 export class CallMetrics {
   readonly #options: CallMetricsOptions;
   /** Kind and version -> the counter of such calls. */
@@ -49,7 +46,7 @@ export class CallMetrics {
 
   /** @param path "/package.Service/Method" */
   observerOf(path: string, kind: Kind): MethodObserver {
-    const { metrics, clock, slowRequestMs } = this.#options;
+    const { metrics } = this.#options;
     const counters = metrics.grpc.method(path);
     const type = REQUEST_TYPES.get(path);
     const durations = type === undefined ? undefined : metrics.requests.request(type);
@@ -67,8 +64,7 @@ export class CallMetrics {
       sent: (count) => {
         if (counters !== undefined) counters.messagesSent += count;
       },
-      ended: (call, code) => {
-        const tookMs = clock.nowMs() - call.startMs;
+      ended: (code, tookMs) => {
         if (counters !== undefined) {
           counters.handled[code] = (counters.handled[code] ?? 0) + 1;
           // A status alone counts as a message, as in etcd.
@@ -77,7 +73,6 @@ export class CallMetrics {
         }
         if (code === 0) durations?.succeeded(tookMs / 1000);
         else durations?.failed(tookMs / 1000);
-        if (kind === "unary" && tookMs > slowRequestMs) this.#logSlow(call, { code, tookMs });
       },
     };
   }
@@ -95,18 +90,6 @@ export class CallMetrics {
       if (isOwn) cells.set(version, cell);
     }
     cell.value++;
-  }
-
-  #logSlow(
-    call: UnaryCall | StreamCall,
-    { code, tookMs }: { readonly code: StatusCode; readonly tookMs: number },
-  ): void {
-    this.#options.logger.warn("request stats", {
-      "time spent": `${tookMs.toFixed(3)}ms`,
-      remote: call.peer.address,
-      "response type": call.path,
-      "status code": code,
-    });
   }
 }
 

@@ -1,9 +1,10 @@
 // Step 2 of the write path: the checks that every call passes before its handler.
 import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
-import type { Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
+import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { failRead, failUndecodable } from "../response/reply.js";
-import type { CallMetrics } from "./call-metrics.js";
+import { type CallHook, recordOf } from "./call-hook.js";
+import type { CallMetrics, MethodObserver } from "./call-metrics.js";
 import type { OpenStreams } from "./open-streams.js";
 
 /** Facts about this member that decide whether a call may be served. */
@@ -31,11 +32,12 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
 export interface GuardOptions {
   readonly standing: Standing;
   readonly calls: CallMetrics;
+  readonly hook: CallHook;
   readonly clock: Clock;
 }
 
 /**
- * Wraps every method to count its calls, refuse them on a learner, note the client's version,
+ * Wraps every method to count and record its calls, refuse them on a learner, note the client's version,
  * honour its demand for a leader, and map what the handler throws to a status. An error that
  * `failWith` has no status for is a broken invariant and ends the process.
  */
@@ -51,13 +53,15 @@ export function guardMethods(
 function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
-  const observer = calls.observerOf(path, method.kind);
+  const counters = calls.observerOf(path, method.kind);
+  const observer = observerOf(method, counters, options);
+  const hook = options.hook.forMethod(path);
   // A Range can wait for space in the connection's send buffer. A RangeStream can't: its client may
   // want to read it before the replies that fill the buffer.
   const isRefusedLast = path !== `${RANGE}Stream`;
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;
-    observer.begun(metadata.get("client-api-version"));
+    counters.begun(metadata.get("client-api-version"));
     if (!allowedOnLearner && standing.isLearner()) throw apiError("notSupportedForLearner");
     const needsLeader = metadata.get("hasleader") === "true";
     if (needsLeader && !standing.hasLeader()) throw apiError("noLeader");
@@ -71,6 +75,7 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
       isRefusedLast,
       handle: (call, message) => {
         call.startMs = clock.nowMs();
+        call.state = hook.begin(call, message);
         try {
           check(call);
           if (path === RANGE && standing.isLearner() && !isSerializable(message)) {
@@ -87,22 +92,38 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   return {
     kind: "stream",
     isRefusedLast,
-    observer: {
-      received: () => observer.received(),
-      sent: (count) => observer.sent(count),
-      ended: (call, code) => {
-        standing.openStreams.delete(call as StreamCall);
-        observer.ended(call, code);
-      },
-    },
+    observer,
     open: (call) => {
       call.startMs = clock.nowMs();
+      call.state = hook.begin(call, undefined);
       try {
         standing.openStreams.add(call, { needsLeader: check(call) });
         open(call);
       } catch (error) {
         failWith(call, error);
       }
+    },
+  };
+}
+
+/** Passes the transport's events to the metrics and to the call's record. */
+function observerOf(
+  { kind }: Method,
+  counters: MethodObserver,
+  { standing, clock }: GuardOptions,
+): CallObserver {
+  return {
+    received: (call, message) => {
+      counters.received();
+      recordOf(call)?.received(message);
+    },
+    sent: counters.sent,
+    sentBytes: (call, bytes) => recordOf(call)?.sent(bytes),
+    ended: (call, code, message) => {
+      if (kind === "stream") standing.openStreams.delete(call as StreamCall);
+      const tookMs = clock.nowMs() - call.startMs;
+      counters.ended(code, tookMs);
+      recordOf(call)?.ended(code, message, tookMs);
     },
   };
 }

@@ -1,7 +1,7 @@
 // Step 2 of the write path, with authentication on: identifies the caller.
 import { createHash } from "node:crypto";
 import { apiError } from "@kvorum/api";
-import type { Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
+import type { Metadata, Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { AuthInfo } from "../../auth/auth-info.js";
 import type { AuthStore } from "../../auth/auth-store.js";
 import type { Logger } from "../../observe/logger.js";
@@ -58,7 +58,7 @@ export class Identities {
   /** @throws ApiError invalidAuthToken, or rejects with it */
   of(call: Call): Found | Promise<Found> {
     if (!this.areNeeded) return undefined;
-    const given = tokenOf(call);
+    const given = tokenOf(call.metadata);
     if (given === undefined) return this.#byCertificate(call);
     const holder = this.#auth.holderOf(given, call);
     if (!(holder instanceof Promise)) return holder ?? this.#refuse(given);
@@ -67,7 +67,7 @@ export class Identities {
 
   /** Whether the call's token names a login that this member has yet to apply. */
   isAhead(call: Call): boolean {
-    const given = tokenOf(call);
+    const given = tokenOf(call.metadata);
     return given !== undefined && this.#auth.isAhead(given);
   }
 
@@ -92,6 +92,7 @@ export class Identities {
   }
 }
 
-function tokenOf({ metadata }: Call): string | undefined {
+/** The token that a call carries, as the client sent it. */
+export function tokenOf(metadata: Metadata): string | undefined {
   return metadata.get("token") ?? metadata.get("authorization");
 }

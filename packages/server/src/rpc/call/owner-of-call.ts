@@ -1,6 +1,7 @@
 import type { UnaryCall } from "@kvorum/grpc";
 import type { ProposalOwner } from "../../apply/pending-proposals.js";
 import { fail } from "../response/reply.js";
+import { recordOf } from "./call-hook.js";
 
 /** How a call is answered once its proposal is applied. */
 export type Answer = Pick<ProposalOwner, "applied">;
@@ -10,12 +11,20 @@ export type Answer = Pick<ProposalOwner, "applied">;
  * is cancelled.
  */
 export function ownerOfCall(call: UnaryCall, { applied }: Answer): ProposalOwner {
+  const record = recordOf(call);
+  record?.proposed();
   return {
     client: call.peer,
     get isOver() {
       return call.cancelled;
     },
-    applied,
-    failed: (error) => fail(call, error),
+    applied(response) {
+      record?.applied(response);
+      applied(response);
+    },
+    failed(error) {
+      record?.failed(error);
+      fail(call, error);
+    },
   };
 }

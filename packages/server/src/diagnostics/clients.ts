@@ -1,0 +1,57 @@
+import type { Socket } from "node:net";
+import type { Metadata, Peer } from "@kvorum/grpc";
+import type { AuthStore } from "../auth/auth-store.js";
+import { tokenOf } from "../rpc/call/identities.js";
+import { commonNameOf } from "../tls/common-name.js";
+import type { Row } from "./traffic/top-table.js";
+
+/** The client of one connection. */
+export interface Client {
+  /** "address:port" */
+  readonly address: string;
+  /** The address without its port. */
+  readonly host: string;
+  /** The common name of its verified certificate. */
+  readonly certificate: string | undefined;
+  /** Caches the traffic row of the connection's last call, and the user that it is for. */
+  row: Row | undefined;
+  rowUser: string | undefined;
+}
+
+/** Names the clients of calls. It decides no permissions, and never waits or extends a token. */
+export class Clients {
+  readonly #auth: Pick<AuthStore, "nameOf">;
+  /** By socket, because each HTTP request has a new `Peer`, and reading a certificate is slow. */
+  readonly #bySocket = new WeakMap<Socket, Client>();
+
+  constructor(auth: Pick<AuthStore, "nameOf">) {
+    this.#auth = auth;
+  }
+
+  of(peer: Peer): Client {
+    peer.state ??= this.#bySocket.get(peer.socket) ?? this.#add(peer);
+    return peer.state as Client;
+  }
+
+  /** The user of the call's token; undefined if this member doesn't know the token, or not yet. */
+  userOf(metadata: Metadata): string | undefined {
+    const token = tokenOf(metadata);
+    return token === undefined ? undefined : this.#auth.nameOf(token);
+  }
+
+  #add({ socket, address }: Peer): Client {
+    // A dual-stack listener reports IPv4 clients as "::ffff:a.b.c.d". A Unix socket has no address.
+    const ip = socket.remoteAddress?.replace(/^::ffff:(?=.*\.)/, "");
+    const other = address === ":0" ? "@" : address;
+    const client: Client = {
+      address:
+        ip === undefined ? other : `${ip.includes(":") ? `[${ip}]` : ip}:${socket.remotePort}`,
+      host: ip ?? other.replace(/^\[?(.*?)\]?:\d+$/, "$1"),
+      certificate: commonNameOf(socket) || undefined,
+      row: undefined,
+      rowUser: undefined,
+    };
+    this.#bySocket.set(socket, client);
+    return client;
+  }
+}

@@ -1,0 +1,200 @@
+import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
+import { type Clock, lastingCopy } from "@kvorum/base";
+import { Status, type StatusCode } from "@kvorum/grpc";
+import type { AppliedResponse } from "../apply/applied-response.js";
+import type { Logger } from "../observe/logger.js";
+import type { CallRecord, HookedCall, Watchers } from "../rpc/call/call-hook.js";
+import type { AuditedCall, AuditLog, Outcome } from "./audit/audit-log.js";
+import type { Client, Clients } from "./clients.js";
+import { isRead, type ObservedMethod } from "./observed-method.js";
+import { NO_STATS, type RequestStats, requestStats } from "./request-stats.js";
+import type { CallSpan, CallTracer } from "./tracing/call-tracer.js";
+import type { Row } from "./traffic/top-table.js";
+import type { CountedCall, Traffic } from "./traffic/traffic.js";
+
+/** Where the events of calls go. */
+export interface Observers {
+  readonly clients: Clients;
+  readonly traffic: Traffic;
+  readonly logger: Logger;
+  readonly clock: Clock;
+  /** --warning-unary-request-duration */
+  readonly slowRequestMs: number;
+  audit: AuditLog | undefined;
+  tracer: CallTracer | undefined;
+}
+
+/** A larger request is released once it is applied, since a client may stall its response. */
+const KEPT_REQUEST_BYTES_MAX = 64 * 1024;
+
+/**
+ * One call, from its start to its end. By default it is the only object that the diagnostics
+ * allocate for a call.
+ */
+export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
+  readonly method: ObservedMethod;
+  readonly client: Client;
+  isConsole = false;
+  requests = 0;
+  receivedBytes = 0;
+  sentBytes = 0;
+  errors = 0;
+  prefix: Row | undefined = undefined;
+  prefixScale = 1;
+  request: Buffer | undefined = undefined;
+  via: string | undefined = undefined;
+  isProposed = false;
+  readonly #observers: Observers;
+  readonly #call: HookedCall;
+  #kind: "unary" | "stream" | "local" = "local";
+  #user: string | undefined;
+  #span: CallSpan | undefined = undefined;
+  #isAudited = false;
+  #responseCount = 0;
+  #succeeded: boolean | undefined = undefined;
+  #stats: RequestStats | undefined = undefined;
+
+  constructor(observers: Observers, method: ObservedMethod, call: HookedCall) {
+    this.#observers = observers;
+    this.method = method;
+    this.#call = call;
+    this.client = observers.clients.of(call.peer);
+    // Look now as well as later: the call itself may invalidate its token.
+    this.#user = observers.clients.userOf(call.metadata);
+  }
+
+  /** Starts a client's call. A local request skips this, and is only audited. */
+  begin(request: Buffer | undefined): this {
+    const { traffic, tracer } = this.#observers;
+    const { method } = this;
+    this.#kind = request === undefined ? "stream" : "unary";
+    this.#span = tracer?.begin(method, this.#call);
+    // Any client can send this mark, so it only moves reads to a row of their own.
+    const isMarked = this.#call.metadata.get("kvorum-console") === "1";
+    this.isConsole = method.isTraffic || (isMarked && isRead(method, request));
+    if (request === undefined) return this;
+    this.request = method.isLongLived ? lastingCopy(request) : request;
+    this.requests = 1;
+    this.receivedBytes = request.length;
+    traffic.findPrefix(this, request);
+    return this;
+  }
+
+  /** A signed token is known only once it is verified, and another once its login is applied. */
+  user(): string | undefined {
+    this.#user ??= this.#observers.clients.userOf(this.#call.metadata);
+    return this.#user;
+  }
+
+  identity(): string {
+    return this.user() ?? this.client.certificate ?? "";
+  }
+
+  received(message: Buffer, bytes = message.length): void {
+    const { traffic, audit } = this.#observers;
+    traffic.touch(this);
+    this.requests++;
+    this.receivedBytes += bytes;
+    if (this.method.isWatch) {
+      traffic.findWatchedPrefix(this, message);
+      return;
+    }
+    traffic.findPrefix(this, message);
+    // The audit line of a refused stream names its key.
+    if (audit && this.method.keyTags.length > 0) this.request ??= lastingCopy(message);
+  }
+
+  sent(bytes: number): void {
+    if (this.#kind === "stream") this.#observers.traffic.touch(this);
+    this.sentBytes += bytes;
+  }
+
+  proposed(): void {
+    this.isProposed = true;
+  }
+
+  applied(response: AppliedResponse): void {
+    if (this.#observers.audit) this.#audit({ code: Status.OK, message: "", response });
+    if (response.kind === "txn") this.#succeeded = response.succeeded;
+    if (this.request === undefined || this.request.length <= KEPT_REQUEST_BYTES_MAX) return;
+    this.#requestStats();
+    this.request = undefined;
+  }
+
+  failed(error: ApiError): void {
+    this.#audit(error);
+  }
+
+  answered(response: RawResponse): void {
+    if (response.kind === "range") this.#responseCount = response.count;
+    else if (response.kind === "deleteRange") this.#responseCount = response.deleted;
+    else if (response.kind === "txn") this.#succeeded = response.succeeded;
+  }
+
+  found(count: number): void {
+    this.#responseCount = count;
+  }
+
+  watches(watchers: Watchers): void {
+    this.#observers.traffic.watches(this, watchers);
+  }
+
+  watchDenied(request: etcdserverpb.WatchCreateRequest, error: ApiError): void {
+    this.#observers.traffic.touch(this);
+    this.errors++;
+    this.#observers.audit?.watchDenied(this, request, error);
+  }
+
+  ended(code: StatusCode, message: string, tookMs: number): void {
+    const { audit, traffic, logger, slowRequestMs } = this.#observers;
+    // If the client has left a proposed write, the line waits for the write's outcome.
+    if (audit && !(this.isProposed && this.#call.cancelled)) this.#audit({ code, message });
+    if (this.#kind === "local") return;
+    this.#span?.end(code, message);
+    if (this.#kind === "stream") traffic.closed(this);
+    else if (tookMs > slowRequestMs) logger.warn("request stats", this.#logFields(code, tookMs));
+    else if (logger.isDebug) logger.debug("request stats", this.#logFields(code, tookMs));
+    // Cancelling is the normal way to end a watch or a keep-alive stream.
+    const isNormal = code === Status.OK || (code === Status.CANCELLED && this.#kind === "stream");
+    if (!isNormal) this.errors++;
+    traffic.count(this);
+  }
+
+  #audit(outcome: Outcome): void {
+    this.#isAudited ||= this.#observers.audit?.call(this, outcome) === true;
+  }
+
+  #requestStats(): RequestStats {
+    this.#stats ??= requestStats(this.method.name, this.request!, this.#succeeded);
+    return this.#stats;
+  }
+
+  /** The request is decoded in getters: under overload the log's sampler drops most of these lines. */
+  #logFields(code: StatusCode, tookMs: number) {
+    const stats = () => this.#requestStats();
+    const { sentBytes } = this;
+    const count = this.#responseCount;
+    return {
+      "start time": new Date(this.#observers.clock.wallMs() - tookMs),
+      "time spent": `${tookMs.toFixed(3)}ms`,
+      remote: this.#call.peer.address,
+      "response type": this.method.path,
+      get "request count"() {
+        return stats().count;
+      },
+      get "request size"() {
+        return stats().sizeBytes;
+      },
+      get "response count"() {
+        return stats() === NO_STATS ? -1 : count;
+      },
+      get "response size"() {
+        return stats() === NO_STATS ? -1 : sentBytes;
+      },
+      get "request content"() {
+        return stats().content;
+      },
+      "status code": code,
+    };
+  }
+}

@@ -1,0 +1,127 @@
+import {
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  etcdserverpb,
+  WireError,
+} from "@kvorum/api";
+import { goQuote } from "@kvorum/base";
+
+/** What etcd's log line "request stats" says about a request. It has no values. */
+export interface RequestStats {
+  readonly count: number;
+  readonly sizeBytes: number;
+  /** Protobuf's text format, with `value_size` in place of each value. */
+  readonly content: string;
+}
+
+/** etcd's numbers for the methods that it doesn't describe. */
+export const NO_STATS: RequestStats = { count: -1, sizeBytes: -1, content: "" };
+
+/** Longer content is cut: a transaction may have a megabyte of keys. */
+const CONTENT_CHARACTERS_MAX = 4_096;
+
+/**
+ * Source: logUnaryRequestStats in etcd's v3rpc/interceptor.go.
+ * @param succeeded which branch a transaction took; undefined if it failed
+ */
+export function requestStats(method: string, request: Buffer, succeeded?: boolean): RequestStats {
+  const stats = (count: number, content: string, sizeBytes = request.length) => {
+    const isLong = content.length > CONTENT_CHARACTERS_MAX;
+    return {
+      count,
+      sizeBytes,
+      content: isLong ? `${content.slice(0, CONTENT_CHARACTERS_MAX)}...` : content,
+    };
+  };
+  try {
+    if (method === "KV/Range") return stats(0, rangeText(decodeRangeRequest(request)));
+    if (method === "KV/Put") return stats(1, putText(decodePutRequest(request)));
+    if (method === "KV/DeleteRange") return stats(0, deleteText(decodeDeleteRangeRequest(request)));
+    if (method !== "KV/Txn") return NO_STATS;
+    const txn = decodeTxnRequest(request);
+    const ops = succeeded === undefined ? [] : succeeded ? txn.success : txn.failure;
+    const sizes = ops.map((op) => etcdserverpb.RequestOp.encode(op).finish().length);
+    return stats(
+      ops.length,
+      txnText(txn),
+      sizes.reduce((sum, size) => sum + size, 0),
+    );
+  } catch (error) {
+    if (error instanceof WireError) return NO_STATS;
+    throw error;
+  }
+}
+
+function rangeText(range: etcdserverpb.RangeRequest): string {
+  const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: Target } = etcdserverpb;
+  return fieldsText({
+    ...range,
+    sortOrder: enumText(Order, range.sortOrder),
+    sortTarget: enumText(Target, range.sortTarget),
+  });
+}
+
+function putText(put: etcdserverpb.PutRequest): string {
+  const { key, value, lease, prevKv, ignoreValue, ignoreLease } = put;
+  return fieldsText({ key, valueSize: value.length, lease, prevKv, ignoreValue, ignoreLease });
+}
+
+function deleteText({ key, rangeEnd, prevKv }: etcdserverpb.DeleteRangeRequest): string {
+  return fieldsText({ key, rangeEnd, prevKv });
+}
+
+function txnText({ compare, success, failure }: etcdserverpb.TxnRequest): string {
+  const ops = (list: readonly etcdserverpb.RequestOp[]) => list.map(opText).join(" ");
+  const compares = compare.map(compareText).join(" ");
+  return `compare:<${compares}> success:<${ops(success)}> failure:<${ops(failure)}>`;
+}
+
+function compareText({ result, target, key, targetUnion, rangeEnd }: etcdserverpb.Compare): string {
+  const operand =
+    targetUnion?.$case === "value"
+      ? { valueSize: targetUnion.value.length }
+      : targetUnion && { [targetUnion.$case]: String(targetUnion.value) };
+  return fieldsText({
+    result: enumText(etcdserverpb.Compare_CompareResult, result),
+    target: enumText(etcdserverpb.Compare_CompareTarget, target),
+    key,
+    ...operand,
+    rangeEnd,
+  });
+}
+
+function opText({ request }: etcdserverpb.RequestOp): string {
+  switch (request?.$case) {
+    case "requestRange":
+      return `request_range:{${rangeText(request.value)}}`;
+    case "requestPut":
+      return `request_put:<${putText(request.value)}>`;
+    case "requestDeleteRange":
+      return `request_delete_range:{${deleteText(request.value)}}`;
+    case "requestTxn":
+      return `request_txn:<${txnText(request.value)}>`;
+    default:
+      return "";
+  }
+}
+
+function enumText(names: Readonly<Record<string, number | string>>, value: number): string {
+  if (value === 0) return "";
+  return Object.keys(names).find((name) => names[name] === value) ?? String(value);
+}
+
+type Field = Uint8Array | string | number | bigint | boolean | undefined;
+
+/** Fields with their default value are left out. */
+function fieldsText(fields: Readonly<Record<string, Field>>): string {
+  return Object.entries(fields)
+    .filter(([, value]) => (value instanceof Uint8Array ? value.length > 0 : Boolean(value)))
+    .map(([name, value]) => {
+      const text =
+        value instanceof Uint8Array ? goQuote(value.subarray(0, CONTENT_CHARACTERS_MAX)) : value;
+      return `${name.replace(/[A-Z]/g, (upper) => `_${upper.toLowerCase()}`)}:${text}`;
+    })
+    .join(" ");
+}
